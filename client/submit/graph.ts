@@ -33,6 +33,8 @@ export class GraphSubmission {
   /** Submitters by the options of the tasks: tasks with the same options share a message. */
   readonly #submitters = new Map<TaskOptions, TaskSubmitter>();
   readonly #futures = new Map<Delayed<unknown>, Future<unknown>>();
+  /** Tasks whose inputs are being submitted. */
+  readonly #open = new Set<Delayed<unknown>>();
 
   /**
    * @param options Options of all tasks that don't say something else.
@@ -79,26 +81,32 @@ export class GraphSubmission {
 
   /** Depth first, so that results are used before more are computed. Chains are too long to recurse. */
   #submitWithInputs(first: Delayed<unknown>): Future<unknown> {
-    const open = new Set<Delayed<unknown>>();
     const stack = [first];
     for (let task = stack.at(-1); task !== undefined; task = stack.at(-1)) {
       const plan = planOf(task);
       if (this.#futures.has(task)) stack.pop();
       else if (!("fn" in plan)) this.#futures.set(task, plan);
-      else if (open.has(task)) {
+      else if (this.#open.delete(task) || !this.#pushInputs(task, plan, stack)) {
         this.#futures.set(task, this.#submitCall(task, plan));
-        open.delete(task);
-      } else {
-        open.add(task);
-        const inputs = [...delayedIn(plan.args)].filter((input) => !this.#futures.has(input));
-        const circle = inputs.find((input) => open.has(input));
-        if (circle !== undefined) {
-          throw wrongArgument(`Cannot submit "${circle.name}": it needs its own result`);
-        }
-        stack.push(...inputs.reverse());
+        stack.pop();
       }
     }
     return this.#futures.get(first) as Future<unknown>;
+  }
+
+  /** Pushes the inputs that are not submitted yet, the first one last. Returns whether there are any. */
+  #pushInputs(task: Delayed<unknown>, { args }: DelayedCall, stack: Delayed<unknown>[]): boolean {
+    const inputs: Delayed<unknown>[] = [];
+    replaceHandles(args, isDelayed, (input) => this.#futures.has(input) || inputs.push(input));
+    if (inputs.length === 0) return false;
+    this.#open.add(task);
+    for (const input of inputs.reverse()) { // they can be too many for the arguments of one call
+      if (this.#open.has(input)) {
+        throw wrongArgument(`Cannot submit "${input.name}": it needs its own result`);
+      }
+      stack.push(input);
+    }
+    return true;
   }
 
   #submitCall(task: Delayed<unknown>, { fn, args, options }: DelayedCall): Future<unknown> {

@@ -70,3 +70,12 @@ Deno.test("GraphSubmission follows chains of any length", () => {
   for (let i = 0; i < 20_000; i++) last = one(last);
   assertEquals(submit({}, last).submitted.length, 20_001);
 });
+
+Deno.test("A task of a graph can take more results than a call has room for", () => {
+  const host = new Host();
+  const inc = delayed((x: number) => x + 1);
+  const inputs = Array.from({ length: 150_000 }, (_, i) => inc(i));
+  const all = delayed((xs: number[]) => xs.length)(inputs);
+  assertEquals(new GraphSubmission(host, {}).submit([all]).size, 1);
+  assertEquals(host.submitted.length, inputs.length + 1);
+});
