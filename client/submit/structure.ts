@@ -271,6 +271,7 @@ function replaceParts(copy: object, { parts: { values, names, keys }, replaced }
   }
   for (const [index, value] of replaced) {
     if (copy instanceof Map) copy.set(keys?.[index], value);
-    else Object.defineProperty(copy, names?.[index] ?? index, { value }); // a name can be "__proto__"
+    else if (names === undefined) (copy as unknown[])[index] = value;
+    else Object.defineProperty(copy, names[index] as string, { value }); // a name can be "__proto__"
   }
 }

@@ -17,6 +17,7 @@ import { KEY_MAX } from "../../messages/keys.ts";
 import { keyKind } from "../../messages/names.ts";
 import type { Reference } from "../../messages/run_spec.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
+import { shortHash } from "./short_hash.ts";
 
 /** Number of hexadecimal digits of a token, as in Dask. */
 const TOKEN_LENGTH = 32;
@@ -27,11 +28,13 @@ export function taskToken(
   args: Uint8Array | Serialized,
   references: readonly Reference[],
 ): string { // hot: per task
+  const places = references.length === 0 ? "" : JSON.stringify(references);
+  const short = args instanceof Uint8Array ? shortHash(fn, args, places) : undefined;
+  if (short !== undefined) return short;
   const hash = createHash("sha256").update(fn);
   if (args instanceof Uint8Array) hash.update(args);
   else addFrames(hash, args);
-  if (references.length > 0) hash.update(JSON.stringify(references));
-  return hash.digest("hex").slice(0, TOKEN_LENGTH);
+  return hash.update(places).digest("hex").slice(0, TOKEN_LENGTH);
 }
 
 /** Token of a scattered value. */
@@ -50,8 +53,9 @@ export function randomToken(ids: Pick<Ids, "uuid">): string {
 export const KEY_PREFIX: Kind = keyKind(KEY_MAX - 1 - TOKEN_LENGTH);
 
 /** Joins a key from a name and, if there is one, a token. */
-export function keyOf(name: string, token?: string): Key {
-  return (token === undefined ? name : `${name}-${token}`) as Key;
+export function keyOf(name: string, token?: string): Key { // hot: per task
+  // `join` makes a text in one piece. That of a template stays in parts, and each reader pays for it.
+  return (token === undefined ? name : [name, token].join("-")) as Key;
 }
 
 /** Hashes the lengths, too, so that the same bytes with other boundaries have another hash. */
