@@ -29,3 +29,17 @@ export function unreachable(value: never): never {
   const { op }: { readonly op?: unknown } = Object(value);
   throw new AssertionError(`Unreachable: no case for ${JSON.stringify(op) ?? String(value)}`);
 }
+
+/**
+ * As `assert`, of a task: the message is put together only if it is needed, and costs no closure.
+ *
+ * @throws {AssertionError} If `condition` does not hold.
+ */
+// hot: per task
+export function assertTask(
+  condition: unknown,
+  ts: { readonly key: string },
+  what: string,
+): asserts condition {
+  if (!condition) throw new AssertionError(`Task "${ts.key}" ${what}`);
+}

@@ -11,6 +11,7 @@ import {
   type Address,
   checkAboutKey,
   checkAddress,
+  checkArray,
   checkBoolean,
   checkKeyed,
   checkKeys,
@@ -19,13 +20,17 @@ import {
   checkString,
   checkWhoHas,
   type FunctionHash,
+  isName,
   isRecord,
+  isSize,
   type Key,
+  listOf,
   MessageError,
   type Priority,
   type RawMessage,
   refuse,
 } from "./common.ts";
+import { keyFromWire } from "./keys.ts";
 import {
   lacking,
   type MessageOf,
@@ -38,6 +43,10 @@ import {
 import { bodyParts, functionParts, holderParts, keyParts, type Parts, valueParts } from "./parts.ts";
 import { parseRunSpec, type RunSpec } from "./run_spec.ts";
 import { type AboutKeys, aboutKeys, parseStatusChange } from "./worker_scheduler.ts";
+
+/** A result that a task takes. */
+export type Input = readonly [key: Key, nbytes: number, holders: readonly Address[]];
+
 /** Scheduler → worker: run a task. */
 export interface ComputeTask {
   /** Operation. */
@@ -64,10 +73,23 @@ export interface ComputeTask {
   readonly annotations: Readonly<Record<string, unknown>>;
   /** Dask's span, or null. */
   readonly span_id: string | null;
+  /**
+   * Not in Dask: the dependencies, in place of `who_has` and `nbytes`. V8 takes long for objects whose
+   * properties have ever new names. Read both forms by {@linkcode inputsOf}.
+   */
+  readonly inputs?: readonly Input[];
   /** Not in Dask: a client waits for the result, so {@linkcode TaskFinished} includes it if it is small. */
   readonly inline_result?: boolean;
   /** Not in Dask: number of this run, if the task failed before. */
   readonly attempt?: number;
+}
+
+/** Returns the dependencies of a task. A size that is not known, or is none, is -1. */
+export function inputsOf({ inputs, who_has, nbytes }: ComputeTask): readonly Input[] { // hot: per task
+  return inputs ?? Object.entries(who_has).map(([key, holders]) => {
+    const size = nbytes[key];
+    return [key as Key, isSize(size) ? size : -1, holders];
+  });
 }
 
 /** Scheduler → worker: these results are no longer needed. */
@@ -238,8 +260,27 @@ function parseComputeTask(message: RawMessage): ComputeTask { // hot: per task
   checkResources(message);
   checkRecord(message, "annotations");
   parseRunSpec(message["run_spec"]);
-  return withHolders(checkAboutKey(message)) as unknown as ComputeTask;
+  const task = checkAboutKey(message);
+  return (task["inputs"] === undefined ? withHolders(task) : withInputs(task)) as unknown as ComputeTask;
 }
+
+/** Checks the inputs of a task. Returns the message with canonical keys. */
+function withInputs(message: RawMessage): RawMessage { // hot: per task
+  const inputs = checkArray(message, "inputs");
+  let isCanonical = true;
+  for (let i = 0; i < inputs.length; i++) {
+    const input = inputs[i];
+    const isInput = Array.isArray(input) && isSize(input[1]) && isNameList(input[2]);
+    const key = isInput ? keyFromWire(input[0]) : undefined;
+    if (key === undefined) refuse(message, "inputs", "a list of keys, each with its size and its holders");
+    isCanonical &&= key === (input as Input)[0];
+  }
+  if (isCanonical) return message;
+  const canonical = (inputs as readonly Input[]).map(([key, ...rest]) => [keyFromWire(key), ...rest]);
+  return { ...message, inputs: canonical };
+}
+
+const isNameList = listOf(isName);
 
 /** Checks where results are, and how large. Returns the message with canonical keys. */
 function withHolders(message: RawMessage): RawMessage { // hot: per task

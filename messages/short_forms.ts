@@ -15,24 +15,25 @@ import type { ReleaseWorkerData, TaskFinished } from "./worker_scheduler.ts";
 /** A task with more dependencies is written as a map, which can be decoded bit by bit. */
 const REFERENCES_MAX = 50;
 
+const NONE: readonly never[] = [];
+
 const computeTask: ShortForm<ComputeTask> = { // hot: per task
   op: "compute-task",
-  size: 13,
-  fits: ({ run_spec: spec, actor, span_id: span }) =>
-    isNative(spec) && spec[1] instanceof Uint8Array && spec[2].length <= REFERENCES_MAX && !actor &&
+  size: 12,
+  fits: ({ run_spec: spec, inputs, actor, span_id: span }) =>
+    inputs !== undefined && isNative(spec) && spec[1] instanceof Uint8Array &&
+    spec[2].length <= REFERENCES_MAX && !actor &&
     span === null,
   write(message, to) {
     const [hash, args, references] = message.run_spec as NativeSpec;
-    const takesNone = references.length === 0;
     to.value(message.key);
     to.value(message.run_id);
     to.value(message.priority);
     to.repeated(message.stimulus_id);
-    to.repeated(takesNone ? null : message.who_has);
-    to.repeated(takesNone ? null : message.nbytes);
+    to.repeated(message.inputs?.length === 0 ? null : message.inputs);
     to.repeated(hash);
     to.value(args);
-    to.repeated(takesNone ? null : references);
+    to.repeated(references.length === 0 ? null : references);
     to.repeated(message.inline_result === true);
     to.repeated(message.resource_restrictions);
     to.repeated(isEmpty(message.annotations) ? null : message.annotations);
@@ -44,9 +45,10 @@ const computeTask: ShortForm<ComputeTask> = { // hot: per task
     run_id: from.next(),
     priority: from.next(),
     stimulus_id: from.repeated(),
-    who_has: from.repeated() ?? EMPTY,
-    nbytes: from.repeated() ?? EMPTY,
-    run_spec: [from.repeated(), from.next(), from.repeated() ?? []],
+    who_has: EMPTY,
+    nbytes: EMPTY,
+    inputs: from.repeated() ?? NONE,
+    run_spec: [from.repeated(), from.next(), from.repeated() ?? NONE],
     inline_result: from.repeated(),
     resource_restrictions: from.repeated(),
     annotations: from.repeated() ?? EMPTY,
@@ -86,7 +88,7 @@ const taskFinished: ShortForm<TaskFinished> = { // hot: per task
     startstops: [{ action: "compute", start: from.next(), stop: from.next() }],
     stimulus_id: from.repeated(),
     result: from.next() ?? undefined,
-    metadata: {},
+    metadata: EMPTY,
   }),
 };
 

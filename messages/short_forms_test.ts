@@ -9,10 +9,10 @@ import {
 import { UNLIMITED } from "../protocol/message_limits.ts";
 import { SHORT_FORM, SHORT_FORM_VALUES } from "../protocol/short_forms.ts";
 import { serializeValue } from "../protocol/values.ts";
-import type { Address, FunctionHash, Key } from "./common.ts";
+import { type Address, type FunctionHash, type Key, MessageError } from "./common.ts";
 import { isLacking, type StreamTable } from "./operations.ts";
 import { CLIENT_REPORTS, type KeyInMemory } from "./scheduler_client.ts";
-import { type ComputeTask, WORKER_COMMANDS } from "./scheduler_worker.ts";
+import { type ComputeTask, inputsOf, WORKER_COMMANDS } from "./scheduler_worker.ts";
 import { SHORT_FORMS } from "./short_forms.ts";
 import { type ReleaseWorkerData, type TaskFinished, WORKER_STREAM } from "./worker_scheduler.ts";
 
@@ -34,6 +34,7 @@ const task: ComputeTask = {
   actor: false,
   annotations: {},
   span_id: null,
+  inputs: [],
   inline_result: true,
 };
 const finished: TaskFinished = {
@@ -58,8 +59,7 @@ const SHORT = [
   task,
   {
     ...task,
-    who_has: { a: [PEER] },
-    nbytes: { a: 8 },
+    inputs: [["a", 8, [PEER]], [KEY, -1, []]],
     run_spec: ["ab", Uint8Array.of(0x90), [["a", 0, "rows"]]],
     resource_restrictions: { gpu: 1 },
     annotations: { timeout: 3 },
@@ -73,6 +73,7 @@ const SHORT = [
 ];
 /** Messages with more than their short form can hold. */
 const LONG = [
+  { ...task, inputs: undefined, who_has: { a: [PEER] }, nbytes: { a: 8 } },
   { ...task, actor: true },
   { ...task, span_id: "span" },
   { ...task, run_spec: ["ab", Uint8Array.of(0x90), Array.from({ length: 51 }, (_, i) => [`k${i}`, 0])] },
@@ -108,6 +109,27 @@ Deno.test("Messages mean the same in their short form, and are less than half as
   const nbytes = (forms?: typeof SHORT_FORMS) =>
     encodeMessage([task, finished, report], { forms })[0]?.length ?? 0;
   assert(nbytes(SHORT_FORMS) < nbytes() / 2);
+});
+
+Deno.test("The inputs of a task are the same as a list and in Dask's maps, with canonical keys", () => {
+  const inputs = [[KEY, 8, [PEER]], ["b", -1, []]];
+  const dasks = {
+    ...task,
+    inputs: undefined,
+    who_has: { [KEY]: [PEER], b: [] },
+    nbytes: { [KEY]: 8, b: "?" },
+  };
+  for (const message of [{ ...task, inputs }, dasks]) {
+    const [read] = decodeMessage(encodeMessage([message], { forms: SHORT_FORMS }), LIMITS) as unknown[];
+    assertEquals<unknown>(inputsOf(parsed(read) as ComputeTask), inputs);
+  }
+});
+
+Deno.test("A task whose inputs are not keys with sizes and holders is refused", () => {
+  const wrong = [7, null, [], [{}, 8, []], ["a", 0.5, []], ["a", -2, []], ["a", 8], ["a", 8, [7]]];
+  for (const inputs of ["a", {}, ...wrong.map((input) => [["b", 1, []], input])]) {
+    assertThrows(() => parsed({ ...task, inputs }), MessageError, 'field "inputs"');
+  }
 });
 
 Deno.test("A message is written without what the one before it had, too", () => {
@@ -147,8 +169,7 @@ Deno.test("Messages with more values than their readers allow in a short form ar
     {
       ...task,
       run_spec: ["ab", Uint8Array.of(0x90), names.map((name, i) => [name, i])],
-      who_has: Object.fromEntries(names.map((name) => [name, workers(20)])),
-      nbytes: Object.fromEntries(names.map((name) => [name, 8])),
+      inputs: names.map((name) => [name, 8, workers(20)]),
     },
     { ...report, workers: workers(SHORT_FORM_VALUES) },
     { ...task, annotations: { any: serializeValue([1]) } },

@@ -11,6 +11,7 @@
  * @module
  */
 
+import { Slab } from "../internal/slab.ts";
 import type { MessageLimits } from "./message_limits.ts";
 
 /** A peer's bytes are not a message, or exceed the limits. The link can't be used any more. */
@@ -50,6 +51,8 @@ const SHARD_SLACK_BYTES = 64;
 const HEAD_BYTES = 16;
 /** What empty frames are a part of, so that none has a buffer of its own. */
 const NOTHING = new Uint8Array(1);
+/** Memory for small messages, which are dropped when they are written. */
+const slab = new Slab(16 * 1024);
 
 /**
  * Returns the chunks to write, in order. Small frames are merged; frames of 64 KiB and more are not copied.
@@ -65,8 +68,8 @@ export function encodeFrames(frames: readonly Uint8Array[]): Uint8Array[] { // h
     if (size >= BIG_FRAME_BYTES) break;
     merged += size;
   }
-  const head = new Uint8Array(merged);
-  writeHead(new DataView(head.buffer), frames);
+  const head = slab.allocate(merged);
+  writeHead(head, frames);
   for (let j = 0; j < i; j++) {
     const frame = frames[j] as Uint8Array;
     head.set(frame, at);
@@ -108,27 +111,27 @@ function mergeSmall(frames: readonly Uint8Array[], start: number, chunks: Uint8A
  * Writes the head. The first bulk read ends before the second big buffer, so that a Python peer can free each
  * buffer separately; shards of one buffer stay together (`distributed/comm/tcp.py`, `_add_frames_header`).
  */
-function writeHead(view: DataView, frames: readonly Uint8Array[]): void {
+function writeHead(head: Uint8Array, frames: readonly Uint8Array[]): void {
   let firstRead = 8 + 8 * frames.length;
   let big: ArrayBufferLike | undefined;
   let inFirst = true;
   for (let i = 0; i < frames.length; i++) {
     const frame = frames[i] as Uint8Array;
     const size = frame.byteLength;
-    setSize(view, HEAD_BYTES + 8 * i, size);
+    setSize(head, HEAD_BYTES + 8 * i, size);
     if (inFirst && size >= BIG_FRAME_BYTES) {
       if (big === undefined) big = frame.buffer;
       else if (big !== frame.buffer) inFirst = false;
     }
     if (inFirst) firstRead += size;
   }
-  setSize(view, 0, firstRead);
-  setSize(view, 8, frames.length);
+  setSize(head, 0, firstRead);
+  setSize(head, 8, frames.length);
 }
 
-function setSize(view: DataView, at: number, size: number): void {
-  view.setUint32(at, size, true);
-  if (size >= 0x100000000) view.setUint32(at + 4, Math.floor(size / 0x100000000), true);
+/** Writes a size of 64 bit where all bytes are zero. */
+function setSize(head: Uint8Array, at: number, size: number): void {
+  for (let rest = size, i = at; rest > 0; rest = Math.floor(rest / 256)) head[i++] = rest;
 }
 
 /**
@@ -405,10 +408,9 @@ function size64(view: DataView, at: number): number {
 
 /** Same as {@linkcode size64}. For a few sizes that is quicker than to make a view. */
 function sizeIn(bytes: Uint8Array, at: number): number { // hot: per message
-  const half = (from: number) =>
-    ((bytes[from] as number) | (bytes[from + 1] as number) << 8 | (bytes[from + 2] as number) << 16 |
-      (bytes[from + 3] as number) << 24) >>> 0;
-  return half(at + 4) * 0x100000000 + half(at);
+  let size = 0;
+  for (let i = at + 7; i >= at; i--) size = size * 256 + (bytes[i] as number);
+  return size;
 }
 
 function allocate(bytes: number, memory = ownMemory): Uint8Array {

@@ -125,7 +125,7 @@ Deno.test("encodeFrames passes big frames on uncopied and merges small ones", ()
 Deno.test("encodeFrames ends the first read before the second big buffer, and not between parts of one", () => {
   const firstRead = (frames: readonly Uint8Array[]): bigint => {
     const chunk = encodeFrames(frames)[0] ?? new Uint8Array(8);
-    return new DataView(chunk.buffer).getBigUint64(0, true);
+    return new DataView(chunk.slice().buffer).getBigUint64(0, true);
   };
   const other = big.slice();
   assertEquals(firstRead([Uint8Array.of(1), big, other]), BigInt(8 + 24 + 1 + big.byteLength));
@@ -255,7 +255,7 @@ Deno.test("encodeFrames writes sizes of 64 bit, and no chunk of nothing", () => 
   assertEquals(none.map(({ byteLength }) => byteLength), [16 + 8 * 5, big.byteLength, big.byteLength]);
   assertEquals(encodeFrames([]), [head(0, [])]);
   const huge = Object.defineProperty(new Uint8Array(0), "byteLength", { value: 2 ** 33 + 5 });
-  const view = new DataView((encodeFrames([huge])[0] ?? new Uint8Array(24)).buffer);
+  const view = new DataView((encodeFrames([huge])[0] ?? new Uint8Array(24)).slice().buffer);
   assertEquals(view.getBigUint64(16, true), 2n ** 33n + 5n);
   assertEquals(view.getBigUint64(0, true), 2n ** 33n + 5n + 16n);
 });

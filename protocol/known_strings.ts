@@ -8,6 +8,9 @@
 /** Strings up to this length are kept. For longer ones `TextDecoder` is faster; see `msgpack_bench.ts`. */
 export const KNOWN_BYTES = 64;
 
+/** Bytes at the end of a string that count for its hash. Keys and addresses differ there. */
+const HASHED_BYTES = 12;
+
 const FIRST_SLOTS = 4096;
 /** 16 MB, if all strings are of the maximum length. */
 const MOST_SLOTS = 2 ** 17;
@@ -22,28 +25,30 @@ export class KnownStrings {
 
   /** Returns the ASCII string in `bytes`; undefined if other characters are in it. */
   read(bytes: Uint8Array, at: number, count: number): string | undefined { // hot: per string
-    const codes = this.#codes[count] ??= new Array<number>(count).fill(0);
     let hash = count;
-    let bits = 0;
-    for (let i = 0; i < count; i++) {
-      const byte = bytes[at + i] as number;
-      codes[i] = byte;
-      bits |= byte;
-      hash = (Math.imul(hash, 31) + byte) | 0;
+    for (let i = Math.max(count - HASHED_BYTES, 0); i < count; i++) {
+      hash = (Math.imul(hash, 31) + (bytes[at + i] as number)) | 0;
     }
-    if (bits >= 0x80) return undefined;
     const slots = this.#slots;
     const slot = (hash ^ (hash >>> 15)) & (slots.length - 1);
     const known = slots[slot] as string;
     if (known.length === count) {
       let i = 0;
-      while (i < count && known.charCodeAt(i) === codes[i]) i++;
+      while (i < count && known.charCodeAt(i) === bytes[at + i]) i++;
       if (i === count) return known;
     }
-    const text = String.fromCharCode.apply(null, codes);
+    const text = this.#make(bytes, at, count);
+    if (text === undefined) return undefined;
     slots[slot] = text;
     if (known !== "" && ++this.#replaced > slots.length) this.#grow();
     return text;
+  }
+
+  #make(bytes: Uint8Array, at: number, count: number): string | undefined { // hot: per new string
+    const codes = this.#codes[count] ??= new Array<number>(count).fill(0);
+    let bits = 0;
+    for (let i = 0; i < count; i++) bits |= codes[i] = bytes[at + i] as number;
+    return bits < 0x80 ? String.fromCharCode.apply(null, codes) : undefined;
   }
 
   /** Makes room for a peer with many keys. What was known is soon known again. */

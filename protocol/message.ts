@@ -5,6 +5,7 @@
  * @module
  */
 
+import { Slab } from "../internal/slab.ts";
 import type { Compression } from "./compression.ts";
 import { type DecodeLimits, Decoder, type PayloadSource } from "./msgpack_decode.ts";
 import { checkMessageSize, type MessageLimits } from "./message_limits.ts";
@@ -29,6 +30,8 @@ export interface EncodeOptions {
 
 const bodies = new Encoder(false, true);
 const headers = new Encoder(false);
+/** Memory for small bodies, which are dropped when they are written. */
+const slab = new Slab(16 * 1024);
 
 /**
  * Returns the frames of a message. Frames of payloads are not copied, so they must not change until the
@@ -49,7 +52,7 @@ export function encodeMessage(message: unknown, options?: EncodeOptions): Uint8A
   else bodies.value(message);
   const payloads = bodies.takePayloads();
   let { values } = bodies;
-  const frames: Uint8Array[] = [bodies.end()];
+  const frames: Uint8Array[] = [bodies.end(slab)];
   for (let i = 0; i < payloads.length; i++) {
     const payload = payloads[i] as Payload;
     const header = encodeHeader(payload.header, payload.frames.length);

@@ -91,12 +91,12 @@ const OPENED = Symbol("opened");
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const NO_BYTES = new Uint8Array(0);
-const NO_VIEW = new DataView(NO_BYTES.buffer);
 
 /** Reads one value at a time. Not re-entrant. */
 export class Decoder implements ValueReader {
   #bytes: Uint8Array = NO_BYTES;
-  #view: DataView = NO_VIEW;
+  /** A view of the bytes, once it was needed: to make one takes longer than to read a small value. */
+  #numbers: DataView | undefined = undefined;
   #at = 0;
   #depth = 0;
   #values = 0;
@@ -177,14 +177,19 @@ export class Decoder implements ValueReader {
 
   #read(bytes: Uint8Array): void {
     this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#numbers = undefined;
     this.#at = 0;
+  }
+
+  #view(): DataView {
+    const bytes = this.#bytes;
+    return this.#numbers ??= new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
 
   /** Keeps no large message in memory, and nothing that the next one, from another peer, could repeat. */
   #forget(): void {
     this.#bytes = NO_BYTES;
-    this.#view = NO_VIEW;
+    this.#numbers = undefined;
     this.#payloads = undefined;
     if (this.#lastFields.length > 0) this.#lastFields = this.#fields = [];
   }
@@ -329,9 +334,9 @@ export class Decoder implements ValueReader {
   #number(tag: number): number | bigint {
     switch (tag) {
       case 0xca:
-        return this.#view.getFloat32(this.#take(4));
+        return this.#view().getFloat32(this.#take(4));
       case 0xcb:
-        return this.#view.getFloat64(this.#take(8));
+        return this.#view().getFloat64(this.#take(8));
       case 0xcc:
         return this.#uint8();
       case 0xcd:
@@ -341,11 +346,11 @@ export class Decoder implements ValueReader {
       case 0xcf:
         return this.#wide(false);
       case 0xd0:
-        return this.#view.getInt8(this.#take(1));
+        return this.#view().getInt8(this.#take(1));
       case 0xd1:
-        return this.#view.getInt16(this.#take(2));
+        return this.#view().getInt16(this.#take(2));
       case 0xd2:
-        return this.#view.getInt32(this.#take(4));
+        return this.#view().getInt32(this.#take(4));
       case 0xd3:
         return this.#wide(true);
       default:
@@ -358,10 +363,10 @@ export class Decoder implements ValueReader {
 
   #wide(signed: boolean): number | bigint {
     const at = this.#take(8);
-    const high = signed ? this.#view.getInt32(at) : this.#view.getUint32(at);
-    const value = high * 0x100000000 + this.#view.getUint32(at + 4);
+    const high = signed ? this.#view().getInt32(at) : this.#view().getUint32(at);
+    const value = high * 0x100000000 + this.#view().getUint32(at + 4);
     if (Number.isSafeInteger(value)) return value;
-    return signed ? this.#view.getBigInt64(at) : this.#view.getBigUint64(at);
+    return signed ? this.#view().getBigInt64(at) : this.#view().getBigUint64(at);
   }
 
   #array(count: number): unknown[] {
@@ -450,12 +455,13 @@ export class Decoder implements ValueReader {
    */
   #openHeader({ index, pickled }: Placeholder): HeaderInProgress {
     const payloads = this.#payloads as PayloadSource;
-    const [bytes, view, at] = [this.#bytes, this.#view, this.#at];
+    const [bytes, at] = [this.#bytes, this.#at];
     this.#read(payloads.header(index));
     this.#payloads = undefined; // a header has none
     return new HeaderInProgress((header) => {
       this.#checkOver();
-      [this.#bytes, this.#view, this.#at] = [bytes, view, at];
+      this.#read(bytes);
+      this.#at = at;
       this.#payloads = payloads;
       return payloads.payload(index, header, pickled);
     });
@@ -524,15 +530,16 @@ export class Decoder implements ValueReader {
   }
 
   #uint8(): number {
-    return this.#view.getUint8(this.#take(1));
+    return this.#bytes[this.#take(1)] as number;
   }
 
   #uint16(): number {
-    return this.#view.getUint16(this.#take(2));
+    const at = this.#take(2);
+    return (this.#bytes[at] as number) << 8 | this.#bytes[at + 1] as number;
   }
 
   #uint32(): number {
-    return this.#view.getUint32(this.#take(4));
+    return this.#uint16() * 0x10000 + this.#uint16();
   }
 
   #truncated(): never {

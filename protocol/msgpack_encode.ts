@@ -6,6 +6,7 @@
 
 import { MARK_CODE, rawKey } from "./keys.ts";
 import { classNameOf } from "../internal/short_names.ts";
+import type { Slab } from "../internal/slab.ts";
 import { hasOnlyElements, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
 import {
   EnumMember,
@@ -121,12 +122,18 @@ export class Encoder implements ValueWriter {
     if (this.#payloads.length > 0) this.#payloads = [];
   }
 
-  /** Returns the bytes that were written since {@linkcode Encoder.begin}; the caller owns them. */
-  end(): Uint8Array<ArrayBuffer> {
+  /**
+   * Returns the bytes that were written since {@linkcode Encoder.begin}; the caller owns them.
+   *
+   * @param slab Has the memory for few bytes. Default: they get a buffer of their own.
+   */
+  end(slab?: Slab): Uint8Array<ArrayBuffer> {
     this.#forget();
     if (this.#lastFields.length > 0) this.#lastFields = this.#fields = [];
     const length = this.#length;
-    if (this.#bytes.length <= KEPT_BYTES) return this.#bytes.slice(0, length);
+    if (this.#bytes.length <= KEPT_BYTES) {
+      return slab?.copy(this.#bytes, length) ?? this.#bytes.slice(0, length);
+    }
     const written = this.#bytes.subarray(0, length);
     this.#allocate(INITIAL_BYTES);
     return written;
@@ -215,6 +222,7 @@ export class Encoder implements ValueWriter {
   }
 
   #object(value: object): void {
+    if (!this.#plain && value instanceof Uint8Array) return this.#binary(value); // hot: per task
     const prototype: unknown = Object.getPrototypeOf(value);
     if (this.#plain) {
       // Objects of another realm (node:vm) are plain, too.
@@ -224,7 +232,6 @@ export class Encoder implements ValueWriter {
       return this.#record(value);
     }
     if (prototype === Object.prototype || prototype === null) return this.#record(value);
-    if (value instanceof Uint8Array) return this.#binary(value);
     if (value instanceof Serialized) return this.#payload(value, "__Serialized__");
     if (value instanceof Pickled) return this.#payload(value, "__Pickled__");
     if (value instanceof Map) return this.#map(value);

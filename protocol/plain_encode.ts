@@ -4,10 +4,13 @@
  * @module
  */
 
+import { Slab } from "../internal/slab.ts";
 import { Encoder } from "./msgpack_encode.ts";
 import { NOT_PLAIN } from "./plain_data.ts";
 
 const plain = new Encoder(true);
+/** Its blocks are small, as arguments and results may be kept for long. */
+const slab = new Slab(1024);
 
 /**
  * Writes plain data that {@linkcode decodeMsgpack} decodes as the same value. Returns undefined if it is not
@@ -26,5 +29,5 @@ export function encodePlain(value: unknown, isOwn = false): Uint8Array<ArrayBuff
     if (error === NOT_PLAIN) return undefined;
     throw error;
   }
-  return plain.end();
+  return plain.end(slab);
 }

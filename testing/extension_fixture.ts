@@ -7,6 +7,7 @@
 
 import type { ClientReport } from "../messages/scheduler_client.ts";
 import type { Address, ClientId, Key, RawMessage } from "../messages/common.ts";
+import { inputsOf } from "../messages/scheduler_worker.ts";
 import type { CoordinationRequest } from "../messages/coordination.ts";
 import { parseClientStreamMessage } from "../messages/client_scheduler.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
@@ -68,6 +69,8 @@ export class ExtensionFixture {
       for (const command of commands) {
         const keys = "keys" in command
           ? command.keys
+          : command.op === "compute-task"
+          ? inputsOf(command).map(([key]) => key)
           : "who_has" in command
           ? Object.keys(command.who_has)
           : [];

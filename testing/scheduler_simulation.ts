@@ -10,7 +10,7 @@ import type { ClientStreamMessage, TaskRow } from "../messages/client_scheduler.
 import type { ClientReport } from "../messages/scheduler_client.ts";
 import type { Address, ClientId, FunctionHash, Key } from "../messages/common.ts";
 import { isNative } from "../messages/run_spec.ts";
-import type { ComputeTask, WorkerCommand } from "../messages/scheduler_worker.ts";
+import { type ComputeTask, inputsOf, type WorkerCommand } from "../messages/scheduler_worker.ts";
 import type { WorkerStreamMessage } from "../messages/worker_scheduler.ts";
 import { Serialized } from "../protocol/serialized.ts";
 import type { GraphAnnotations, UpdateGraph } from "../messages/client_scheduler.ts";
@@ -214,9 +214,9 @@ export class SimulatedWorker {
       return;
     }
     this.tasks.set(command.key, command);
-    for (const key in command.who_has) {
-      assert((command.who_has[key] ?? []).length > 0, `nobody has ${key}, which ${command.key} needs`);
-      this.whoHas.set(key as Key, command.who_has[key] ?? []);
+    for (const [key, , holders] of inputsOf(command)) {
+      assert(holders.length > 0, `nobody has ${key}, which ${command.key} needs`);
+      this.whoHas.set(key, holders);
     }
   }
 
@@ -232,7 +232,7 @@ export class SimulatedWorker {
     const tasks = [...this.tasks.values()];
     const task = tasks[which % Math.max(tasks.length, 1)];
     if (task === undefined) return false;
-    for (const key of Object.keys(task.who_has) as Key[]) {
+    for (const [key] of inputsOf(task)) {
       if (!this.data.has(key)) return this.#fetch(key);
     }
     if (outcome === "long-running") {

@@ -11,7 +11,7 @@ import { linkOptions } from "../comm/secure.ts";
 import { type Address, isRecord, type Key, type RawMessage } from "../messages/common.ts";
 import type { WorkerMetrics } from "../messages/facts.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import type { ComputeTask, SchedulerCommand } from "../messages/scheduler_worker.ts";
+import { type ComputeTask, inputsOf, type SchedulerCommand } from "../messages/scheduler_worker.ts";
 import { encodeError } from "../protocol/remote_error.ts";
 import { BatchedSend } from "../rpc/batched.ts";
 import { call } from "../rpc/call.ts";
@@ -204,8 +204,8 @@ class SimulatedWorker implements AsyncDisposable {
       const task = this.#waiting.shift() as ComputeTask;
       const costs = this.#options.taskOf(task.key);
       const start = Date.now() / 1000;
-      const fetched = Object.keys(task.who_has).filter((key) => !this.#results.has(key));
-      const bytes = fetched.reduce((sum, key) => sum + (task.nbytes[key] ?? 0), 0);
+      const fetched = inputsOf(task).filter(([key]) => !this.#results.has(key));
+      const bytes = fetched.reduce((sum, [, nbytes]) => sum + nbytes, 0);
       const begin = start + bytes / BANDWIDTH;
       const stop = begin + costs.seconds;
       const thread = this.#threads.shift() ?? 1;
@@ -213,8 +213,8 @@ class SimulatedWorker implements AsyncDisposable {
         this.#threads.push(thread);
         this.#busySeconds += costs.seconds;
         if (fetched.length > 0) {
-          for (const key of fetched) this.#results.set(key, task.nbytes[key] ?? 0);
-          this.#stream.send({ op: "add-keys", keys: fetched, stimulus_id: "fetched" });
+          for (const [key, nbytes] of fetched) this.#results.set(key, nbytes);
+          this.#stream.send({ op: "add-keys", keys: fetched.map(([key]) => key), stimulus_id: "fetched" });
         }
         const steps = [
           ...fetched.length > 0 ? [{ action: "transfer", start, stop: begin }] : [],

@@ -16,8 +16,8 @@ import type { ExecutionFailure, ExecutionSuccess } from "./executor/executor.ts"
 const PREFIXES_MAX = 160;
 /** Stands for the others. */
 const OTHERS = "(others)";
-/** Codes of digits. */
-const [ZERO, NINE] = [48, 57];
+/** A last word with a digit is no part of a key's prefix. Tokens and numbers are such words. */
+const DIGIT = /\d/g;
 
 /** Seconds of the tasks of a prefix. */
 interface Tally {
@@ -52,10 +52,8 @@ export class FineMetrics {
   }
 
   #tallyOf(key: Key): Tally { // hot: per task
-    // A number at the end is no part of the prefix; a word can be.
-    const last = key.charCodeAt(key.length - 1);
-    const isNumbered = last >= ZERO && last <= NINE;
-    const head = isNumbered ? key.slice(0, key.lastIndexOf("-") + 1) || key : key;
+    const lastWord = DIGIT.lastIndex = key.lastIndexOf("-") + 1;
+    const head = lastWord > 0 && DIGIT.test(key) ? key.slice(0, lastWord) : key;
     let tally = this.#byKey.get(head);
     if (tally === undefined) this.#byKey.set(head, tally = this.#tallyFor(keySplit(keyText(key))));
     return tally;

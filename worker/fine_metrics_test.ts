@@ -31,10 +31,10 @@ Deno.test("FineMetrics sums up by prefix what tasks did, since it was last asked
 
 Deno.test("FineMetrics tells keys apart that begin alike, or have no number", () => {
   const metrics = new FineMetrics();
-  const keys = ["load", "sum", "load-data", "load-model", "load-2", "load-3", "x1"];
+  const keys = ["load", "sum", "load-data", "load-model", "load-2", "load-3", "load-4f", "x1"];
   for (const key of keys) metrics.ran(ran(key));
   assertEquals(Object.fromEntries(metrics.take().map(([[, prefix = ""], sum]) => [prefix, sum])), {
-    "load": 3,
+    "load": 4,
     "sum": 1,
     "load-data": 1,
     "load-model": 1,

@@ -223,7 +223,7 @@ export class Performer {
           // The scheduler need not hear at once of a task whose worker goes on with the next one.
           this.#parts.send(
             instruction,
-            instruction.op === "task-finished" && state.isFollowed(instruction.key),
+            instruction.op === "task-finished" && state.goesOnAfter(instruction.key),
           );
       }
     }

@@ -24,6 +24,7 @@ export function practise(): void {
     run_id: 1,
     priority: [0, 1, 0],
     stimulus_id: "rehearsal",
+    inputs: [],
     who_has: {},
     nbytes: {},
     run_spec: ["rehearsal" as FunctionHash, BYTES, []],

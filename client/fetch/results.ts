@@ -210,7 +210,7 @@ export function areHere(states: readonly KeyState[], fetched: Fetched): boolean 
 /** Deserializes the fetched results of tasks. A result that is needed twice gives two separate values. */
 export function valuesOf(states: readonly KeyState[], fetched: Fetched): unknown[] {
   const lastUse = new Map<Serialized | undefined, number>();
-  for (let i = 0; i < states.length; i++) lastUse.set(fetched.get(states[i] as KeyState), i);
+  if (fetched.size > 0) states.forEach((state, i) => lastUse.set(fetched.get(state), i));
   return states.map((state, i) => {
     if (state.result !== undefined) return deserializeFrame(state.result);
     const serialized = fetched.get(state);

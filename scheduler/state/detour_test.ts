@@ -325,7 +325,7 @@ Deno.test("An input is not computed again where the task that needs it can't fet
   assertEquals([fixture.stateOf("x"), fixture.stateOf("y")], ["memory", "erred"]);
 });
 
-Deno.test("AtMostOne inputs are computed again, if possible for a worker that has a free thread", () => {
+Deno.test("Single inputs are computed again, if possible for a worker that has a free thread", () => {
   const cases = [[[], ["x"]], [[B], ["x", "w"]], [[C], ["x"]], [[B, C], ["x"]]] as const;
   for (const [busy, again] of cases) {
     const fixture = withResultOnA([D]);

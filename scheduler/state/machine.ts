@@ -4,7 +4,7 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import { hasSameBytes } from "../../internal/bytes.ts";
 import { Recommendations } from "../../internal/recommendations.ts";
 import { Story } from "../../internal/story.ts";
@@ -328,14 +328,14 @@ export class SchedulerMachine {
 
   /** Has extensions told when a task goes to another state. */
   watch(ts: TaskState): void {
-    assert(ts.state !== State.FORGOTTEN, () => `Task "${ts.key}" is watched after it was forgotten`);
+    assertTask(ts.state !== State.FORGOTTEN, ts, "is watched after it was forgotten");
     this.watched.set(ts, (this.watched.get(ts) ?? 0) + 1);
   }
 
   /** Ends one {@linkcode watch}. */
   unwatch(ts: TaskState): void {
     const count = this.watched.get(ts);
-    assert(count !== undefined, () => `Task "${ts.key}" is not watched`);
+    assertTask(count !== undefined, ts, "is not watched");
     if (count > 1) this.watched.set(ts, count - 1);
     else this.watched.delete(ts);
   }
@@ -411,7 +411,7 @@ export class SchedulerMachine {
     const ts = new TaskState(key, runSpec, pool, group, rank, this.sequence++, details);
     const count = this.tasks.size;
     this.tasks.set(key, ts);
-    assert(this.tasks.size > count, () => `Task "${key}" is made twice`);
+    assertTask(this.tasks.size > count, ts, "is made twice");
     if (this.awaitedKeys.size > 0 && this.awaitedKeys.delete(key)) this.appearedKeys.push(key);
     return ts;
   }

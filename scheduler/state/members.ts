@@ -16,47 +16,52 @@ export interface Members<T> extends Iterable<T> {
   values(): IteratorObject<T, undefined>;
 }
 
+/** Maximum number of members of a {@linkcode Few}. */
+const FEW = 8;
+
 /**
- * A set of one member, or of none, that never changes. It takes less memory than a `Set`, and tasks can have
+ * A set of few members that never changes. It takes less memory and time than a `Set`, and tasks can have
  * millions of them.
  */
-export class AtMostOne<T> implements Members<T> {
+export class Few<T> implements Members<T> {
   readonly list: readonly T[];
 
-  constructor(list: readonly [] | readonly [T]) {
+  constructor(list: readonly T[]) {
     this.list = list;
   }
 
-  /** Zero or one. */
+  /** Number of members. */
   get size(): number {
     return this.list.length;
   }
 
-  /** Whether it is this member. */
+  /** Whether it has this member. */
   has(member: T): boolean { // hot: per task
-    return this.list.length > 0 && this.list[0] === member;
+    const { list } = this;
+    for (let i = 0; i < list.length; i++) if (list[i] === member) return true;
+    return false;
   }
 
-  /** Yields the member. */
+  /** Yields the members. */
   values(): ArrayIterator<T> {
     return this.list.values();
   }
 
-  /** Yields the member. */
+  /** Yields the members. */
   [Symbol.iterator](): ArrayIterator<T> {
     return this.list.values();
   }
 }
 
-/** A set of several members. */
-class Several<T> extends Set<T> implements Members<T> {
+/** A set that has had more members than a {@linkcode Few} takes. */
+class Many<T> extends Set<T> implements Members<T> {
   get list(): readonly T[] {
     return [...this];
   }
 }
 
 /** The set without members. */
-export const NONE: Members<never> = new AtMostOne([]);
+export const NONE: Members<never> = new Few([]);
 
 /** A member that has a set of itself alone. */
 export interface Member<T> {
@@ -64,16 +69,23 @@ export interface Member<T> {
   readonly alone: Members<T>;
 }
 
-/** Returns the set with one more member. A set of one member is shared, and never changed. */
+/** Returns the set with one more member. Sets of few members may be shared, and are never changed. */
 export function withMember<T extends Member<T>>(set: Members<T>, member: T): Members<T> { // hot: per task
   if (set.size === 0) return member.alone;
-  if (set.size > 1) return (set as Several<T>).add(member);
-  return set.has(member) ? set : new Several(set.list).add(member);
+  if (set instanceof Many) return set.add(member);
+  if (set.has(member)) return set;
+  const { list } = set;
+  return list.length < FEW ? new Few(list.toSpliced(list.length, 0, member)) : new Many(list).add(member);
 }
 
 /** Returns the set without one of its members. */
 export function withoutMember<T extends Member<T>>(set: Members<T>, member: T): Members<T> { // hot: per task
   if (set.size === 1) return NONE;
-  (set as Several<T>).delete(member);
-  return set.size > 1 ? set : set.list[0]?.alone ?? NONE;
+  if (set instanceof Many && set.size > 2) {
+    set.delete(member);
+    return set;
+  }
+  const { list } = set;
+  const at = list.indexOf(member);
+  return list.length === 2 ? (list[1 - at] as T).alone : new Few(list.toSpliced(at, 1));
 }

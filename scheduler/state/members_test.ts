@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertStrictEquals } from "@std/assert";
-import { AtMostOne, type Members, NONE, withMember, withoutMember } from "./members.ts";
+import { Few, type Members, NONE, withMember, withoutMember } from "./members.ts";
 
 class One {
-  readonly alone: Members<One> = new AtMostOne([this]);
+  readonly alone: Members<One> = new Few([this]);
 }
 
 Deno.test("Members are those that were added and not removed, in the order in which they came", () => {
@@ -27,4 +27,27 @@ Deno.test("Members are those that were added and not removed, in the order in wh
   assertStrictEquals(set, c.alone);
   assertStrictEquals(withoutMember(set, c), NONE);
   assertEquals(a.alone.size, 1);
+});
+
+Deno.test("Members are those of a Set, also while they grow to many and shrink again", () => {
+  const all = Array.from({ length: 20 }, () => new One());
+  const model = new Set<One>();
+  let set: Members<One> = NONE;
+  const check = (): void => {
+    assertEquals(set.list.map((one) => all.indexOf(one)), [...model].map((one) => all.indexOf(one)));
+    assertEquals(all.map((one) => set.has(one)), all.map((one) => model.has(one)));
+  };
+  for (let most = 1; most <= all.length; most++) {
+    for (const one of [...all.slice(0, most), ...all.slice(0, most)]) {
+      set = withMember(set, one);
+      model.add(one);
+      check();
+    }
+    while (model.size > 0) {
+      const one = [...model][most % model.size] as One;
+      set = withoutMember(set, one);
+      model.delete(one);
+      check();
+    }
+  }
 });

@@ -31,8 +31,7 @@ Deno.test("SchedulerState tells a worker where the dependencies of a task are, a
   const { toWorker } = fixture.state.takeOutbox();
   const compute = toWorker.get(A)?.find((message) => message.op === "compute-task");
   assert(compute?.op === "compute-task", "z goes where the larger one is");
-  assertEquals(Object.entries(compute.who_has), [["x", [A]], ["__proto__", [B]]]);
-  assertEquals(Object.entries(compute.nbytes), [["x", 1000], ["__proto__", 9]]);
+  assertEquals<unknown>(compute.inputs, [["x", 1000, [A]], ["__proto__", 9, [B]]]);
 });
 
 function manyTasks(count: number): ReturnType<typeof updateGraph> {

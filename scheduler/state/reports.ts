@@ -6,18 +6,20 @@
 
 import { type Address, EMPTY, type Key } from "../../messages/common.ts";
 import type { Blame, ClientReport } from "../../messages/scheduler_client.ts";
-import type { ComputeTask } from "../../messages/scheduler_worker.ts";
-import { assert } from "../../internal/assert.ts";
+import type { ComputeTask, Input } from "../../messages/scheduler_worker.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import type { ClientState } from "./client_state.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import type { TaskFailure } from "./task_details.ts";
 import { State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
+const NO_INPUTS: readonly Input[] = [];
+
 /** Tells a worker to run a task. If the function is new to it, the body is sent first (`_task_to_msg`). */
 export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   const { runSpec } = ts;
-  assert(runSpec !== null, () => `Task "${ts.key}" is data, and is to run`);
+  assertTask(runSpec !== null, ts, "is data, and is to run");
   const isFollower = ts.processingOn === null; // sent ahead: it counts as waiting until its input is there
   assert(
     isFollower ? m.followers.get(ts) === ws : ts.processingOn === ws,
@@ -26,42 +28,47 @@ export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): v
   assert(m.runId >= ts.runId, "A task had a later run than any task");
   m.extensions.taskPlaced(m, ts, ws);
   ts.runId = ++m.runId;
-  let whoHas: Readonly<Record<string, readonly Address[]>> = EMPTY;
-  let nbytes: Readonly<Record<string, number>> = EMPTY;
-  if (ts.dependencies.size > 0) {
-    // Without a prototype, because a key can have any name.
-    const byKey: Record<string, readonly Address[]> = Object.create(null);
-    const sizes: Record<string, number> = Object.create(null);
-    for (const dts of ts.dependencies.list) {
-      assert(dts.whoHas.size > 0 || isFollower, "A task is sent before its inputs are there");
-      if (dts.whoHas.size === 0) byKey[dts.key] = ws.addresses; // it is being made there
-      else byKey[dts.key] = m.reach.isWhole(m.now) ? holders(dts) : m.reach.holders(ws, dts);
-      sizes[dts.key] = dts.nbytes;
-    }
-    whoHas = byKey;
-    nbytes = sizes;
-  }
-  const isPython = ws.pool.runtime === "python";
-  const command: ComputeTask & { inline_result?: boolean; attempt?: number } = {
+  const inputs = ts.dependencies.size === 0 ? NO_INPUTS : inputsFor(m, ts, ws);
+  const command: ComputeTask = {
     op: "compute-task",
     key: ts.key,
     run_id: ts.runId,
     priority: ts.priority,
-    // Python's workers are used to a name of its own for this cause.
-    stimulus_id: isPython ? `compute-task-${m.now}` : m.stimulusId,
-    who_has: whoHas,
-    nbytes,
+    stimulus_id: m.stimulusId,
+    who_has: EMPTY,
+    nbytes: EMPTY,
     run_spec: runSpec,
     resource_restrictions: ts.resources,
     actor: ts.isActor,
     annotations: ts.annotations,
     span_id: ts.group.span?.id ?? null,
+    inputs,
+    inline_result: ts.whoWants.size > 0,
   };
-  if (!isPython) { // a Python worker ends at a field that it does not know
-    command.inline_result = ts.whoWants.size > 0;
-    if (ts.failures > 0) command.attempt = ts.failures + 1;
+  if (ws.pool.runtime === "python") m.outbox.tellWorker(ws, forPython(command, m.now));
+  else m.outbox.tellWorker(ws, ts.failures > 0 ? { ...command, attempt: ts.failures + 1 } : command);
+}
+
+function inputsFor(m: SchedulerMachine, ts: TaskState, ws: WorkerState): Input[] { // hot: per task
+  const isWhole = m.reach.isWhole(m.now);
+  return ts.dependencies.list.map((dts) => {
+    if (dts.whoHas.size > 0) return [dts.key, dts.nbytes, isWhole ? holders(dts) : m.reach.holders(ws, dts)];
+    assert(ts.processingOn === null, "A task is sent before its inputs are there, and not ahead");
+    return [dts.key, dts.nbytes, ws.addresses]; // it is being made there
+  });
+}
+
+/** Returns a task with Dask's fields alone: a Python worker ends at a field that it does not know. */
+function forPython({ inputs = NO_INPUTS, inline_result: _, ...task }: ComputeTask, now: number): ComputeTask {
+  // Without a prototype, because a key can have any name.
+  const whoHas: Record<string, readonly Address[]> = Object.create(null);
+  const sizes: Record<string, number> = Object.create(null);
+  for (const [key, nbytes, holders] of inputs) {
+    whoHas[key] = holders;
+    sizes[key] = nbytes;
   }
-  m.outbox.tellWorker(ws, command);
+  // Python's workers are used to a name of its own for this cause.
+  return { ...task, stimulus_id: `compute-task-${now}`, who_has: whoHas, nbytes: sizes };
 }
 
 /** Returns the addresses of the workers that hold the result. */
@@ -79,7 +86,7 @@ export function tellWanters(m: SchedulerMachine, ts: TaskState, report: ClientRe
 
 /** Returns the report that a task failed (`task-erred`). */
 export function erredReport(ts: TaskState): ClientReport {
-  assert(ts.failure !== null, () => `Task "${ts.key}" is erred, and has no failure`);
+  assertTask(ts.failure !== null, ts, "is erred, and has no failure");
   const { exception, traceback, worker = null, attempt = 1 } = ts.failure;
   const blame: Blame = { path: pathFromCulprit(ts, ts.failure), worker, attempt };
   return { op: "task-erred", key: ts.key, exception, traceback, blame };

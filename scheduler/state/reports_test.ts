@@ -14,16 +14,15 @@ Deno.test("A worker is told all that it needs to run a task, and at which attemp
     [{ op: "client-messages", client: ALICE, messages: [graph] }],
     5000,
   );
-  const who_has = Object.assign(Object.create(null), { x: [A] });
-  const nbytes = Object.assign(Object.create(null), { x: 100 });
   const task = {
     op: "compute-task",
     key: "y" as Key,
     run_id: 2,
     priority: [-4, 2, 0],
     stimulus_id: "update-graph-2",
-    who_has,
-    nbytes,
+    who_has: {},
+    nbytes: {},
+    inputs: [["x" as Key, 100, [A]]],
     run_spec: ["g" as never, new Uint8Array(), [["x" as Key, 0]]],
     resource_restrictions: null,
     actor: false,

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, AssertionError } from "../../internal/assert.ts";
 import { NO_STATE } from "../../internal/recommendations.ts";
 import { InvalidTransition, TRANSITION } from "../../internal/story.ts";
 import { TransitionTable } from "../../internal/transition_table.ts";
@@ -100,13 +100,13 @@ function noteTransition(
   depth: number,
 ): void { // hot: per transition
   m.transitionCounter++;
-  assert(
-    m.transitionCounterMax === 0 || m.transitionCounter < m.transitionCounterMax,
-    () =>
+  if (m.transitionCounterMax > 0 && m.transitionCounter >= m.transitionCounterMax) {
+    throw new AssertionError(
       `This scheduler made ${m.transitionCounterMax} transitions, which is all that it may make ` +
-      `(distributed.scheduler.transition-counter-max). If that is not many for its tasks, it runs in a circle. ` +
-      `The last was of "${ts.key}":\n${m.story.text(ts.key)}`,
-  );
+        `(distributed.scheduler.transition-counter-max). If that is not many for its tasks, it runs in a circle. ` +
+        `The last was of "${ts.key}":\n${m.story.text(ts.key)}`,
+    );
+  }
   const { story, stimulusId, now, recommendations } = m;
   story.add(ts.key, start, recommended, ts.state, stimulusId, now, TRANSITION, depth, recommendations.depth);
   if (m.validate) m.touched.add(ts);

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import { ActorLost } from "./errors.ts";
 import { takeBack, takeBackFollowers } from "./followers.ts";
 import { reasonOfLoss } from "./losses.ts";
@@ -141,7 +141,7 @@ function hasErredDependency(ts: TaskState): boolean {
  */
 export function releasedErred(m: SchedulerMachine, ts: TaskState): void {
   ts.failure ??= failureOfDependency(ts);
-  assert(ts.failure !== null, () => `Task "${ts.key}" fails, and nothing is to blame`);
+  assertTask(ts.failure !== null, ts, "fails, and nothing is to blame");
   assert(ts.whoHas.size === 0, "A task fails, and has a result");
   ts.setState(State.ERRED);
   m.failures.add(ts);
@@ -172,7 +172,7 @@ export function processingErred(m: SchedulerMachine, ts: TaskState): void {
   const ws = exitProcessing(m, ts);
   if (ws !== null && ts.failure === null) m.outbox.freeKey(ws, ts.key, m.stimulusId);
   ts.failure ??= failureOfDependency(ts);
-  assert(ts.failure !== null, () => `Task "${ts.key}" fails, and nothing is to blame`);
+  assertTask(ts.failure !== null, ts, "fails, and nothing is to blame");
   assert(ts.whoHas.size === 0, "A task fails on its worker, and has a result");
   ts.setState(State.ERRED);
   m.failures.add(ts);
@@ -205,9 +205,10 @@ export function erredReleased(m: SchedulerMachine, ts: TaskState): void {
 
 /** Forgets a task, the dependents that lose an input, and the dependencies that are no longer needed. */
 export function forget(m: SchedulerMachine, ts: TaskState): void {
-  assert(
+  assertTask(
     ts.isData || ts.hasLostDependencies || (!ts.needed && ts.dependents.size === 0),
-    () => `Task "${ts.key}" is to be forgotten, and is needed`,
+    ts,
+    "is to be forgotten, and is needed",
   );
   assert(ts.processingOn === null, "A task is forgotten while a worker has it");
   assert(ts.heapIndex === -1, "A task is forgotten while it is in a queue");
@@ -242,7 +243,7 @@ function removeTask(m: SchedulerMachine, ts: TaskState): void {
     m.outbox.cancelKey(cs, ts.key, reasonOfLoss(ts));
   }
   ts.clearWanters();
-  assert(m.tasks.delete(ts.key), () => `Task "${ts.key}" is forgotten twice`);
+  assertTask(m.tasks.delete(ts.key), ts, "is forgotten twice");
   if (m.pauses.size > 0) m.pauses.remove(ts);
   const { group } = ts;
   if (group.taskCount > 0) return;

@@ -6,7 +6,7 @@
 
 import type { TaskFinished } from "../../messages/worker_scheduler.ts";
 import type { KeyInMemory } from "../../messages/scheduler_client.ts";
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import { InputsTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { computeAgain, findDetour } from "./detour.ts";
@@ -81,7 +81,7 @@ function takesDetour(m: SchedulerMachine, ts: TaskState): boolean { // hot: per 
     return true;
   }
   const ws = "workers" in detour ? decideWorker(m, ts, detour.workers) : detour.worker;
-  assert(ws !== null, () => `Task "${ts.key}" can run, and there is no worker for it`);
+  assertTask(ws !== null, ts, "can run, and there is no worker for it");
   if (ts.state === State.QUEUED) assert(poolOf(ts).queued.remove(ts), "A queued task is not in the queue");
   else if (ts.state === State.NO_WORKER) {
     assert(poolOf(ts).unrunnable.delete(ts), "A task without a worker is not among those");
@@ -121,9 +121,9 @@ export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void
 /** Registers the result of a task (`_transition_processing_memory`, `_add_to_memory`). */
 export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: TaskFinished | null): void {
   const ws = ts.processingOn;
-  assert(ws !== null, () => `Task "${ts.key}" has a result, and no worker that made it`);
-  assert(finished !== null, () => `Task "${ts.key}" has a result of which nothing is known`);
-  assert(ts.runId === finished.run_id, () => `Task "${ts.key}" gets the result of another run`);
+  assertTask(ws !== null, ts, "has a result, and no worker that made it");
+  assertTask(finished !== null, ts, "has a result of which nothing is known");
+  assertTask(ts.runId === finished.run_id, ts, "gets the result of another run");
   const { prefix } = ts.group;
   for (const { action, start, stop } of finished.startstops) {
     if (action !== "compute") continue;

@@ -7,6 +7,7 @@
 
 import { assert, assertEquals } from "@std/assert";
 import type { Address, ClientId, FunctionHash, Key, WorkerStatus } from "../../messages/common.ts";
+import { type ComputeTask, inputsOf } from "../../messages/scheduler_worker.ts";
 import {
   type GraphAnnotations,
   parseClientStreamMessage,
@@ -356,8 +357,11 @@ function comparable(to: string, message: Json, runtime: Runtime): string[] {
         key: message["key"],
         run_id: message["run_id"],
         priority: untag(message["priority"]),
-        who_has: untag(message["who_has"]),
-        nbytes: untag(message["nbytes"]),
+        inputs: inputsOf({
+          inputs: message["inputs"],
+          who_has: untag(message["who_has"]),
+          nbytes: untag(message["nbytes"]),
+        } as ComputeTask).toSorted(([a], [b]) => a < b ? -1 : 1),
         workers: (message["annotations"] as Json)["workers"],
         // A worker of Python ends at a field that it does not know.
         ...runtime === "python" && {

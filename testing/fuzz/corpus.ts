@@ -233,6 +233,15 @@ function ownMessages(): unknown[] {
       annotations: {},
       span_id: null,
       ...stimulus,
+    }, {
+      op: "compute-task",
+      key: "inc-2",
+      run_id: 2,
+      priority: [0, 1, 3],
+      inputs: [["inc-0", 8, ["tcp://127.0.0.1:1"]]],
+      run_spec: ["aa", args, [["inc-0", 0]]],
+      annotations: {},
+      ...stimulus,
     }],
     [{ op: "register-functions", functions: { aa: new Uint8Array([1]) } }, {
       op: "free-functions",

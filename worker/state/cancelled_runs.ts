@@ -6,9 +6,9 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import type { WorkerMachine } from "./machine.ts";
-import { assertTask, type TaskState } from "./task_state.ts";
+import type { TaskState } from "./task_state.ts";
 import { beginTimedRun } from "./timed_runs.ts";
 
 /**

@@ -6,9 +6,9 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import { urgencyOf, type WorkerMachine } from "./machine.ts";
-import { assertTask, State, type TaskState } from "./task_state.ts";
+import { State, type TaskState } from "./task_state.ts";
 import { transition } from "./transitions.ts";
 
 /** Hands out tasks by priority while there are free slots. */

@@ -5,11 +5,11 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import { cancelledRunsDeadline, endCancelledRuns } from "./cancelled_runs.ts";
 import type { WorkerMachine } from "./machine.ts";
-import { assertTask, State } from "./task_state.ts";
+import { State } from "./task_state.ts";
 import { endTimedRuns, timedRunsDeadline } from "./timed_runs.ts";
 
 /** Seconds before a busy peer is asked again (`distributed/worker.py`, `retry_busy_worker_later`). */

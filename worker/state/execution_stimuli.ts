@@ -5,7 +5,7 @@
  * @module
  */
 
-import { AssertionError } from "../../internal/assert.ts";
+import { AssertionError, assertTask } from "../../internal/assert.ts";
 import type { Key } from "../../messages/common.ts";
 import type { WorkerMachine } from "./machine.ts";
 import type {
@@ -16,7 +16,7 @@ import type {
   Secede,
   ThreadsChanged,
 } from "./stimulus.ts";
-import { assertTask, State, type TaskState } from "./task_state.ts";
+import { State, type TaskState } from "./task_state.ts";
 
 /** A task has ended: `seconds` after it began, if that is known. */
 function executionDone(m: WorkerMachine, ts: TaskState, seconds: number | undefined): void { // hot: per task

@@ -126,10 +126,23 @@ Deno.test("FeedAhead feeds threads with 5 ms of work, less at once after a long 
     for (const seconds of durations) ahead.add(seconds);
     return ahead.slots;
   };
-  assertEquals([ahead.slots, slots(0.001), slots(0.0049), slots(0.006)], [2, 10, 8, 2]);
-  assertEquals([slots(0.001), slots(...new Array(40).fill(0.001))], [2, 6]);
+  assertEquals([ahead.slots, slots(0.001), slots(0.0049), slots(0.006)], [2, 10, 8, 4]);
+  assertEquals([slots(0.001), slots(...new Array(40).fill(0.001))], [4, 6]);
   assertEquals(slots(...new Array(500).fill(0)), 2 * 256);
   ahead.setThreads(1);
   assertEquals(ahead.slots, 256);
+  assertEquals([slots(0.049), slots(0.05)], [2, 1]);
   for (const none of [0, -1]) assertThrows(() => new FeedAhead(none), AssertionError, "at least one thread");
+});
+
+Deno.test("A worker goes on after a task if another takes its result, or if it has work for a while", () => {
+  const goesOn = (seconds: number, ...waiting: ReturnType<typeof compute>[]): boolean => {
+    const state = make();
+    feed(state, compute("x"), ...waiting, succeeded("x", { start: 0, stop: seconds }));
+    return state.goesOnAfter("x" as Key);
+  };
+  const others = (count: number) => Array.from({ length: count }, (_, i) => compute(`other-${i}`));
+  assertEquals([goesOn(0.001), goesOn(0.001, compute("y", { x: [HERE] }))], [false, true]);
+  assertEquals([goesOn(0.001, ...others(20)), goesOn(0.001, ...others(30))], [false, true]);
+  assertEquals([goesOn(1, ...others(1)), goesOn(1, ...others(2))], [false, true]);
 });

@@ -3,8 +3,8 @@
  *
  * A thread that has one task at a time waits for the main thread between two of them; for tasks of
  * microseconds that is most of the time. So threads are fed ahead with about {@linkcode AHEAD_SECONDS} of
- * work. What has not begun can be taken back, so a task that is cancelled or outranked loses that much at
- * most.
+ * work, or with one more task. What has not begun can be taken back, so a task that is cancelled or outranked
+ * loses that much at most.
  *
  * @module
  */
@@ -13,6 +13,11 @@ import { assert } from "../../internal/assert.ts";
 
 /** Seconds of work in a thread's queue. */
 const AHEAD_SECONDS = 0.005;
+/**
+ * Tasks up to so many seconds have the next one waiting behind them. For longer ones it does not matter that
+ * the thread waits a millisecond.
+ */
+const NEXT_SECONDS = 0.05;
 /** Maximum number of tasks in a thread's queue. */
 const AHEAD_MAX = 256;
 /** Weight of the newest duration in the mean. */
@@ -42,6 +47,11 @@ export class FeedAhead {
     return this.#nthreads * this.#perThread;
   }
 
+  /** Seconds that the threads would need for `count` tasks; 0 while nothing is known of them. */
+  secondsFor(count: number): number { // hot: per batch
+    return this.#mean === Infinity ? 0 : count * this.#mean / this.atOnce;
+  }
+
   /** Sets the number of threads. */
   setThreads(nthreads: number): void {
     assert(nthreads >= 1, () => `A worker needs at least one thread, got ${nthreads}`);
@@ -56,7 +66,7 @@ export class FeedAhead {
     assert(!Number.isNaN(seconds), "A task took no time that is a number");
     if (!Number.isFinite(this.#mean) || seconds >= AHEAD_SECONDS) this.#mean = Math.max(seconds, 1e-6);
     else this.#mean += WEIGHT * (Math.max(seconds, 1e-6) - this.#mean);
-    const ahead = Math.floor(AHEAD_SECONDS / this.#mean);
+    const ahead = Math.max(Math.floor(AHEAD_SECONDS / this.#mean), this.#mean < NEXT_SECONDS ? 2 : 0);
     this.slots = this.#nthreads * Math.max(this.#perThread, Math.min(AHEAD_MAX, ahead));
     assert(this.slots >= this.#nthreads, "Threads are left without tasks");
   }

@@ -5,12 +5,12 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import { hostOf } from "../../messages/address.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import type { WorkerMachine } from "./machine.ts";
 import { TaskHeap } from "./task_heap.ts";
-import { assertTask, State, type TaskState } from "./task_state.ts";
+import { State, type TaskState } from "./task_state.ts";
 import { transition } from "./transitions.ts";
 
 // Below this many bytes under way the number of requests is not limited (Dask:

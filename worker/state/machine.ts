@@ -5,7 +5,7 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import { Heap } from "../../internal/heap.ts";
 import { TextMap } from "../../internal/text_map.ts";
 import type { Address, Key, Priority } from "../../messages/common.ts";
@@ -17,15 +17,7 @@ import { FeedAhead } from "./feed_ahead.ts";
 import { LargeInputs } from "./large_inputs.ts";
 import type { Instruction } from "./instruction.ts";
 import { isBefore, TaskHeap } from "./task_heap.ts";
-import {
-  assertTask,
-  NO_GENERATION,
-  type Payload,
-  State,
-  STATE_NAMES,
-  type StateName,
-  TaskState,
-} from "./task_state.ts";
+import { NO_GENERATION, type Payload, State, STATE_NAMES, type StateName, TaskState } from "./task_state.ts";
 
 /** Options of a worker's state machine. */
 export interface WorkerStateOptions {

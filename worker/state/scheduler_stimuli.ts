@@ -7,14 +7,15 @@
 
 import { assert } from "../../internal/assert.ts";
 import { type Address, isSize, type Key } from "../../messages/common.ts";
-import type {
-  AcquireReplicas,
-  CancelCompute,
-  ComputeTask,
-  FreeKeys,
-  RecallTasks,
-  RemoveReplicas,
-  StealRequest,
+import {
+  type AcquireReplicas,
+  type CancelCompute,
+  type ComputeTask,
+  type FreeKeys,
+  inputsOf,
+  type RecallTasks,
+  type RemoveReplicas,
+  type StealRequest,
 } from "../../messages/scheduler_worker.ts";
 import { permissionsFrom } from "../../messages/permissions.ts";
 import type { WorkerMachine } from "./machine.ts";
@@ -68,12 +69,11 @@ export function computeTask(m: WorkerMachine, stimulus: ComputeTask): void { // 
   ts.generation = generation;
   // A task that still runs must give back the resources that it took.
   if (!ts.holdsResources) ts.resources = restrictionsOf(stimulus);
-  for (const name in stimulus.who_has) {
-    const nbytes = stimulus.nbytes[name];
-    const dependency = m.ensureTask(name as Key, stimulus.priority, generation);
-    if (dependency.state !== State.MEMORY) dependency.nbytes = isSize(nbytes) ? nbytes : -1;
+  for (const input of inputsOf(stimulus)) {
+    const dependency = m.ensureTask(input[0], stimulus.priority, generation);
+    if (dependency.state !== State.MEMORY) dependency.nbytes = input[1];
     ts.addDependency(dependency);
-    m.updateHolders(dependency, stimulus.who_has[name] as readonly Address[]);
+    m.updateHolders(dependency, input[2]);
   }
   m.recommend(ts, State.WAITING);
 }

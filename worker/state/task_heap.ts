@@ -5,10 +5,10 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import { Heap, type HeapItem } from "../../internal/heap.ts";
 import type { Priority } from "../../messages/common.ts";
-import { assertTask, type TaskState } from "./task_state.ts";
+import type { TaskState } from "./task_state.ts";
 
 /** An item with a priority. */
 export interface Prioritized {

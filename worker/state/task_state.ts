@@ -5,7 +5,7 @@
  * @module
  */
 
-import { assert, AssertionError } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import type { HeapItem } from "../../internal/heap.ts";
 import { type Address, EMPTY, type Key, type Priority } from "../../messages/common.ts";
 import type { Permissions } from "../../messages/permissions.ts";
@@ -266,14 +266,4 @@ function withTask(tasks: ReadonlySet<TaskState>, task: TaskState): ReadonlySet<T
   if (tasks === NO_TASKS) return new Set([task]);
   (tasks as Set<TaskState>).add(task);
   return tasks;
-}
-
-/**
- * As `assert`, of a task: the message is put together only if it is needed, and costs no closure.
- *
- * @throws {AssertionError} If `condition` does not hold.
- */
-// hot: per task
-export function assertTask(condition: unknown, ts: TaskState, what: string): asserts condition {
-  if (!condition) throw new AssertionError(`Task "${ts.key}" ${what}`);
 }

@@ -7,12 +7,12 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import { parseTimedelta } from "../../internal/units.ts";
 import type { ComputeTask } from "../../messages/scheduler_worker.ts";
 import type { WorkerMachine } from "./machine.ts";
 import type { ExecutionAge } from "./stimulus.ts";
-import { assertTask, type TaskState } from "./task_state.ts";
+import type { TaskState } from "./task_state.ts";
 
 /** A run with a time-out. */
 export interface TimedRun {

@@ -6,11 +6,11 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import { InvalidTransition } from "../../internal/story.ts";
 import { TransitionTable } from "../../internal/transition_table.ts";
 import type { WorkerMachine } from "./machine.ts";
-import { assertTask, type Payload, State, STATE_NAMES, stateName, type TaskState } from "./task_state.ts";
+import { type Payload, State, STATE_NAMES, stateName, type TaskState } from "./task_state.ts";
 import {
   cancelledFetch,
   cancelledReleased,

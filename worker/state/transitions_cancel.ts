@@ -5,9 +5,10 @@
  * @module
  */
 
+import { assertTask } from "../../internal/assert.ts";
 import { resumeCancelledRun } from "./cancelled_runs.ts";
 import type { WorkerMachine } from "./machine.ts";
-import { assertTask, type Payload, State, type TaskState } from "./task_state.ts";
+import { type Payload, State, type TaskState } from "./task_state.ts";
 import { sendLongRunning, sendTaskFinished, toMemory } from "./transitions_execute.ts";
 import { sendAddKeys } from "./transitions_gather.ts";
 import { toCancelled, toReleased } from "./transitions_release.ts";

@@ -5,11 +5,12 @@
  * @module
  */
 
+import { assertTask } from "../../internal/assert.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Reschedule, TaskFinished } from "../../messages/worker_scheduler.ts";
 import { beginCancelledRun } from "./cancelled_runs.ts";
 import type { WorkerMachine } from "./machine.ts";
-import { assertTask, type Payload, State, type TaskState } from "./task_state.ts";
+import { type Payload, State, type TaskState } from "./task_state.ts";
 import { beginTimedRun } from "./timed_runs.ts";
 import { isEnding, toCancelled, toReleased } from "./transitions_release.ts";
 

@@ -5,9 +5,9 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import type { WorkerMachine } from "./machine.ts";
-import { assertTask, State, type TaskState } from "./task_state.ts";
+import { State, type TaskState } from "./task_state.ts";
 import { releasedWaiting, toMemory } from "./transitions_execute.ts";
 import { toCancelled } from "./transitions_release.ts";
 

@@ -5,9 +5,9 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import type { WorkerMachine } from "./machine.ts";
-import { assertTask, State, type TaskState } from "./task_state.ts";
+import { State, type TaskState } from "./task_state.ts";
 
 /**
  * Whether the current stimulus has an outcome of the task that was not handled yet. It has to be handled

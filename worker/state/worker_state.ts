@@ -36,6 +36,9 @@ import { validateMachine } from "./validate.ts";
 
 export type { WorkerStateOptions, WorkerStateSnapshot };
 
+/** Seconds of ready tasks with which a worker stays busy, though its scheduler hears late of an end. */
+const BACKLOG_SECONDS = 0.02;
+
 /** Tasks and decisions of one worker. */
 export class WorkerState {
   readonly #machine: WorkerMachine;
@@ -102,8 +105,10 @@ export class WorkerState {
     return this.#machine.transferIncomingCountTotal;
   }
 
-  /** Whether a task that takes this result is here, and is to run next or soon. */
-  isFollowed(key: Key): boolean { // hot: per task
+  /** Whether the worker has enough to do after a task: one that takes its result, or many others. */
+  goesOnAfter(key: Key): boolean { // hot: per task
+    const { feedAhead, ready } = this.#machine;
+    if (ready.size >= feedAhead.slots && feedAhead.secondsFor(ready.size) > BACKLOG_SECONDS) return true;
     for (const ts of this.#machine.tasks.get(key)?.dependents ?? []) if (ts.isProcessing()) return true;
     return false;
   }

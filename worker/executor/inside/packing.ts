@@ -17,6 +17,7 @@ import type { LineLevel } from "../executor.ts";
 import type { LinkMessage } from "../links.ts";
 import type { TaskRules } from "./task_rules.ts";
 import { sharedMemory } from "../../../internal/shared_memory.ts";
+import { Slab } from "../../../internal/slab.ts";
 import { Serialized, type SerializedHeader } from "../../../protocol/serialized.ts";
 import { serializeValue } from "../../../protocol/values.ts";
 
@@ -30,6 +31,8 @@ const ARENA_BYTES_KEPT = 4 * 2 ** 20;
 const PLAIN_HEADER: SerializedHeader = serializeValue(null).header;
 /** In place of an index of a header: {@linkcode PLAIN_HEADER}. */
 const PLAIN = -1;
+/** Memory for small results. Its blocks are small, as results may be kept for long. */
+const slab = new Slab(1024);
 
 /**
  * Where a frame is: an offset in the arena, or `-1 - i` for buffer `i`; and its bytes. Two numbers per frame.
@@ -379,6 +382,10 @@ export function unpackPayload(
   first: number,
   copied: typeof Copied[keyof typeof Copied],
 ): Serialized { // hot: per task
+  if (header === PLAIN && (row[first] as number) >= 0) {
+    const length = row[first + 1] as number;
+    return new Serialized(PLAIN_HEADER, [slab.copy(frameView(bytes, row[first] as number, length), length)]);
+  }
   const frames: Uint8Array[] = [];
   for (let i = first; i < row.length; i += 2) {
     const place = row[i] as number;
