@@ -9,7 +9,7 @@
 
 import type { Address, FunctionHash, Key } from "../../messages/common.ts";
 import type { RunSpec } from "../../messages/run_spec.ts";
-import type { ComputeTask } from "../../messages/scheduler_worker.ts";
+import type { ComputeTask, Input } from "../../messages/scheduler_worker.ts";
 import type { Instruction } from "./instruction.ts";
 import type { ExecuteSuccess, Stimulus } from "./stimulus.ts";
 import { WorkerState } from "./worker_state.ts";
@@ -19,23 +19,22 @@ const HERE = "tls://10.0.0.1:1" as Address;
 const PEERS = ["tls://10.0.0.2:2", "tls://10.0.0.3:3", "tls://10.0.0.4:4"] as Address[];
 const RUN_SPEC: RunSpec = ["f".repeat(64) as FunctionHash, Uint8Array.of(0x91, 1), []];
 const TYPE = new Uint8Array(11);
+const names = Array.from({ length: TASKS }, (_, i) => `data-${i}`);
 
 function compute(index: number, dependencies: number): ComputeTask {
-  const who_has: Record<string, Address[]> = {};
-  const nbytes: Record<string, number> = {};
-  for (let i = 0; i < dependencies; i++) {
-    const name = `data-${(index + i * 7) % TASKS}`;
-    who_has[name] = [PEERS[(index + i * 7) % PEERS.length] as Address];
-    nbytes[name] = 100;
-  }
+  const inputs = Array.from({ length: dependencies }, (_, i): Input => {
+    const number = index + i * 7;
+    return [names[number % TASKS] as Key, 100, [PEERS[number % PEERS.length] as Address]];
+  });
   return {
     op: "compute-task",
     key: `inc-${index}-0123456789abcdef` as Key,
     run_id: index,
     priority: [0, 1, index],
     stimulus_id: "update-graph-1",
-    who_has,
-    nbytes,
+    who_has: {},
+    nbytes: {},
+    inputs,
     run_spec: RUN_SPEC,
     resource_restrictions: null,
     actor: false,
@@ -63,7 +62,7 @@ function live(commands: readonly ComputeTask[]): void {
     queue = queue.slice(32);
     perform(state.handle(batch, 0).instructions);
   }
-  const keys = commands.flatMap(({ key, who_has }) => [key, ...Object.keys(who_has) as Key[]]);
+  const keys = commands.flatMap(({ key, inputs = [] }) => [key, ...inputs.map(([name]) => name)]);
   state.handle([{ op: "free-keys", keys, stimulus_id: "free-1" }], 0);
   if (state.taskCount > 0) throw new Error("Tasks are left");
 }
