@@ -88,7 +88,7 @@ export async function openStreamComm(stream: ByteStream, options: StreamCommOpti
   try {
     signal?.throwIfAborted();
     const handshakeLimits = { frames: limits.handshakeFrames, bytes: limits.handshakeBytes };
-    const reader = new FrameReader(handshakeLimits, options.memory);
+    const reader = new FrameReader(handshakeLimits, options.memory, !options.isAccepted);
     const [first, written] = await Promise.allSettled([
       readFirst(stream, reader),
       stream.write(encodeFrames(encodeMessage(local, { compression: null }))),

@@ -44,6 +44,8 @@ const BLOCK_BYTES = 2 ** 20;
 const TRUSTED_BYTES = 64 * 2 ** 20;
 /** Same as {@linkcode TRUSTED_BYTES}, for all shards of one frame, which are read into adjacent memory. */
 const TRUSTED_RUN_BYTES = 512 * 2 ** 20;
+/** The same for answers: this side asked for the value, and to join its shards would take as much again. */
+const ASKED_RUN_BYTES = 16 * 2 ** 30;
 /** Minimum size of a read straight into the memory of a frame. */
 const DIRECT_BYTES = 64 * 1024;
 /** Shards contain whole items, so they can be shorter by almost one item. */
@@ -156,6 +158,7 @@ export class FrameReader {
   /** Limits from the next message on. */
   limits: FrameLimits;
   readonly #newMemory: FrameMemory;
+  readonly #runBytesMax: number;
   #chunk: Uint8Array | undefined = undefined;
   #at = 0;
   /** Bytes of a head, or of a length, that is split between chunks. */
@@ -179,8 +182,14 @@ export class FrameReader {
   /** Bytes of small frames for which no memory is allocated yet. */
   #smallBytes = 0;
 
-  /** Starts at the beginning of a message. `memory` is for big frames. */
-  constructor(limits: FrameLimits = defaultLimits, memory: FrameMemory = ownMemory) {
+  /**
+   * Starts at the beginning of a message.
+   *
+   * @param memory For big frames.
+   * @param readsAnswers Whether this side opened the link.
+   */
+  constructor(limits: FrameLimits = defaultLimits, memory: FrameMemory = ownMemory, readsAnswers = false) {
+    this.#runBytesMax = readsAnswers ? ASKED_RUN_BYTES : TRUSTED_RUN_BYTES;
     this.limits = limits;
     this.#newMemory = memory;
   }
@@ -343,7 +352,7 @@ export class FrameReader {
   #shardMemory(length: number): Uint8Array | undefined {
     if (this.#run === undefined) {
       const total = this.#runBytes();
-      if (total === length || total > TRUSTED_RUN_BYTES) return undefined;
+      if (total === length || total > this.#runBytesMax) return undefined;
       this.#run = allocate(total, this.#newMemory);
       this.#runAt = 0;
     }

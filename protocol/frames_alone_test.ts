@@ -26,3 +26,17 @@ Deno.test("FrameReader spends no memory on announced lengths", () => {
   assert(readers.every((reader) => reader.isInside));
   assert(Deno.memoryUsage().rss - before < 2 ** 30, "less than 16 MiB for each announced 512 GiB");
 });
+
+Deno.test("FrameReader takes one piece of memory for a gigabyte of shards if it asked for them, else for one", () => {
+  const shard = 64 * 2 ** 20;
+  const asked = [true, false].map((readsAnswers) => {
+    const sizes: number[] = [];
+    const memory = (bytes: number) => new Uint8Array(sizes[sizes.push(bytes) - 1] ?? 0);
+    const reader = new FrameReader(undefined, memory, readsAnswers);
+    reader.push(head(16, new Array<number>(16).fill(shard)));
+    reader.push(new Uint8Array(1));
+    assertEquals(reader.next(), undefined);
+    return sizes;
+  });
+  assertEquals(asked, [[16 * shard], [shard]]);
+});

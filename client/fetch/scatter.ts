@@ -9,6 +9,7 @@ import { CommClosed } from "../../comm/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Platform } from "../../comm/platform.ts";
 import { getLogger } from "../../config/logging.ts";
+import { systemClock } from "../../internal/clock.ts";
 import { Deadline, type DeadlineOptions } from "../../internal/deadline.ts";
 import { BOOLEAN, either, whole } from "../../internal/kinds.ts";
 import type { Kinds } from "../../internal/options.ts";
@@ -31,7 +32,7 @@ import {
 } from "../../protocol/values.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
-import { keyOf, randomToken, valueToken } from "../submit/token.ts";
+import { keyOf, largeValueToken, PIECE_BYTES, randomToken, valueToken } from "../submit/token.ts";
 import { SpareMemory } from "./spare_memory.ts";
 
 const logger = getLogger("distributed.client");
@@ -60,6 +61,12 @@ export interface ScatterOptions extends WaitOptions {
   workers?: readonly string[];
   /** Whether the key is made from the value, so that equal values are stored once. Default: true. */
   hash?: boolean;
+  /**
+   * Whether typed arrays and buffers are copied at the call, so that the program may change them at once. A
+   * gigabyte takes most of a second, in which nothing else happens. With `false` they are read where they
+   * are, as in Dask, and must not change until the promise settles. Default: true.
+   */
+  copy?: boolean;
 }
 
 /** What {@linkcode ScatterOptions} must be. */
@@ -68,6 +75,7 @@ export const SCATTER_OPTIONS: Kinds<ScatterOptions> = {
   broadcast: either(BOOLEAN, whole(1)),
   workers: PLACES,
   hash: BOOLEAN,
+  copy: BOOLEAN,
 };
 
 /** What a {@linkcode Scatterer} needs from its client. */
@@ -122,27 +130,39 @@ export class Scatterer {
   /** Stores a value; see `Client.scatter`. Its key begins with `name`; default: the name of its type. */
   async scatter(value: unknown, options: ScatterOptions, name = typenameOf(value)): Promise<Future<unknown>> {
     this.#host.checkOpen();
-    const { isPython } = this.#host;
-    // A copy, because the program may change its memory meanwhile.
-    const sent = this.#memory.copy(isPython ? payloadOfPython(value) : serializeValue(value));
-    const token = options.hash ?? true ? valueToken(sent) : randomToken(this.#host.platform.ids);
-    const key = keyOf(name, token);
-    using deadline = this.#host.deadline(options, `workers to take "${key}"`);
+    const { isPython, sharesMemory, platform } = this.#host;
+    const { hash = true, copy = true } = options;
+    const given = isPython ? payloadOfPython(value) : serializeValue(value);
+    // Workers of this program would keep the very memory.
+    const sent = copy || sharesMemory ? this.#memory.copy(given) : given;
+    const isLarge = hash && sent.nbytes > PIECE_BYTES;
+    // The key of a large value is not known yet.
+    let key = isLarge ? undefined : keyOf(name, hash ? valueToken(sent) : randomToken(platform.ids));
+    using deadline = this.#host.deadline(options, `workers to take "${key ?? `${name}-…`}"`);
+    // A simulated cluster does not wait for other threads.
+    key ??= keyOf(name, await largeValueToken(sent, platform.clock === systemClock, deadline.signal));
+    const future = await this.#store(key, sent, options, deadline);
+    if (sent !== given) this.#memory.giveBack(sent);
+    return future;
+  }
+
+  /** Stores a payload under a key, unless the cluster has it. */
+  async #store(
+    key: Key,
+    sent: Serialized,
+    options: ScatterOptions,
+    deadline: Deadline,
+  ): Promise<Future<unknown>> {
+    this.#host.checkOpen();
     const isAnywhere = options.workers === undefined && (options.broadcast ?? false) === false;
-    if (isAnywhere && (options.hash ?? true) && !isPython) {
+    if (isAnywhere && (options.hash ?? true) && !this.#host.isPython) {
       const known = await this.#find(key, deadline.signal);
-      if (known !== undefined) {
-        this.#memory.giveBack(sent);
-        return known;
-      }
+      if (known !== undefined) return known;
     }
     for (let tries = 1;; tries++) {
       const future = await this.#give(key, sent, options, deadline.signal);
       await this.#ended(future, deadline.signal);
-      if (future.status !== "cancelled") {
-        this.#memory.giveBack(sent);
-        return future;
-      }
+      if (future.status !== "cancelled") return future;
       future.release();
       if (tries === TRIES) throw this.#host.errorOf(stateOf(future));
       logger.debug(`Holders of "${key}" left or freed it before the scheduler knew of it; giving it again`);

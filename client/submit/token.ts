@@ -44,6 +44,39 @@ export function valueToken(value: Serialized): string {
   return hash.digest("hex").slice(0, TOKEN_LENGTH);
 }
 
+/** Values of more bytes are hashed in pieces of this size: a gigabyte takes seconds. */
+export const PIECE_BYTES: number = 4 * 2 ** 20;
+/** Smaller pieces are not worth the way to another thread. */
+const THREAD_BYTES = 64 * 1024;
+/** Pieces that are hashed at the same time. */
+const PIECES_AT_ONCE = 4;
+
+/**
+ * Token of a large scattered value: a hash of the hashes of its pieces.
+ *
+ * @param inThreads Whether other threads do the work, while the program goes on. The token is the same.
+ */
+export async function largeValueToken(
+  value: Serialized,
+  inThreads: boolean,
+  signal: AbortSignal | undefined,
+): Promise<string> {
+  const digest = async (piece: Uint8Array) =>
+    inThreads && piece.length >= THREAD_BYTES
+      ? new Uint8Array(await crypto.subtle.digest("SHA-256", piece as Uint8Array<ArrayBuffer>))
+      : createHash("sha256").update(piece).digest();
+  const pieces: Uint8Array[] = [];
+  for (const frame of value.frames) {
+    for (let at = 0; at < frame.length; at += PIECE_BYTES) pieces.push(frame.subarray(at, at + PIECE_BYTES));
+  }
+  const hash = createHash("sha256").update(shapeOf(value));
+  for (let i = 0; i < pieces.length; i += PIECES_AT_ONCE) {
+    signal?.throwIfAborted();
+    for (const part of await Promise.all(pieces.slice(i, i + PIECES_AT_ONCE).map(digest))) hash.update(part);
+  }
+  return hash.digest("hex").slice(0, TOKEN_LENGTH);
+}
+
 /** Random token, for a unique key. */
 export function randomToken(ids: Pick<Ids, "uuid">): string {
   return ids.uuid().replaceAll("-", "");
@@ -58,12 +91,14 @@ export function keyOf(name: string, token?: string): Key { // hot: per task
   return (token === undefined ? name : [name, token].join("-")) as Key;
 }
 
-/** Hashes the lengths, too, so that the same bytes with other boundaries have another hash. */
-function addFrames(hash: Hash, { header, frames }: Serialized): void {
-  hash.update(
-    JSON.stringify([header["serializer"], header["type"], header["sub-header"], frames.map(byteLength)]),
-  );
-  for (const frame of frames) hash.update(frame);
+function addFrames(hash: Hash, value: Serialized): void {
+  hash.update(shapeOf(value));
+  for (const frame of value.frames) hash.update(frame);
+}
+
+/** Has the lengths, too, so that the same bytes with other boundaries have another hash. */
+function shapeOf({ header, frames }: Serialized): string {
+  return JSON.stringify([header["serializer"], header["type"], header["sub-header"], frames.map(byteLength)]);
 }
 
 function byteLength(frame: Uint8Array): number {

@@ -1,9 +1,9 @@
-import { assertEquals, assertMatch, assertNotEquals } from "@std/assert";
+import { assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
 import { systemIds } from "../../internal/ids.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
 import { serializeArguments, serializeValue } from "../../protocol/values.ts";
-import { keyOf, randomToken, taskToken, valueToken } from "./token.ts";
+import { keyOf, largeValueToken, PIECE_BYTES, randomToken, taskToken, valueToken } from "./token.ts";
 
 const F = "f".repeat(64) as FunctionHash;
 const G = "0".repeat(64) as FunctionHash;
@@ -67,4 +67,17 @@ Deno.test("valueToken tells values and their types apart, randomToken everything
 
 Deno.test("keyOf joins a name and a token as Dask does", () => {
   assertEquals([keyOf("inc", "00ff"), keyOf("total")] as string[], ["inc-00ff", "total"]);
+});
+
+Deno.test("largeValueToken tells values apart by any piece, and is the same in threads", async () => {
+  const length = 5 * PIECE_BYTES + 8;
+  const marked = (at: number) => new Uint8Array(length).fill(1, at, at + 1);
+  const values = [marked(0), marked(PIECE_BYTES), marked(length - 1), new Float64Array(marked(0).buffer)];
+  const tokens = (inThreads: boolean) =>
+    Promise.all(values.map((value) => largeValueToken(serializeValue(value), inThreads, undefined)));
+  const own = await tokens(false);
+  assertEquals(new Set(own).size, values.length);
+  assertEquals(await tokens(true), own);
+  const aborted = AbortSignal.abort(new RangeError("enough"));
+  await assertRejects(() => largeValueToken(serializeValue(marked(0)), true, aborted), RangeError, "enough");
 });

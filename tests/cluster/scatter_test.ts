@@ -41,6 +41,20 @@ for (const protocol of ["inproc", "tls"] as const) {
     const values = await client.gather(futures);
     assertEquals(values.map((value) => [value[0], value.at(-1)]), [[1, 1], [2, 2], [3, 3], [4, 4]]);
   });
+
+  Deno.test(`Client.scatter without a copy leaves the memory to the program again, over ${protocol}`, async () => {
+    await using cluster = await LocalCluster.start({ nWorkers: 1, protocol });
+    const client = await cluster.connectClient();
+    const bytes = new Uint8Array(new ArrayBuffer(2 ** 23, { maxByteLength: 2 ** 24 })).fill(1);
+    const lent = await client.scatter(bytes, { copy: false });
+    assertEquals((await client.scatter(bytes)).key, lent.key);
+    const other = await client.scatter(bytes.slice().fill(2), { copy: false });
+    const next = await client.scatter(new Uint8Array(2 ** 23).fill(3));
+    assertEquals(bytes[0], 1);
+    bytes.fill(4);
+    const values = await client.gather([lent, other, next]);
+    assertEquals(values.map((value) => value.at(-1)), [1, 2, 3]);
+  });
 }
 
 Deno.test("Client.scatter of an equal value gives the same key, and sends it once", async () => {

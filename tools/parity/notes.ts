@@ -73,7 +73,7 @@ export const NOTES: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
       "different",
       "`runOnScheduler()` is refused with the reason, and what to use instead",
     ],
-    scatter: ["same", "`scatter(value, { workers, broadcast, hash })`: one value at a time"],
+    scatter: ["same", "`scatter(value, { workers, broadcast, hash, copy })`: one value at a time"],
     scheduler_info: ["same", "`schedulerInfo()`"],
     set_metadata: ["same", "`metadata(...path).set(value)`"],
     shutdown: ["same", "`shutdown()`"],
