@@ -15,6 +15,11 @@ import { ClosedBeforeHandshake, HandshakeError, SpeaksTlsError } from "./handsha
 
 /** Base of the back-off, doubled with each try, as in Dask. */
 const BACKOFF_MS = 10;
+/**
+ * Longest pause, so that a peer that comes late is found soon. Dask has no limit. Pauses are random: a
+ * thousand workers that wait for a scheduler arrive over this time, not at once.
+ */
+const BACKOFF_MAX_MS = 2000;
 /** Number of tries for a peer that ends the link after TLS. It may be restarting, or it refused us: … */
 const UNPROVEN_TRIES = 3;
 /** … at most so far apart: about two seconds together. */
@@ -79,7 +84,7 @@ export async function withRetries<T>(
       const why = isUnproven(last) ? suspicion(unproven, last) : messageOf(cause);
       throw new CommTimeoutError(address, `Cannot connect to "${address}": ${why}`, { cause });
     }
-    const longest = isUnproven(last) ? UNPROVEN_PAUSE_MS : BACKOFF_MS * 2 ** Math.min(tries, 30);
+    const longest = isUnproven(last) ? UNPROVEN_PAUSE_MS : Math.min(BACKOFF_MS * 2 ** tries, BACKOFF_MAX_MS);
     // Full jitter; a peer that may be restarting gets at least half of the pause.
     const share = isUnproven(last) ? 0.5 + random() / 2 : random();
     await clock.sleep(Math.min(longest, Math.max(0, end - clock.now())) * share, signal);

@@ -67,6 +67,15 @@ Deno.test("withRetries doubles the longest pause with each refused connection", 
   assertEquals(clock.sleeps, [5, 10, 20, 40]);
 });
 
+Deno.test("withRetries pauses for a random part of two seconds, however late it is", async () => {
+  for (const share of [0.25, 0.999]) {
+    const clock = new JumpingClock();
+    const attempt = () => clock.now() < 25_000 ? Promise.reject(refused()) : Promise.resolve("link");
+    await withRetries(address, attempt, { timeoutMs: 30_000, clock, random: () => share });
+    assertEquals(new Set(clock.sleeps.slice(8)), new Set([2000 * share]));
+  }
+});
+
 Deno.test("withRetries draws each pause between nothing and the longest", async () => {
   const clock = new JumpingClock();
   const tries = attempts(clock, 0, [refused, refused, refused, () => "link"]);
