@@ -369,6 +369,22 @@ Deno.test("Booleans in files are those of PyYAML, in every setting that can be o
   assertEquals(read("distributed: {comm: {tls: {ciphers: NO}}}\n").get("distributed.comm.tls.ciphers"), "NO");
 });
 
+Deno.test("Booleans in files are words without quotes, as in PyYAML", () => {
+  const read = (value: string) => {
+    using files = new Files({
+      "a.yaml": `no: &no no # or yes\noff: &off 'off'\ndistributed:\n  worker:\n    validate: ${value}\n`,
+    });
+    return loadConfig({ env: {}, path: files.path("a.yaml") });
+  };
+  const key = "distributed.worker.validate";
+  const texts = ["'no'", '"no"', '"\\x6eo"', "!!str no", ">-\n      no", "*off", "'yes'"];
+  assertEquals(texts.map((text) => read(text).get(key)), ["no", "no", "no", "no", "no", "off", "yes"]);
+  for (const word of ["no", "no # 'no'", "\n      no", "*no", "&mine off", "no\r"]) {
+    assertEquals(read(word).get(key), false, word);
+  }
+  assertThrows(() => read("'no'").boolean(key), ConfigError, 'not "no"');
+});
+
 Deno.test("Booleans in variables are what Python makes of them", () => {
   const of = (text: string) =>
     loadConfig({ env: { DASK_DISTRIBUTED__COMM__REQUIRE_ENCRYPTION: text, DASK_ROOT_CONFIG: "/nowhere" } })

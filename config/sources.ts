@@ -139,7 +139,7 @@ function readFile(path: string): ConfigLayer[] {
       }`,
     );
   }
-  for (const setting of BOOLEANS) readBoolean(value, setting.split("."));
+  for (const setting of BOOLEANS) readBoolean(value, setting.split("."), text);
   return [{ source: path, settings: value }];
 }
 
@@ -153,18 +153,31 @@ const BOOLEANS: readonly string[] = [
 ];
 
 /** The words that PyYAML reads as booleans, after YAML 1.1; the parser here is one of YAML 1.2. */
-const YES = /^(?:yes|Yes|YES|on|On|ON)$/;
-const NO = /^(?:no|No|NO|off|Off|OFF)$/;
+const YES = "yes|Yes|YES|on|On|ON";
+const NO = "no|No|NO|off|Off|OFF";
+const WORDS = new RegExp(String.raw`(?<=[\s:,[{])(?:${YES}|${NO})(?=$|[\s,\]}])`, "g");
 
-/** Replaces such a word at `path` by the boolean. */
-function readBoolean(section: ConfigSection, [name = "", ...rest]: readonly string[]): void {
+/** Replaces such a word at `path` by the boolean, unless `text`, the file, has it in quotes. */
+function readBoolean(settings: ConfigSection, path: readonly string[], text: string): void {
+  const [section, key] = placeOf(settings, path) ?? [];
+  if (section === undefined || key === undefined) return;
+  const word = section[key];
+  if (typeof word !== "string" || !`${YES}|${NO}`.split("|").includes(word)) return;
+  // The parser does not tell how a text was written. But a number in its place is one only without quotes.
+  // Each word gets another number, as keys must differ.
+  const probe = parseYaml(text.replace(WORDS, (_, offset: number) => `${offset}.5`)) as ConfigSection;
+  if (typeof placeOf(probe, path)?.[0][key] === "number") section[key] = YES.split("|").includes(word);
+}
+
+/** Returns the section that has the setting at `path`, and how its name is spelled there. */
+function placeOf(
+  section: ConfigSection,
+  [name = "", ...rest]: readonly string[],
+): readonly [ConfigSection, string] | undefined {
   const key = canonicalName(name, section);
+  if (rest.length === 0) return [section, key];
   const value = section[key];
-  if (rest.length > 0) {
-    if (isSection(value)) readBoolean(value, rest);
-  } else if (typeof value === "string" && (YES.test(value) || NO.test(value))) {
-    section[key] = YES.test(value);
-  }
+  return isSection(value) ? placeOf(value, rest) : undefined;
 }
 
 /** Settings in variables: `DASK_DISTRIBUTED__COMM__TLS__CA_FILE=…` (`dask.config.collect_env`). */
