@@ -18,11 +18,13 @@ import type { Listener } from "./comm.ts";
 import { AddressError } from "./errors.ts";
 import { messageOf } from "../internal/errors.ts";
 import { type CommTaker, greet, handOver, onLeft } from "./greet.ts";
-import { contactHost } from "./host.ts";
+import { contactHost, isLoopback } from "./host.ts";
 import { listenInproc } from "./inproc.ts";
 import { checkLink } from "./link_options.ts";
 import { PeerLog } from "./peer_log.ts";
+import { openTextNotice } from "./plain_text.ts";
 import { listenTcp } from "../transport/tcp.ts";
+import { isLinkLocal, NO_LINK_LOCAL } from "../transport/tls/link_local.ts";
 import type { TlsTransport } from "../transport/tls/tls_transport.ts";
 import { tlsTransport } from "../transport/tls/transport.ts";
 
@@ -41,7 +43,7 @@ export interface ListenOptions extends CommTaker {
 
 /**
  * Listens at `address`. The default port is 0, any. Peers that are refused or silent are logged, and do not
- * delay others.
+ * delay others. Plain text that other machines can reach is warned about.
  *
  * @throws {AddressError} If the address can't be read.
  * @throws {SecurityError} If the options forbid such a listener, or have no certificates for it.
@@ -56,6 +58,9 @@ export async function listen(address: string, options: ListenOptions): Promise<L
   const listener = parsed.scheme === "inproc"
     ? listenInproc(address as Address, (comm) => handOver(comm, options))
     : await bind(parsed, options).catch((error) => refuseAddress(address, error));
+  if (parsed.scheme === "tcp" && !isLoopback(addressHost(listener.listenAddress))) {
+    logger.warning(openTextNotice(listener.listenAddress));
+  }
   if (signal === undefined) return listener;
   const onAbort = () => void listener.close();
   signal.addEventListener("abort", onAbort, { once: true });
@@ -201,15 +206,17 @@ function refuseAddress(address: string, error: unknown): never {
       { cause: error },
     );
   }
-  const { host } = parseAddress(address);
-  const why = isIP(host) !== 0 && NO_ADDRESS.has(systemCode(error)) ? whyNoAddress(host) : messageOf(error);
+  const parsed = parseAddress(address);
+  const why = isIP(parsed.host) !== 0 && NO_ADDRESS.has(systemCode(error))
+    ? whyNoAddress(parsed)
+    : messageOf(error);
   throw new AddressError(address, `Cannot listen on "${address}": ${why}`, { cause: error });
 }
 
-function whyNoAddress(host: string): string {
-  if (host.startsWith("fe80:")) {
-    return `${host} is a link-local address, which needs its interface, as in fe80::1%eth0, and can't be used ` +
-      "with TLS";
+function whyNoAddress({ scheme, host }: ParsedAddress): string {
+  if (isLinkLocal(host) && scheme === "tls") return NO_LINK_LOCAL;
+  if (isLinkLocal(host) && !host.includes("%")) {
+    return `${host} is a link-local address, which needs its interface, as in fe80::1%eth0`;
   }
   return `this machine has no address ${host}. Listen on one that it has, or on all (0.0.0.0); what others ` +
     "connect to can be another one, the contact address";

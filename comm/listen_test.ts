@@ -84,6 +84,20 @@ Deno.test({
   },
 });
 
+Deno.test({
+  name: "listen and connect say what to do instead of TLS on a link-local address",
+  ignore: linkLocal === undefined,
+  async fn() {
+    const { server, client } = await sidesOf("tls");
+    const address = `tls://[${linkLocal?.address}%${linkLocal?.name}]`;
+    const errors = [
+      await assertRejects(() => listen(`${address}:0`, { ...server, onComm: () => {} })),
+      await assertRejects(() => connect(`${address}:9`, { ...client, tries: 1 })),
+    ];
+    for (const error of errors) assertMatch(String(error), /link-local address.*: use another address/);
+  },
+});
+
 Deno.test("listen says that an address is not one of this machine", async () => {
   for (const scheme of ["tcp", "tls"] as const) {
     const { server } = await sidesOf(scheme);

@@ -122,6 +122,12 @@ export function plainTextNotice(address: string, config: Config): string {
   }`;
 }
 
+/** Returns the warning of a role that serves other machines in plain text, as it was asked to. */
+export function openTextNotice(address: string): string {
+  return `Listening in plain text at ${address}: everybody who reaches the port can read results and run ` +
+    `code. To prevent that, use tls:// and ${CERTIFICATES}`;
+}
+
 const CERTIFICATES = "give certificates (--tls-ca-file, --tls-cert, --tls-key; in a program: security)";
 const BOTH_WAYS = `${CERTIFICATES}, or say --protocol tcp (in a program: protocol: "tcp") if everybody who ` +
   `reaches the port may run code here`;

@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { Client, DistributedError, Scheduler, Security, Worker } from "../../mod.ts";
+import { LogWatch } from "../../testing/logs.ts";
 import { startRole } from "../../testing/processes.ts";
 
 /** Runs a role that ends by itself; returns its exit code and what it logged. */
@@ -13,6 +14,8 @@ async function run(module: string, ...args: readonly string[]): Promise<{ code: 
 
 /** Both ways to go on, TLS first. */
 const BOTH_WAYS = /--tls-ca-file.*--protocol tcp/;
+/** The warning of a role that serves other machines in plain text. */
+const OPEN = /WARNING - Listening in plain text at tcp:\/\/0\.0\.0\.0:\d+: everybody who .*--tls-ca-file/;
 
 Deno.test("scheduler.ts without certificates serves this machine only, and says how to open it", async () => {
   const { stderr } = await run("scheduler.ts", "--port", "0", "--idle-timeout", "1ms");
@@ -31,10 +34,11 @@ Deno.test("scheduler.ts without certificates says where it listens, not what it 
   assertMatch(stderr, /Listening in plain text at tcp:\/\/127\.0\.0\.1:\d+, for this machine only/);
 });
 
-Deno.test("scheduler.ts --protocol tcp serves all interfaces, as in Dask", async () => {
+Deno.test("scheduler.ts --protocol tcp serves all interfaces, as in Dask, and says so", async () => {
   const { stderr } = await run("scheduler.ts", "--protocol", "tcp", "--port", "0", "--idle-timeout", "1ms");
   assertMatch(stderr, /Listening on: +tcp:\/\/0\.0\.0\.0:\d+$/m);
-  assertNotMatch(stderr, /Listening in plain text/);
+  assertNotMatch(stderr, /for this machine only\. For other/);
+  assertMatch(stderr, OPEN);
 });
 
 const REFUSED: readonly (readonly [module: string, ...args: string[]])[] = [
@@ -64,10 +68,17 @@ Deno.test("Scheduler.start, Worker.start and Client.connect refuse it with the c
   for (const start of starts) assertEquals((await assertRejects(start, DistributedError)).code, "PLAIN_TEXT");
 });
 
-Deno.test("A worker of a tcp:// scheduler may listen on all interfaces", async () => {
+Deno.test("A worker of a tcp:// scheduler may listen on all interfaces, and says so", async () => {
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0 });
-  await using worker = await Worker.start(scheduler.address, { host: "0.0.0.0", nthreads: 1 });
-  assert(worker.address.startsWith("tcp://127.0.0.1:"));
+  const cases = [[{ host: "0.0.0.0" }, 1], [{ listenAddress: "tcp://0.0.0.0:0" }, 1], [{}, 0]] as const;
+  for (const [options, count] of cases) {
+    using log = new LogWatch();
+    await using worker = await Worker.start(scheduler.address, { ...options, nthreads: 1 });
+    assert(worker.address.startsWith("tcp://127.0.0.1:"));
+    const lines = log.lines.filter((line) => line.includes("plain text"));
+    assertEquals(lines.length, count, JSON.stringify(options));
+    for (const line of lines) assertMatch(line, OPEN);
+  }
 });
 
 /** Whether this machine has IPv6. */

@@ -249,6 +249,18 @@ Deno.test("remoteModule: workers import WebAssembly before and after, and with w
   const tasks = remoteModule<{ add: (a: number, b: number) => number }>(`file://${folder}/tasks.js`);
   assertEquals(await client.submit(tasks.add, 2, 3).result(), 5);
   assertEquals(await client.submit(sum, other).result(), 3);
+  // Deno can't import the source, so the error says what can be done. It has two ways to refuse.
+  await Deno.copyFile(`${folder}/add.wasm`, `${folder}/new.wasm`);
+  for (const name of ["add", "new"]) {
+    const module = `import source m from "./${name}.wasm"; export const f = () => m;`;
+    await Deno.writeTextFile(`${folder}/${name}.js`, module);
+    const { f } = remoteModule<{ f: () => unknown }>(`file://${folder}/${name}.js`);
+    const { message } = await assertRejects(() => client.submit(f).result(), TaskError);
+    assertEquals(message.match(/after a remoteModule.*?WebAssembly\.compile/g)?.length, 1, message);
+  }
+  const compile = async (url: string) =>
+    WebAssembly.Module.exports(await WebAssembly.compile(await Deno.readFile(new URL(url)))).length;
+  assertEquals(await client.submit(compile, url).result(), 1);
 });
 
 Deno.test("remoteModule with upload names the file of a mistake", async () => {

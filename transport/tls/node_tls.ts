@@ -17,6 +17,7 @@ import type { TlsPeer } from "../../security/verdict.ts";
 import type { ShownCertificates } from "../../security/x509/peer_chain.ts";
 import { found, handOut, hostPort, own, shownBy, tlsOptions } from "./hand_out.ts";
 import { Inbox } from "./inbox.ts";
+import { isLinkLocal, NO_LINK_LOCAL } from "./link_local.ts";
 import { listenTls, listenToStrangers } from "./listener.ts";
 import { bytesFrom, guardCertificates, lacksKey } from "./node_internals.ts";
 import type { TlsDialOptions, TlsTransport } from "./tls_transport.ts";
@@ -151,6 +152,8 @@ function connectError(peer: TlsPeer, cause: unknown): Error {
   const code = codeOf(error);
   const why = code === "ECONNREFUSED"
     ? "connection refused; most likely no program listens there"
+    : code === "EINVAL" && isLinkLocal(peer.address)
+    ? NO_LINK_LOCAL
     : error.message;
   const text = `Cannot connect to "${peer.address}": ${why}`;
   if (runtime.faultOf(cause) === "unpermitted") return Object.assign(runtime.notAllowed(text), { cause });

@@ -6,6 +6,7 @@
  */
 
 import { rewriteError } from "./missing_permission.ts";
+import { explainImportSource } from "./wasm_module.ts";
 
 /** What Deno says of such a name. With hooks, it looks for a file of that name instead. */
 const UNKNOWN =
@@ -21,15 +22,18 @@ export function noteResolved(name: string, parent: string, url: string): void {
   if (URL.canParse(name, parent) && new URL(name, parent).href === url) taken.set(url, name);
 }
 
-/** Rewrites an error, and its causes, if they are about a name that nothing explains here. */
+/** Rewrites an error, and its causes, if they are about an import that can't work here. */
 export function nameCure(error: unknown): void {
   rewriteError(
     error,
     (text) =>
-      text.replace(UNKNOWN, (_, name: string) => cureFor(name)).replace(NO_FILE, (said, url: string) => {
-        const name = taken.get(url);
-        return name === undefined ? said : cureFor(name);
-      }),
+      explainImportSource(text).replace(UNKNOWN, (_, name: string) => cureFor(name)).replace(
+        NO_FILE,
+        (said, url: string) => {
+          const name = taken.get(url);
+          return name === undefined ? said : cureFor(name);
+        },
+      ),
   );
 }
 

@@ -5,6 +5,23 @@
  * @module
  */
 
+/** What Deno says of `import source` of such a module: if that is new, and if it was imported before. */
+const SAID = [
+  "Source phase imports are not supported for JavaScript modules",
+  'Module source can not be imported for "[^"]*"',
+];
+/** One of these that was not explained yet. */
+const NO_SOURCE = new RegExp(`(?:${SAID.join("|")})(?![.] In)`, "g");
+
+/** Adds to the text of an error why `import source` fails, and what works instead. */
+export function explainImportSource(text: string): string {
+  return text.replace(
+    NO_SOURCE,
+    "$&. In and after a remoteModule, Deno can't import the source of WebAssembly: use " +
+      "WebAssembly.compile(await Deno.readFile(path)), or import the module itself",
+  );
+}
+
 /** Whether a module is a local file with WebAssembly. */
 export function isWasmFile(url: string): boolean {
   const { protocol, pathname } = new URL(url);
