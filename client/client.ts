@@ -34,6 +34,7 @@ import { rebalance, type RebalanceOptions, replicate, type ReplicateOptions } fr
 import { CLIENT_OPTIONS, type ClientOptions, SCHEDULER } from "./client_options.ts";
 import { ClusterControl } from "./cluster_control.ts";
 import { noteOpen } from "./lingering.ts";
+import "./own_errors.ts";
 import { Session } from "./session.ts";
 import type { KeyState } from "./state/key_state.ts";
 import { currentClient, noteCurrent, runAsCurrent } from "./submit/current.ts";

@@ -81,6 +81,25 @@ function marked<E extends Error>(error: E): E {
   return Object.assign(error, { code: "BAD_ARGUMENT" });
 }
 
+/** A class of errors of this package, and the `code` that its errors have, if that is always the same. */
+type OwnError = readonly [errorClass: abstract new (...args: never[]) => Error, code?: string];
+
+const ownErrors = new Map<string, OwnError>();
+
+/** Has errors of these classes keep them when they come from another thread or process. */
+export function keepErrorClasses(...classes: readonly OwnError[]): void {
+  for (const one of classes) ownErrors.set(one[0].name, one);
+}
+
+/**
+ * Returns the class of this package that has this name. The code must fit too: other packages, and Python,
+ * have a `TimeoutError` and a `CancelledError` of their own.
+ */
+export function ownErrorClass(name: string, code: unknown): OwnError[0] | undefined {
+  const [errorClass, wanted = code] = ownErrors.get(name) ?? [];
+  return typeof code === "string" && code !== "" && code === wanted ? errorClass : undefined;
+}
+
 /** `code` of an error of the system, such as `"ECONNREFUSED"`; empty if it has none. */
 export function codeOf(error: unknown): string {
   return error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : "";

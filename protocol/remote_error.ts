@@ -206,6 +206,7 @@ class Describer {
       const own = isError(error) ? Object.getOwnPropertyNames(error) : Object.keys(error);
       const names = new Set(own.filter((name) => !NO_FIELDS.has(name)).slice(0, FIELDS_MAX));
       if (read(error, "code")) names.add("code");
+      if (read(error, "name") === "RunError") names.add("errors"); // by worker, not a list
       if (read(error, "name") === "QuotaExceededError") names.add("quota").add("requested");
       for (const name of names) {
         const value = read(error, name);

@@ -1,10 +1,11 @@
 /**
- * Decodes the output of `structured_clone.ts`. It creates only builtin objects, and runs nothing that the
- * bytes name.
+ * Decodes the output of `structured_clone.ts`. It creates only builtin objects and errors of this package,
+ * and runs nothing that the bytes name.
  *
  * @module
  */
 
+import { codeOf, ownErrorClass } from "../internal/errors.ts";
 import { define, expectElements, isIndex } from "./msgpack_containers.ts";
 import { decodeMsgpack } from "./msgpack_decode.ts";
 import { ownBytes } from "./payload.ts";
@@ -167,7 +168,8 @@ class CloneReader {
         for (const slot of listOf(node[1])) (object as Set<unknown>).add(this.#value(slot));
         return;
       case CloneKind.Error:
-        return this.#error(listOf(node[2]), object as Error);
+        this.#error(listOf(node[2]), object as Error);
+        return restoreClass(object as Error);
     }
   }
 
@@ -275,6 +277,12 @@ function makeError(name: string, family: string | undefined): Error {
     : new Known();
   if (error.name !== name) hide(error, "name", name);
   return error;
+}
+
+/** Gives an error of this package its class, which its name and its `code` tell. No constructor is called. */
+function restoreClass(error: Error): void {
+  const own = ownErrorClass(error.name, codeOf(error));
+  if (own !== undefined) Object.setPrototypeOf(error, own.prototype);
 }
 
 /** Sets a property that is not enumerable, as on builtin errors. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { DistributedError } from "../internal/errors.ts";
+import { DistributedError, keepErrorClasses } from "../internal/errors.ts";
 import { FUNCTION, whole } from "../internal/kinds.ts";
 import { checkArgument, checkOptions, type Kinds } from "../internal/options.ts";
 import { type Fault, FAULT_WORDS } from "./faults.ts";
@@ -55,6 +55,8 @@ export class SimulationError extends DistributedError {
     this.faults = faults;
   }
 }
+
+keepErrorClasses([SimulationError, "SIMULATION"]);
 
 /**
  * Calls `program` with one test cluster after the other. Each has another seed, and another few faults at

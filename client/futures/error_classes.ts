@@ -4,7 +4,7 @@
  * @module
  */
 
-import { wrongArgument } from "../../internal/errors.ts";
+import { ownErrorClass, wrongArgument } from "../../internal/errors.ts";
 import { checkArgument } from "../../internal/options.ts";
 import { FUNCTION } from "../../internal/kinds.ts";
 import { runtime } from "../../internal/runtime.ts";
@@ -19,7 +19,7 @@ const registered = new Map<string, ErrorClass>();
 /**
  * Registers a class of errors of this program by its name: the error of a task that throws one of this name
  * is an `instanceof` the class. Classes that are globals, such as `RangeError` and `DOMException`, and those
- * of `Deno.errors` and `WebAssembly` need no registration. Constructors are not called.
+ * of this package, `Deno.errors` and `WebAssembly` need no registration. Constructors are not called.
  *
  * ```ts
  * import { Client, registerErrorClass } from "jsr:@dask/distributed";
@@ -49,10 +49,12 @@ export function registerErrorClass(errorClass: ErrorClass): void {
 }
 
 /** Returns the class of a remote error, or the nearest one above it that this program has. */
-export function errorClassOf({ name, classNames = [] }: RemoteErrorInfo): ErrorClass | undefined {
-  const [own = name, ...above] = classNames;
+export function errorClassOf({ name, classNames = [], fields }: RemoteErrorInfo): ErrorClass | undefined {
+  // A `TaskError` stands for the class of its name, which the task that threw it again did not have.
+  const [own = name, ...above] = classNames[0] === "TaskError" ? [name, ...classNames] : classNames;
   for (const wanted of classNames.includes(name) ? classNames : [own, name, ...above]) {
-    const known = registered.get(wanted) ?? ownValue(globalThis, wanted) ??
+    const known = registered.get(wanted) ?? ownErrorClass(wanted, fields?.["code"]) ??
+      ownValue(globalThis, wanted) ??
       ownValue(runtime.errors, wanted) ??
       ownValue(WebAssembly, wanted);
     if (known !== Error && isErrorClass(known)) return known;

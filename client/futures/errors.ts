@@ -61,7 +61,6 @@ export class TaskError extends DistributedError {
     this.message = message; // exactly what the task said
     this.key = keyText(key) as Key;
     this.remoteName = remoteName;
-    Object.defineProperty(this, OF_TASK, { value: true });
   }
 
   /** True for every error that comes from a task, whatever its class. */
@@ -70,6 +69,8 @@ export class TaskError extends DistributedError {
     return typeof value === "object" && value !== null && OF_TASK in value;
   }
 }
+
+Object.defineProperty(TaskError.prototype, OF_TASK, { value: true });
 
 /**
  * A task was cancelled, its Future was released, or the client was closed.

@@ -18,7 +18,8 @@ import { OF_TASK, TaskError } from "./errors.ts";
 export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error {
   const culprit = blame?.path[0] ?? key;
   const options = causeOf(info);
-  const known = errorClassOf(info);
+  const nearest = errorClassOf(info);
+  const known = nearest === TaskError || nearest === DistributedError ? undefined : nearest; // all are these
   const ours = known === undefined ? clusterErrorClass(info.name) : undefined;
   const error = ours !== undefined
     ? new ours(culprit, info.message, options)

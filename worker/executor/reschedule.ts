@@ -4,7 +4,7 @@
  * @module
  */
 
-import { DistributedError } from "../../internal/errors.ts";
+import { DistributedError, keepErrorClasses } from "../../internal/errors.ts";
 
 const CODE = "RESCHEDULE";
 
@@ -35,6 +35,8 @@ export class Reschedule extends DistributedError {
     super(CODE, "A task asks to be assigned anew: only a worker that runs it can do that");
   }
 }
+
+keepErrorClasses([Reschedule, CODE]);
 
 /** Whether a task threw it, also that of another copy of this package. */
 export function isReschedule(error: unknown): boolean {

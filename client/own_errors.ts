@@ -1,0 +1,47 @@
+/**
+ * The exported classes of errors, which errors keep on their way through tasks. Import it for its effect: the
+ * code that reads errors lies below most of these classes. Those that a client may not import do the same
+ * in their own modules.
+ *
+ * @module
+ */
+
+import { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "../comm/errors.ts";
+import { ConfigError } from "../config/errors.ts";
+import { DistributedError, keepErrorClasses, TimeoutError } from "../internal/errors.ts";
+import { SerializationError } from "../protocol/serialized.ts";
+import { RpcError } from "../rpc/errors.ts";
+import { SecurityError } from "../security/material/errors.ts";
+import { TlsRefusedError } from "../security/verdict.ts";
+import { ActorLostError } from "./actors.ts";
+import { FunctionSourceError } from "./functions/function_source.ts";
+import * as cluster from "./futures/cluster_errors.ts";
+import { CancelledError, SchedulerClosed, TaskError } from "./futures/errors.ts";
+import { RunError } from "./run.ts";
+
+keepErrorClasses(
+  [ActorLostError, "ACTOR_LOST"],
+  [AddressError, "BAD_ADDRESS"],
+  [CancelledError, "CANCELLED"],
+  [CommAuthError, "COMM_AUTH"],
+  [CommClosed, "COMM_CLOSED"],
+  [CommTimeoutError, "TIMEOUT"],
+  [ConfigError, "CONFIG"],
+  [DistributedError],
+  [FunctionSourceError, "FUNCTION_SOURCE"],
+  [RpcError, "RPC_ERROR"],
+  [RunError, "RUN_FAILED"],
+  [SchedulerClosed, "SCHEDULER_CLOSED"],
+  [SecurityError, "SECURITY"],
+  [SerializationError, "SERIALIZATION"],
+  [TaskError],
+  [TimeoutError, "TIMEOUT"],
+  [TlsRefusedError, "TLS_REFUSED"],
+  [cluster.FunctionLoadError, "FUNCTION_LOAD"],
+  [cluster.KilledWorker, "KILLED_WORKER"],
+  [cluster.NoWorkerError, "NO_WORKER"],
+  [cluster.ProcessEndedError, "PROCESS_ENDED"],
+  [cluster.TaskPermissionError, "TASK_PERMISSION"],
+  [cluster.TaskTimeoutError, "TASK_TIMEOUT"],
+  [cluster.ThreadEndedError, "THREAD_ENDED"],
+);
