@@ -1,9 +1,12 @@
 /**
  * Notes whose callback threw. Deno calls those of timers without the context of the task that set them by the
- * time an error is told.
+ * time an error is told, and the listeners of `AbortSignal.timeout` without any.
  *
  * @module
  */
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { clearTimeout, setTimeout } from "node:timers";
 
 type Callback = (this: unknown, ...args: unknown[]) => unknown;
 
@@ -20,20 +23,25 @@ export function noteThrowers<Who extends object>(
   origin: () => Who | undefined,
 ): (error: unknown) => Who | undefined {
   let last: { readonly who: Who | undefined; readonly error: unknown } | undefined;
+  const noting = (callback: unknown): unknown => {
+    if (typeof callback !== "function") return callback;
+    const call: Callback = function (...args) {
+      try {
+        return Reflect.apply(callback, this, args);
+      } catch (error) {
+        last = { who: origin(), error };
+        throw error;
+      }
+    };
+    return call;
+  };
+  wrapNodeTimers(noting);
+  keepContextOfTimeouts();
   for (const name of TIMERS) {
     const timer: unknown = Reflect.get(globalThis, name);
     if (typeof timer !== "function") continue;
     const noted = function (this: unknown, callback: unknown, ...rest: unknown[]): unknown {
-      if (typeof callback !== "function") return Reflect.apply(timer, this, [callback, ...rest]);
-      const call: Callback = function (...args) {
-        try {
-          return Reflect.apply(callback, this, args);
-        } catch (error) {
-          last = { who: origin(), error };
-          throw error;
-        }
-      };
-      return Reflect.apply(timer, this, [call, ...rest]);
+      return Reflect.apply(timer, this, [noting(callback), ...rest]);
     };
     Object.defineProperties(noted, Object.getOwnPropertyDescriptors(timer)); // its name, and what `promisify` wants
     Reflect.defineProperty(globalThis, name, {
@@ -47,5 +55,35 @@ export function noteThrowers<Who extends object>(
     const found = last !== undefined && last.error === error ? last.who : origin();
     last = undefined;
     return found;
+  };
+}
+
+/**
+ * Has `wrap` replace the callbacks of the timers of `node:timers`, which sockets and HTTP use, too. What that
+ * module exports can't be replaced, but its timers keep their callback in a property.
+ */
+function wrapNodeTimers(wrap: (callback: unknown) => unknown): void {
+  const timer = setTimeout(() => {}, 1);
+  clearTimeout(timer);
+  const { defineProperty } = Reflect;
+  defineProperty(Object.getPrototypeOf(timer), "_onTimeout", {
+    configurable: true,
+    set(this: object, callback: unknown) {
+      const value = wrap(callback);
+      defineProperty(this, "_onTimeout", { value, writable: true, configurable: true, enumerable: true });
+    },
+  });
+}
+
+/** Has the signals of `AbortSignal.timeout` aborted in the context of the code that asked for them. */
+function keepContextOfTimeouts(): void {
+  const original = AbortSignal.timeout.bind(AbortSignal);
+  const snapshot = AsyncLocalStorage.snapshot.bind(AsyncLocalStorage);
+  AbortSignal.timeout = function timeout(...args) {
+    const signal = original(...args);
+    const controller = new AbortController();
+    const inContext = snapshot();
+    signal.addEventListener("abort", () => inContext(() => controller.abort(signal.reason)));
+    return controller.signal;
   };
 }

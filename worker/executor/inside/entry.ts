@@ -49,21 +49,25 @@ const post = (report: ThreadReport): void => {
 const HEAP_CHECK_MS = 250;
 const heapLimit = getHeapStatistics().heap_size_limit;
 let heapTimer: ReturnType<typeof setInterval> | undefined;
+let isAwaiting = false;
 
 /**
  * A full heap in a microtask ends the asynchronous function at once, without an error: its promise never
  * settles. But Deno has raised the limit to get so far, and that shows.
  */
 function checkHeap(): void {
-  if (getHeapStatistics().heap_size_limit <= heapLimit) return;
-  post({ op: "out-of-memory" });
-  end();
+  if (!isAwaiting) { // cleared here, so that short tasks do not make a timer each
+    clearInterval(heapTimer);
+    heapTimer = undefined;
+  } else if (getHeapStatistics().heap_size_limit > heapLimit) {
+    post({ op: "out-of-memory" });
+    end();
+  }
 }
 
-function onAwait(isAwaiting: boolean): void {
-  if (isAwaiting) heapTimer ??= setInterval(checkHeap, HEAP_CHECK_MS);
-  else clearInterval(heapTimer);
-  if (!isAwaiting) heapTimer = undefined;
+function onAwait(is: boolean): void {
+  isAwaiting = is;
+  if (is) heapTimer ??= setInterval(checkHeap, HEAP_CHECK_MS);
 }
 
 /** A result is the worker's as soon as it is reported. */
@@ -96,6 +100,25 @@ function exit(): void {
   dispatch(new Event("unload"));
   close();
 }
+
+/** Milliseconds for V8 to stop a thread that has ended. `exit` says why there must be a limit. */
+const END_MS = 1000;
+const now = performance.now.bind(performance);
+
+/**
+ * Returns `end` as a function that does not return. Deno only asks V8 to stop the thread, and forgets that if
+ * the module that is being imported gets to its end before: the task would go on as if nothing had happened.
+ */
+function final<A extends unknown[], R>(end: (...args: A) => R): (...args: A) => R {
+  return (...args) => {
+    const result = end(...args);
+    for (const until = now() + END_MS; now() < until;);
+    return result;
+  };
+}
+
+Deno.exit = final(Deno.exit);
+globalThis.close = final(close);
 
 const { handle, end } = beginTasks({ slots: new Slots(memory), rules, post, large, exit, onAwait });
 line.listen(handle);

@@ -93,6 +93,30 @@ Deno.test("ThreadExecutor fails the task that ended its thread, and runs the oth
   }
 });
 
+Deno.test("ThreadExecutor fails the task that imports a module which ends the thread", async (t) => {
+  await using harness = await Harness.start();
+  const load = async (text: string) => (await import(`data:text/javascript,${text}`)).default as unknown;
+  for (const [end, code] of [["Deno.exit(3)", 3], ["process.exit(4)", 4], ["close()", 0]] as const) {
+    await t.step(end, async () => {
+      const { name, message } = decodeError((await harness.fail(load, [`${end}; export default 1`])).error);
+      assertEquals(name, "ThreadEndedError");
+      assert(message.includes(`its thread ended (code ${code})`), message);
+    });
+  }
+});
+
+Deno.test("ThreadExecutor leaves AbortSignal.timeout as it is to tasks that throw nothing", async () => {
+  await using harness = await Harness.start();
+  const wait = async () => {
+    const signal = AbortSignal.timeout(1);
+    const before = signal.aborted;
+    await new Promise((resolve) => signal.onabort = resolve);
+    return [before, signal.reason instanceof DOMException, signal.reason.name, AbortSignal.timeout.name];
+  };
+  assertEquals(await harness.run(wait, []), [false, true, "TimeoutError", "timeout"]);
+  assertEquals(decodeError((await harness.fail(() => AbortSignal.timeout(-1))).error).name, "TypeError");
+});
+
 Deno.test("ThreadExecutor fails a task that runs out of memory alone", async () => {
   await using harness = await Harness.start({ heapBytes: 2 ** 25 });
   const hog = (n: number) => {
@@ -143,6 +167,14 @@ Deno.test("ThreadExecutor fails a task with what it throws outside of its promis
     timer: () => new Promise(() => setTimeout(() => JSON.parse("{"), 1)),
     immediate: () => new Promise(() => setImmediate(() => JSON.parse("{"))),
     microtask: () => new Promise(() => queueMicrotask(() => JSON.parse("{"))),
+    "listener of a time-out": () =>
+      new Promise(() => AbortSignal.timeout(1).addEventListener("abort", () => JSON.parse("{"))),
+    "listener of a signal that follows a time-out": () =>
+      new Promise(() => AbortSignal.any([AbortSignal.timeout(1)]).onabort = () => JSON.parse("{")),
+    "timer of Node's": async () => {
+      const timers = await import("node:timers");
+      return new Promise(() => timers.setTimeout(() => JSON.parse("{"), 1));
+    },
     "callback of Node's": async () => {
       const { stat } = await import("node:fs");
       return new Promise(() => stat(".", () => JSON.parse("{")));
