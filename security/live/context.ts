@@ -20,7 +20,7 @@ import { pem } from "../x509/pem.ts";
 import { Rules } from "../authorization.ts";
 import { diagnose } from "../x509/diagnosis.ts";
 import { digest } from "../material/files.ts";
-import type { Purpose } from "../x509/path.ts";
+import { findPath, type Purpose } from "../x509/path.ts";
 import { canAsk } from "../x509/webpki.ts";
 import { LivingLinks, Refusals } from "./living_links.ts";
 import { checkLists, readLists, Revocation } from "../revocation.ts";
@@ -376,6 +376,13 @@ function checkOwn(
       `The private key of ${keyFile.label} does not belong to the certificate "${certificateName(own)}" of ` +
         certFile.label +
         (behind.length > 0 ? ", whose first certificate must be the role's own" : ""),
+    );
+  }
+  for (const ca of findPath([own, ...behind], cas)?.slice(1, -1) ?? []) {
+    const weak = keyProblem(ca);
+    if (weak === undefined) continue;
+    throw new SecurityError(
+      `${certFile.label} is signed by way of the CA "${certificateName(ca)}", which has ${weak}`,
     );
   }
   const old = behind.find((one) => one.version !== 3 && !cas.some((ca) => isSame(ca, one)));

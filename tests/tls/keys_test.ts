@@ -14,13 +14,14 @@ import { dialAs, TestListener } from "../../testing/tls_pair.ts";
 import { openssl } from "../../testing/matrix/openssl.ts";
 
 const V3 = "basicConstraints=critical,CA:TRUE\n";
+const LEAF = "basicConstraints=CA:FALSE\n";
 
 /** A CA and a leaf with keys that `algorithm` makes, the leaf signed with `digest`. */
 async function made(algorithm: readonly string[], digest = "sha256"): Promise<Security> {
   const folder = await Deno.makeTempDir({ prefix: "dask-keys-" });
   try {
     const at = (name: string): string => `${folder}/${name}`;
-    await Deno.writeTextFile(at("ext"), "basicConstraints=CA:FALSE\n");
+    await Deno.writeTextFile(at("ext"), LEAF);
     await Deno.writeTextFile(at("config"), `[req]\ndistinguished_name=n\n[n]\n[v3]\n${V3}`);
     await openssl("genpkey", ...algorithm, "-out", at("key")); // one for both: large ones take seconds
     const request = ["req", "-new", "-config", at("config")];
@@ -122,3 +123,36 @@ for (
     await assertRejects(() => dialAs(security, listener.port));
   });
 }
+
+Deno.test("A role refuses at its start a small RSA key of a CA behind its certificate", async () => {
+  const folder = await Deno.makeTempDir({ prefix: "dask-keys-" });
+  await using _ = { [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
+  const issue = async (name: string, bits: number, by?: string) => {
+    const at = `${folder}/${name}`;
+    await Deno.writeTextFile(at, `[req]\ndistinguished_name=n\n[n]\n[ca]\n${V3}[leaf]\n${LEAF}`);
+    await openssl(
+      ...["req", "-x509", "-config", at, "-extensions", name === "leaf" ? "leaf" : "ca", "-days", "3650"],
+      ...["-newkey", `rsa:${bits}`, "-nodes", "-subj", `/CN=${name}`, "-keyout", `${at}.key`],
+      ...["-out", `${at}.pem`],
+      ...by === undefined ? [] : ["-CA", `${folder}/${by}.pem`, "-CAkey", `${folder}/${by}.key`],
+    );
+    return await Deno.readTextFile(`${at}.pem`);
+  };
+  const tlsCaFile = await issue("root", 2048);
+  const between = await issue("small", 1024, "root");
+  const [cert, key] = [await issue("leaf", 2048, "small") + between, `${folder}/leaf.key`];
+  const security = {
+    tlsCaFile,
+    tlsClientCert: cert,
+    tlsClientKey: key,
+    tlsWorkerCert: cert,
+    tlsWorkerKey: key,
+  };
+  for (const role of ["client", "worker"] as const) {
+    const { message } = await assertRejects(() => loadTlsContext(security, role), SecurityError);
+    assertStringIncludes(
+      message,
+      'is signed by way of the CA "CN=small", which has an RSA key of 1024 bits; ',
+    );
+  }
+});
