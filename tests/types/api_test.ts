@@ -75,6 +75,9 @@ async function _submits(client: Client): Promise<void> {
   const g: Future<string> = client.submit(greet, { name: "x", n: a });
   const _optional: Future<number> = client.submit((x: number, _y?: string) => x, a);
   const _generic: Future<unknown> = client.submit(<T>(x: T) => x, 3);
+  const identity = <T>(x: T) => x;
+  const _instantiated: Future<number> = client.submit(identity<number>, a);
+  const _wrapped: Future<number> = client.submit((x) => x, a);
   const _with: Future<number> = client.with({ priority: 5, retries: 2, workers: ["w"], pure: false }).submit(
     add,
     a,
