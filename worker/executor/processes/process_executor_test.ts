@@ -234,7 +234,10 @@ Deno.test("ProcessExecutor goes on after a timer that a task left behind blocks 
     return "left";
   };
   assertEquals(await harness.run(leave), "left");
-  assertEquals(await harness.run(() => "ran"), "ran");
+  // A task may be done before the timer is due; then it takes another one to meet the blocked process.
+  while (!log.lines.some((line) => line.includes("Process 1 ended"))) {
+    assertEquals(await harness.run(() => "ran"), "ran");
+  }
   assertMatch(await log.line(/Process 1 ended/), /it began no task, perhaps because of a timer/);
 });
 
