@@ -6,7 +6,7 @@
  */
 
 import { Security } from "../mod.ts";
-import { rolePermissions, TestProcess } from "../testing/processes.ts";
+import { rolePermissions, runToEnd, type StartOptions, TestProcess } from "../testing/processes.ts";
 import { inspectFlag } from "./inspector.ts";
 
 /** Package of a cluster. */
@@ -14,6 +14,9 @@ export type Kind = "python" | "deno";
 
 /** Scheme of all links. */
 export type Protocol = "tcp" | "tls";
+
+/** Both schemes; the one that counts is the first. */
+export const PROTOCOLS: readonly Protocol[] = ["tls", "tcp"];
 
 /** Files of a CA and the roles' certificates. Disposing removes them. */
 export interface Certificates extends AsyncDisposable {
@@ -51,6 +54,8 @@ export interface Cluster extends AsyncDisposable {
   readonly scheduler: TestProcess;
   /** Its workers. */
   readonly workers: readonly TestProcess[];
+  /** Seconds from the start of a process until the scheduler listened, and a worker was registered. */
+  readonly startSeconds: Readonly<Record<"scheduler" | "worker", readonly number[]>>;
   /**
    * Returns the command line of a client program of `bench/`, with the address and the client's certificate.
    */
@@ -76,19 +81,48 @@ export async function makeCertificates(): Promise<Certificates> {
   return { folder, [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
 }
 
+/** Returns the files of the CA, and of a role's certificate and key. Their names are empty for `tcp`. */
+export function filesOf(
+  { folder }: Certificates,
+  role: string,
+  protocol: Protocol,
+): readonly [ca: string, cert: string, key: string] {
+  return protocol === "tls"
+    ? [`${folder}/ca.pem`, `${folder}/${role}.pem`, `${folder}/${role}.key`]
+    : ["", "", ""];
+}
+
+/** Returns the flags that give a role its certificate. */
+export function tlsFlags(certificates: Certificates, role: string, protocol: Protocol): string[] {
+  const [ca, cert, key] = filesOf(certificates, role, protocol);
+  return protocol === "tls" ? ["--tls-ca-file", ca, "--tls-cert", cert, "--tls-key", key] : [];
+}
+
+/** Returns the certificates for clients and workers in this process. */
+export function securityOf(certificates: Certificates, protocol: Protocol): Security {
+  if (protocol === "tcp") return {};
+  const [tlsCaFile, tlsClientCert, tlsClientKey] = filesOf(certificates, "client", protocol);
+  const [, tlsWorkerCert, tlsWorkerKey] = filesOf(certificates, "worker", protocol);
+  return { tlsCaFile, tlsClientCert, tlsClientKey, tlsWorkerCert, tlsWorkerKey };
+}
+
+/** Runs a program to its end, and returns the JSON in the last line that it printed. */
+export async function printedBy<T>(options: StartOptions): Promise<T> {
+  const { code, stdout, stderr } = await runToEnd(options);
+  if (code !== 0) throw new Error(`"${options.command.join(" ")}" failed:\n${stderr}`);
+  return JSON.parse(stdout.trim().split("\n").at(-1) ?? "") as T;
+}
+
 /** Starts a cluster, and waits until its workers are registered. */
 export async function startCluster(options: ClusterOptions): Promise<Cluster> {
-  const { kind, protocol, certificates: { folder }, python = "python3", inspect = false } = options;
+  const { kind, protocol, certificates, python = "python3", inspect = false } = options;
   const root = options.root ?? new URL("../", import.meta.url);
   await using cleanup = new AsyncDisposableStack();
   const stack = cleanup.use(new AsyncDisposableStack());
   const deno = [Deno.execPath(), "run", ...inspect ? [inspectFlag] : [], ...rolePermissions] as const;
-  const files = (role: string) =>
-    [`${folder}/ca.pem`, `${folder}/${role}.pem`, `${folder}/${role}.key`] as const;
   const nannyFlags = options.nannies === true ? ["--allow-run", "--allow-env"] : [];
   const start = (role: "scheduler" | "worker", args: readonly string[]) => {
-    const [ca, cert, key] = files(role);
-    const tls = protocol === "tls" ? ["--tls-ca-file", ca, "--tls-cert", cert, "--tls-key", key] : [];
+    const tls = tlsFlags(certificates, role, protocol);
     const made = role === "worker" ? options.workers ?? kind : kind;
     const command = made === "python"
       ? [python, "-m", `distributed.cli.dask_${role}`, "--no-dashboard", ...args, ...tls] as const
@@ -101,10 +135,13 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
       ] as const;
     return stack.use(new TestProcess({ command, name: `${kind} ${role}`, env: { PYTHONPATH } }));
   };
+  let begin = performance.now();
   const scheduler = start("scheduler", ["--host", "127.0.0.1", "--port", "0", "--protocol", protocol]);
   const [, address = ""] = await scheduler.line(/Scheduler at:\s+(t\S+)/);
+  const startSeconds = { scheduler: [(performance.now() - begin) / 1000], worker: [] as number[] };
   const workers: TestProcess[] = [];
   for (let i = 0; i < (options.nworkers ?? 2); i++) {
+    begin = performance.now();
     const worker = start("worker", [
       address,
       "--nthreads",
@@ -114,14 +151,16 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
       ...options.nannies === true ? [] : ["--no-nanny"],
     ]);
     await worker.line(/Registered to:\s+t\S+/);
+    startSeconds.worker.push((performance.now() - begin) / 1000);
     workers.push(worker);
   }
   cleanup.move();
-  const connection = protocol === "tls" ? [address, ...files("client")] : [address, "", "", ""];
+  const connection = [address, ...filesOf(certificates, "client", protocol)];
   return {
     address,
     scheduler,
     workers,
+    startSeconds,
     clientCommand: (program) => {
       const path = new URL(`bench/${program}`, root).pathname;
       return kind === "python" ? [python, path, ...connection] : [...deno, path, ...connection];

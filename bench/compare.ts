@@ -10,58 +10,89 @@
  */
 
 import { builtIn } from "../config/defaults.ts";
-import { runToEnd, TestProcess } from "../testing/processes.ts";
+import { TestProcess } from "../testing/processes.ts";
 import { pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
-import { type Certificates, type Kind, makeCertificates, type Protocol, startCluster } from "./clusters.ts";
+import {
+  type Certificates,
+  type Cluster,
+  filesOf,
+  type Kind,
+  makeCertificates,
+  printedBy,
+  type Protocol,
+  PROTOCOLS,
+  startCluster,
+} from "./clusters.ts";
 import {
   circumstances,
   type Measured,
   numbers,
+  PAGE,
   remember,
   replaceSection,
+  type Runs,
   type Sizes,
   table,
 } from "./report.ts";
 import { WorkloadRunner } from "./workload_runner.ts";
 import { full, workloads } from "./workloads.ts";
 
-const quick: Sizes = {
+/** Sizes for a trial. */
+export const quick: Sizes = {
   rounds: 2,
-  tasks: 2000,
-  leaves: 256,
-  submits: 200,
+  tasks: 200,
+  leaves: 32,
+  submits: 20,
   calls: 200,
-  nbytes: 32 * 2 ** 20,
-  transfers: 3,
+  nbytes: 8 * 2 ** 20,
+  transfers: 1,
 };
+
+/** Dask would take many minutes for the full numbers of tasks. Its rates are much alike with fewer. */
+export const forDask: Sizes = { ...full, tasks: 2000, leaves: 512, submits: 200 };
+
+/** What is compared. */
+export interface Comparison {
+  /** Clusters of each kind and protocol. */
+  readonly repeats: number;
+  /** Names of the workloads that each kind runs, in order. */
+  readonly names: Readonly<Record<Kind, readonly string[]>>;
+  /** Their sizes. */
+  readonly sizes: Readonly<Record<Kind, Sizes>>;
+  /** Python interpreter with `distributed`. */
+  readonly python: string;
+  /** Certificates of the roles. */
+  readonly certificates: Certificates;
+  /** Measures more on each cluster, after the workloads. */
+  readonly more?: (cluster: Cluster, kind: Kind, protocol: Protocol) => Promise<void>;
+}
 
 /** What nannies give to their workers, too. */
 const env = { GLIBC_TUNABLES: String(builtIn("distributed.nanny.pre-spawn-environ.GLIBC_TUNABLES")) };
 
 /** Runs a client program on a new cluster, and returns its measurements. */
-async function measure(
-  kind: Kind,
-  protocol: Protocol,
-  python: string,
-  certificates: Certificates,
-  sizes: Sizes,
-): Promise<Measured> {
-  if (kind === "python") return await measurePython(protocol, python, certificates, sizes);
+async function measure(kind: Kind, protocol: Protocol, comparison: Comparison): Promise<Measured> {
+  const { python, certificates, more, names: { [kind]: names }, sizes: { [kind]: sizes } } = comparison;
+  if (kind === "python") {
+    await using cluster = await startCluster({ kind, nannies: true, protocol, python, certificates });
+    const command = [...cluster.clientCommand("workloads.py"), JSON.stringify(sizes), ...names] as const;
+    const measured = await printedBy<Measured>({ command });
+    await more?.(cluster, kind, protocol);
+    return measured;
+  }
   await using runner = await WorkloadRunner.start({ protocol, certificates, nannies: true }, sizes);
   const measured: Record<string, number[]> = {};
-  for (const name of Object.keys(workloads)) measured[name] = await runner.run(name);
+  for (const name of names) measured[name] = await runner.run(name);
+  await more?.(runner.cluster, kind, protocol);
   return measured;
 }
 
 /** Measures what this machine and Deno can do without this package. */
-async function measureBare(protocol: Protocol, { folder }: Certificates, sizes: Sizes): Promise<Measured> {
+async function measureBare(protocol: Protocol, certificates: Certificates, sizes: Sizes): Promise<Measured> {
   const program = new URL("limits_program.ts", import.meta.url).href;
-  const files = (role: string) =>
-    protocol === "tls"
-      ? ["ca.pem", `${role}.pem`, `${role}.key`].map((name) => `${folder}/${name}`)
-      : ["", "", ""];
+  const files = (role: string) => filesOf(certificates, role, protocol);
   const command = [Deno.execPath(), "run", "--allow-net", "--allow-read", program] as const;
   await using server = new TestProcess({
     command: [...command, "serve", ...files("worker")],
@@ -70,62 +101,64 @@ async function measureBare(protocol: Protocol, { folder }: Certificates, sizes: 
   });
   const [, port = ""] = await server.line(/^port (\d+)\n/m, { stream: "stdout" });
   const dialled = [...command, "dial", ...files("client"), port, JSON.stringify(sizes)] as const;
-  const { code, stdout, stderr } = await runToEnd({ command: dialled, env });
-  if (code !== 0) throw new Error(`The bare link over ${protocol} failed:\n${stderr}`);
-  return JSON.parse(stdout) as Measured;
+  return await printedBy({ command: dialled, env });
 }
 
-async function measurePython(
-  protocol: Protocol,
-  python: string,
-  certificates: Certificates,
-  sizes: Sizes,
-): Promise<Measured> {
-  await using cluster = await startCluster({ kind: "python", nannies: true, protocol, python, certificates });
-  const command = cluster.clientCommand("workloads.py");
-  const { code, stdout, stderr } = await runToEnd({ command: [...command, JSON.stringify(sizes)] });
-  if (code !== 0) throw new Error(`Python's program over ${protocol} failed:\n${stderr}`);
-  return JSON.parse(stdout.trim().split("\n").at(-1) ?? "{}") as Measured;
-}
-
-const { text, on } = toolFlags(Deno.args, {
-  python: { type: "string", value: "PROGRAM", help: "Python that has distributed" },
-  repeats: { type: "string", value: "N", help: "Clusters of each kind and protocol [3]" },
-  quick: { type: "boolean", help: "Small workloads on one cluster each; writes nothing" },
-  write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
-});
-const isQuick = on["quick"] ?? false;
-const sizes = isQuick ? quick : full;
-const repeats = Number(text["repeats"] ?? (isQuick ? "1" : "3"));
-const python = text["python"] ?? await pythonWithDask();
-await using certificates = await makeCertificates();
-const runs = {
-  python: { tcp: [] as Measured[], tls: [] as Measured[] },
-  deno: { tcp: [] as Measured[], tls: [] as Measured[] },
-  bare: { tcp: [] as Measured[], tls: [] as Measured[] },
-};
-const [loadBefore = 0] = Deno.loadavg();
-for (let repeat = 1; repeat <= repeats; repeat++) {
-  for (const protocol of ["tls", "tcp"] as const) {
-    runs.bare[protocol].push(await measureBare(protocol, certificates, sizes));
-  }
-  for (const kind of ["deno", "python"] as const) {
-    for (const protocol of ["tls", "tcp"] as const) {
-      say(`repeat ${repeat} of ${repeats}: ${kind === "deno" ? "here" : "Python"}, ${protocol}`);
-      runs[kind][protocol].push(await measure(kind, protocol, python, certificates, sizes));
+/** Measures bare links and new clusters of both kinds, in turn. */
+export async function compare(comparison: Comparison): Promise<Runs> {
+  const { repeats, certificates, sizes } = comparison;
+  const none = () => ({ tcp: [] as Measured[], tls: [] as Measured[] });
+  const runs = { python: none(), deno: none(), bare: none() };
+  for (let repeat = 1; repeat <= repeats; repeat++) {
+    for (const protocol of PROTOCOLS) {
+      runs.bare[protocol].push(await measureBare(protocol, certificates, sizes.deno));
+    }
+    for (const kind of ["deno", "python"] as const) {
+      for (const protocol of PROTOCOLS) {
+        say(`repeat ${repeat} of ${repeats}: ${kind === "deno" ? "here" : "Python"}, ${protocol}`);
+        runs[kind][protocol].push(await measure(kind, protocol, comparison));
+      }
     }
   }
+  return runs;
 }
-const result = table(runs, sizes);
-say(`\n${result}`);
-if (!isQuick && on["write"] !== false) {
+
+/** Writes the table of a comparison of all workloads to the page and the history. */
+export async function writeComparison(
+  runs: Runs,
+  { repeats, sizes, python }: Comparison,
+  loadBefore: number,
+): Promise<void> {
+  const [tasks, leaves] = [sizes.python.tasks, sizes.python.leaves].map((n) => n.toLocaleString("en"));
   const facts = `${await circumstances(python)} Clusters of each kind: ${repeats}, in turn; load before: ` +
-    `${loadBefore.toFixed(2)}.`;
-  await replaceSection(
-    new URL("../docs/performance.md", import.meta.url),
-    "compare",
-    `${facts}\n\n${result}`,
-  );
-  await remember("compare", facts, numbers(runs, sizes));
-  say("\nwritten to docs/performance.md");
+    `${loadBefore.toFixed(2)}. Dask's rates are those of ${tasks} tasks and of ${leaves} numbers.`;
+  await replaceSection(PAGE, "compare", `${facts}\n\n${table(runs, sizes.deno, sizes.python)}`);
+  await remember("compare", facts, numbers(runs, sizes.deno, sizes.python));
 }
+
+async function main(): Promise<void> {
+  const { text, on } = toolFlags(Deno.args, {
+    python: { type: "string", value: "PROGRAM", help: "Python that has distributed" },
+    repeats: { type: "string", value: "N", help: "Clusters of each kind and protocol [3]" },
+    quick: { type: "boolean", help: "Small workloads on one cluster each; writes nothing" },
+    write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+  });
+  const isQuick = on["quick"] ?? false;
+  await using certificates = await makeCertificates();
+  const comparison: Comparison = {
+    repeats: Number(text["repeats"] ?? (isQuick ? "1" : "3")),
+    names: { deno: Object.keys(workloads), python: Object.keys(workloads) },
+    sizes: isQuick ? { deno: quick, python: quick } : { deno: full, python: forDask },
+    python: text["python"] ?? await pythonWithDask(),
+    certificates,
+  };
+  const [loadBefore = 0] = Deno.loadavg();
+  const runs = await compare(comparison);
+  say(`\n${table(runs, comparison.sizes.deno, comparison.sizes.python)}`);
+  if (!isQuick && on["write"] !== false) {
+    await writeComparison(runs, comparison, loadBefore);
+    say("\nwritten to docs/performance.md");
+  }
+}
+
+if (import.meta.main) await main();

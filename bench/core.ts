@@ -82,7 +82,7 @@ function processorTime(): number {
 }
 
 /** What the scheduler took for the tasks of a graph, in seconds. */
-interface Cost {
+export interface Cost {
   /** For one task. */
   readonly task: number;
   /** The longest time without a pause for others, while the graph arrived. */
@@ -158,7 +158,7 @@ function live(scheduler: SchedulerState, name: string, count: number, chain: num
 }
 
 /** Returns the bytes that a task takes while it waits in the queue. */
-function bytesOfTask(collectGarbage: () => void): number {
+export function bytesOfTask(collectGarbage: () => void): number {
   const count = 100_000;
   const scheduler = schedulerWith(0);
   collectGarbage();
@@ -172,29 +172,56 @@ function bytesOfTask(collectGarbage: () => void): number {
   return bytes;
 }
 
-const { text } = toolFlags(Deno.args, {
-  tasks: { type: "string", value: "N", help: "Tasks of the largest graph [1000000]" },
-});
-const most = wholeNumber("tasks", text["tasks"] ?? "1000000", 10_000, 10_000_000);
-for (const workers of [10, 1000]) {
-  for (const [kind, chain] of [["independent tasks", 1], ["tasks in chains of ten", 10]] as const) {
-    const scheduler = schedulerWith(workers);
-    for (let round = 0; round < 10; round++) live(scheduler, `warm-${round}`, 10_000, chain);
-    // As many tasks either way, so that both pay their share of garbage collection.
-    const rounds = Math.max(Math.round(most / 10_000), 20);
-    let small = 0;
-    for (let round = 0; round < rounds; round++) {
-      small += live(scheduler, `small-${round}`, 10_000, chain).task / rounds;
-    }
-    const large = live(scheduler, "large", most, chain);
-    say(
-      `${workers} workers, ${kind}: ${Math.round(1 / small)} tasks/s in graphs of 10000, ` +
-        `${Math.round(1 / large.task)} in one of ${most}; a task costs ${(large.task / small).toFixed(2)} ` +
-        `times as much there, and the longest turn while it arrives is ${
-          Math.round(1000 * large.longestTurn)
-        } ms`,
-    );
+/** A scheduler whose code is compiled, with simulated workers. */
+export class WarmScheduler {
+  readonly #state: SchedulerState;
+  readonly #chain: number;
+  #graphs = 0;
+
+  /** Takes graphs with chains of this length through a new scheduler. */
+  constructor(workers: number, chain: number, warmUp = 10) {
+    this.#state = schedulerWith(workers);
+    this.#chain = chain;
+    this.small(warmUp);
+  }
+
+  /** Returns what one graph costs. */
+  graph(tasks: number): Cost {
+    return live(this.#state, `graph-${this.#graphs++}`, tasks, this.#chain);
+  }
+
+  /** Returns the mean seconds of a task in so many graphs of 10,000. */
+  small(graphs: number): number {
+    let seconds = 0;
+    for (let i = 0; i < graphs; i++) seconds += this.graph(10_000).task / graphs;
+    return seconds;
   }
 }
-const { gc } = globalThis as { gc?: () => void };
-if (gc !== undefined) say(`A queued task takes ${Math.round(bytesOfTask(gc))} bytes`);
+
+function main(): void {
+  const { text } = toolFlags(Deno.args, {
+    tasks: { type: "string", value: "N", help: "Tasks of the largest graph [1000000]" },
+  });
+  const most = wholeNumber("tasks", text["tasks"] ?? "1000000", 10_000, 10_000_000);
+  for (const workers of [10, 1000]) {
+    for (const [kind, chain] of [["independent tasks", 1], ["tasks in chains of ten", 10]] as const) {
+      const scheduler = new WarmScheduler(workers, chain);
+      // As many tasks either way, so that both pay their share of garbage collection.
+      const small = scheduler.small(Math.max(Math.round(most / 10_000), 20));
+      const large = scheduler.graph(most);
+      say(
+        `${workers} workers, ${kind}: ${Math.round(1 / small)} tasks/s in graphs of 10000, ` +
+          `${Math.round(1 / large.task)} in one of ${most}; a task costs ${
+            (large.task / small).toFixed(2)
+          } ` +
+          `times as much there, and the longest turn while it arrives is ${
+            Math.round(1000 * large.longestTurn)
+          } ms`,
+      );
+    }
+  }
+  const { gc } = globalThis as { gc?: () => void };
+  if (gc !== undefined) say(`A queued task takes ${Math.round(bytesOfTask(gc))} bytes`);
+}
+
+if (import.meta.main) main();

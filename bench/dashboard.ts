@@ -10,14 +10,13 @@
 
 import { wholeNumber } from "../cli/flags.ts";
 import { setLogLevel } from "../config/logging.ts";
-import { Client, type Security, wait } from "../mod.ts";
+import { wait } from "../mod.ts";
 import { cpuSeconds } from "../testing/cpu.ts";
-import { startRole } from "../testing/processes.ts";
-import { SimulatedWorkers } from "../testing/simulated_workers.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 import { makeCertificates } from "./clusters.ts";
 import { machine, quantile, replaceSection, today } from "./report.ts";
+import { startSimulated } from "./simulated_cluster.ts";
 
 /** Numbers of readers. */
 const READERS = [0, 1, 10] as const;
@@ -41,29 +40,12 @@ const rounds = wholeNumber("rounds", text["rounds"] ?? "5", 1, 100);
 setLogLevel("distributed", "error");
 await using certificates = await makeCertificates();
 const fileOf = (name: string) => `${certificates.folder}/${name}`;
-const security: Security = {
-  tlsCaFile: fileOf("ca.pem"),
-  tlsClientCert: fileOf("client.pem"),
-  tlsClientKey: fileOf("client.key"),
-  tlsWorkerCert: fileOf("worker.pem"),
-  tlsWorkerKey: fileOf("worker.key"),
-};
-await Deno.writeTextFile(fileOf("dask.yaml"), "distributed: {scheduler: {verify-contact-address: false}}\n");
-await using scheduler = startRole("scheduler.ts", [
-  ...["--host", "127.0.0.1", "--port", "0", "--dashboard-address", "127.0.0.1:0"],
-  ...["--config", fileOf("dask.yaml"), "--tls-ca-file", fileOf("ca.pem")],
-  ...["--tls-cert", fileOf("scheduler.pem"), "--tls-key", fileOf("scheduler.key")],
+await using cluster = await startSimulated(workers, "tls", certificates, [
+  "--dashboard-address",
+  "127.0.0.1:0",
 ]);
-const [, address = ""] = await scheduler.line(/Scheduler at:\s+(\S+)/);
+const { scheduler, client } = cluster;
 const [, dashboard = ""] = await scheduler.line(/dashboard at:\s+(\S+)/);
-await using _workers = await SimulatedWorkers.start(address, {
-  count: workers,
-  nthreads: 1,
-  memoryLimit: 2 ** 30,
-  security,
-  taskOf: () => ({ seconds: 0, nbytes: 100 }),
-});
-await using client = await Client.connect(address, { security });
 
 /** Reads the dashboard's stream as a page does, until it is aborted. Returns the bytes. */
 async function read(signal: AbortSignal): Promise<number> {

@@ -28,15 +28,18 @@ function processorTime(): number {
   return parseInt(Deno.readTextFileSync("/proc/thread-self/schedstat")) / 1e6;
 }
 
-function quantiles(values: number[]): string {
+/** Milliseconds, by the name of their quantile. */
+export type Quantiles = Readonly<Record<"median" | "p99" | "p99.9" | "worst", number>>;
+
+function quantiles(values: number[]): Quantiles {
   values.sort((a, b) => a - b);
-  const at = (part: number) => `${(values[Math.floor(part * values.length)] ?? 0).toFixed(1)} ms`;
-  return `median ${at(0.5)}, p99 ${at(0.99)}, p99.9 ${at(0.999)}, worst ${at(1 - 1e-9)}`;
+  const at = (part: number) => values[Math.floor(part * values.length)] ?? 0;
+  return { "median": at(0.5), "p99": at(0.99), "p99.9": at(0.999), "worst": at(1 - 1e-9) };
 }
 
 /** Prints the quantiles. */
 export function daskTeardown(): void {
   clearInterval(timer);
   // deno-lint-ignore no-console -- what it is for
-  console.error(`event loop late: ${quantiles(late)}; processor time between looks: ${quantiles(busy)}`);
+  console.error(`event loop late: ${JSON.stringify({ late: quantiles(late), busy: quantiles(busy) })}`);
 }

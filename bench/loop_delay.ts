@@ -12,61 +12,86 @@ import { wholeNumber } from "../cli/flags.ts";
 import { TestProcess } from "../testing/processes.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
-import { makeCertificates } from "./clusters.ts";
+import { type Certificates, makeCertificates, securityOf, tlsFlags } from "./clusters.ts";
+import type { Quantiles } from "./loop_clock.ts";
 
 /** Bytes of each result. */
 const NBYTES = 4096;
 const BATCH = 5000;
 
-const { text } = toolFlags(Deno.args, {
-  keys: { type: "string", value: "N", help: "Results that the worker holds [100000]" },
-  mib: { type: "string", value: "N", help: "Its memory limit in MiB [500]" },
-});
-const count = wholeNumber("keys", text["keys"] ?? "100000", 1000, 10_000_000);
-const limit = wholeNumber("mib", text["mib"] ?? "500", 64, 1_000_000);
-
-await using stack = new AsyncDisposableStack();
-const { folder } = stack.use(await makeCertificates());
-const start = (role: string, permissions: readonly string[], args: readonly string[]) => {
-  const tls = [`${folder}/ca.pem`, `${folder}/${role}.pem`, `${folder}/${role}.key`] as const;
-  const command = [
-    ...[Deno.execPath(), "run", "--no-prompt", ...permissions],
-    new URL(`../${role}.ts`, import.meta.url).href,
-    ...["--tls-ca-file", tls[0], "--tls-cert", tls[1], "--tls-key", tls[2], ...args],
-  ] as unknown as readonly [string, ...string[]];
-  return stack.use(new TestProcess({ command, name: role }));
-};
-const scheduler = start("scheduler", ["--allow-net", "--allow-read"], ["--host", "127.0.0.1", "--port", "0"]);
-const [, address = ""] = await scheduler.line(/Scheduler at:\s+(t\S+)/);
-const clock = new URL("loop_clock.ts", import.meta.url).href;
-const worker = start("worker", ["--allow-all"], [
-  ...[address, "--nthreads", "1", "--no-nanny", "--memory-limit", `${limit}MiB`],
-  ...["--local-directory", folder, "--preload", clock],
-]);
-await worker.line(/Registered to:\s+t\S+/);
-
-await using client = await Client.connect(address, {
-  security: {
-    tlsCaFile: `${folder}/ca.pem`,
-    tlsClientCert: `${folder}/client.pem`,
-    tlsClientKey: `${folder}/client.key`,
-  },
-});
-const held = [];
-for (let from = 0; from < count; from += BATCH) {
-  const batch = client.map(
-    (i: number, nbytes: number) => new Uint8Array(nbytes).fill(i),
-    Array.from({ length: BATCH }, (_, i) => from + i),
-    Array.from({ length: BATCH }, () => NBYTES),
-  );
-  await wait(batch);
-  held.push(...batch);
+/** What the timer of a worker saw. */
+export interface Delays {
+  /** How late it was. */
+  readonly late: Quantiles;
+  /** Processor time of its thread between two looks. */
+  readonly busy: Quantiles;
+  /** MiB of results on disk at the end. */
+  readonly spilled: number;
 }
-const random = held.filter((_, i) => i % 20 === 0);
-await client.gather(client.map((bytes: Uint8Array) => bytes.length, random));
-const [info] = Object.values((await client.schedulerInfo()).workers);
-say(`${count} results of ${NBYTES} bytes, memory limit ${limit} MiB`);
-say(`on disk: ${((info?.metrics.spilledBytes?.disk ?? 0) / 2 ** 20).toFixed(0)} MiB`);
-worker.kill("SIGTERM");
-const [, delays] = await worker.line(/event loop late: (.*)/);
-say(`event loop late: ${delays}`);
+
+/** Has a new worker with a memory limit in MiB make so many results, and read some, over `tls`. */
+export async function loopDelays(count: number, limit: number, certificates: Certificates): Promise<Delays> {
+  await using stack = new AsyncDisposableStack();
+  const folder = await Deno.makeTempDir();
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  const start = (role: string, permissions: readonly string[], args: readonly string[]) => {
+    const command = [
+      ...[Deno.execPath(), "run", "--no-prompt", ...permissions],
+      new URL(`../${role}.ts`, import.meta.url).href,
+      ...[...tlsFlags(certificates, role, "tls"), ...args],
+    ] as unknown as readonly [string, ...string[]];
+    return stack.use(new TestProcess({ command, name: role }));
+  };
+  const scheduler = start("scheduler", ["--allow-net", "--allow-read"], [
+    "--host",
+    "127.0.0.1",
+    "--port",
+    "0",
+  ]);
+  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(t\S+)/);
+  const clock = new URL("loop_clock.ts", import.meta.url).href;
+  const worker = start("worker", ["--allow-all"], [
+    ...[address, "--nthreads", "1", "--no-nanny", "--memory-limit", `${limit}MiB`],
+    ...["--local-directory", folder, "--preload", clock],
+  ]);
+  await worker.line(/Registered to:\s+t\S+/);
+
+  await using client = await Client.connect(address, { security: securityOf(certificates, "tls") });
+  const held = [];
+  for (let from = 0; from < count; from += BATCH) {
+    const batch = client.map(
+      (i: number, nbytes: number) => new Uint8Array(nbytes).fill(i),
+      Array.from({ length: BATCH }, (_, i) => from + i),
+      Array.from({ length: BATCH }, () => NBYTES),
+    );
+    await wait(batch);
+    held.push(...batch);
+  }
+  const random = held.filter((_, i) => i % 20 === 0);
+  const lengths = await client.gather(client.map((bytes: Uint8Array) => bytes.length, random));
+  if (lengths.some((length) => length !== NBYTES)) throw new Error("A result has another length now");
+  const [info] = Object.values((await client.schedulerInfo()).workers);
+  worker.kill("SIGTERM");
+  const [, delays = ""] = await worker.line(/event loop late: (.*)\n/);
+  const spilled = (info?.metrics.spilledBytes?.disk ?? 0) / 2 ** 20;
+  return { ...JSON.parse(delays) as Omit<Delays, "spilled">, spilled };
+}
+
+async function main(): Promise<void> {
+  const { text } = toolFlags(Deno.args, {
+    keys: { type: "string", value: "N", help: "Results that the worker holds [100000]" },
+    mib: { type: "string", value: "N", help: "Its memory limit in MiB [500]" },
+  });
+  const count = wholeNumber("keys", text["keys"] ?? "100000", 1000, 10_000_000);
+  const limit = wholeNumber("mib", text["mib"] ?? "500", 64, 1_000_000);
+
+  await using certificates = await makeCertificates();
+  const { late, busy, spilled } = await loopDelays(count, limit, certificates);
+  const shown = (all: Quantiles) =>
+    Object.entries(all).map(([name, ms]) => `${name} ${ms.toFixed(1)} ms`).join(", ");
+  say(`${count} results of ${NBYTES} bytes, memory limit ${limit} MiB`);
+  say(`on disk: ${spilled.toFixed(0)} MiB`);
+  say(`event loop late: ${shown(late)}; processor time between looks: ${shown(busy)}`);
+}
+
+if (import.meta.main) await main();

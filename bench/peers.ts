@@ -11,18 +11,20 @@
 
 import { wholeNumber } from "../cli/flags.ts";
 import { freePort } from "../testing/free_port.ts";
-import { runToEnd, TestProcess } from "../testing/processes.ts";
+import { TestProcess } from "../testing/processes.ts";
 import { cacheFolder, pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { run, say } from "../tools/run.ts";
-import { type Kind, makeCertificates, type Protocol, startCluster } from "./clusters.ts";
+import { type ClusterOptions, makeCertificates, printedBy, startCluster } from "./clusters.ts";
 import { circumstances, quantile, remember, replaceSection } from "./report.ts";
 
 type Command = readonly [string, ...string[]];
 
 /** Seconds of single tasks, and tasks a second of many. */
-interface Measured {
+export interface Measured {
+  /** Seconds of each single task, in order. */
   readonly single: readonly number[];
+  /** Tasks a second of each round. */
   readonly many: readonly number[];
 }
 
@@ -30,74 +32,16 @@ const NODE_PACKAGES = ["bullmq@6.7.12", "ioredis@6.2.0", "piscina@5.4.0"];
 const RAY = "ray";
 
 const programs = new URL("peers/", import.meta.url);
-const { text, on } = toolFlags(Deno.args, {
-  rounds: { type: "string", value: "N", help: "How often each system is started [3]" },
-  only: { type: "string", value: "TEXT", help: "Only systems with this in their name; writes nothing" },
-  write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
-});
-const only = text["only"];
-const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
 
-await using stack = new AsyncDisposableStack();
-const certificates = stack.use(await makeCertificates());
-const python = await pythonWithDask();
-const nodeFolder = await installForNode();
-const rayPython = await installRay();
-
-const peers: Readonly<Record<string, () => Promise<Measured>>> = {
-  "this package, tls": () => cluster("deno", "tls"),
-  "this package, tcp": () => cluster("deno", "tcp"),
-  "Python Dask, tls": () => cluster("python", "tls"),
-  "Python Dask, tcp": () => cluster("python", "tcp"),
-  "Ray, tcp": () => measured([rayPython, pathOf("ray_peer.py")]),
-  ...await has("redis-server") && { "BullMQ with Redis, tcp": bullmq },
-  "piscina, threads of one process": () => measured(["node", `${nodeFolder}/piscina.mjs`]),
-};
-const results: Record<string, Measured[]> = {};
-for (let round = 1; round <= rounds; round++) {
-  for (const [name, measure] of Object.entries(peers)) {
-    if (only !== undefined && !name.includes(only)) continue;
-    say(`round ${round} of ${rounds}: ${name}`);
-    (results[name] ??= []).push(await measure());
-  }
+/** Measures a new cluster. `args` are for `peers/measure.mjs`. */
+export async function onCluster(options: ClusterOptions, ...args: readonly string[]): Promise<Measured> {
+  await using cluster = await startCluster(options);
+  const program = options.kind === "python" ? "peers/dask_peer.py" : "peers/ours.ts";
+  return await measured([...cluster.clientCommand(program), ...args]);
 }
 
-const ms = (seconds: number) => `${(1000 * seconds).toFixed(2)} ms`;
-const lines = [
-  "| system | one task, median | p99 | 10,000 small tasks |",
-  "|---|--:|--:|--:|",
-  ...Object.entries(results).map(([name, all]) => {
-    const of = (value: (one: Measured) => number) => quantile(all.map(value));
-    const rate = Math.round(of(({ many }) => quantile(many))).toLocaleString("en");
-    const [median, worst] = [
-      of(({ single }) => quantile(single)),
-      of(({ single }) => quantile(single, 0.99)),
-    ];
-    return `| ${name} | ${ms(median)} | ${ms(worst)} | ${rate} tasks/s |`;
-  }),
-];
-say(`\n${lines.join("\n")}`);
-if (only === undefined && on["write"] !== false) {
-  const starts = rounds === 1 ? "once" : `${rounds} times`;
-  const facts = `${await circumstances(python)} Each was started ${starts}, in turn.`;
-  const page = new URL("../docs/performance.md", import.meta.url);
-  await replaceSection(page, "peers", `${facts}\n\n${lines.join("\n")}`);
-  const medians = Object.entries(results).map(([name, all]) => {
-    return [name, {
-      seconds: quantile(all.map((one) => quantile(one.single))),
-      rate: all.map(({ many }) => many),
-    }];
-  });
-  await remember("peers", facts, Object.fromEntries(medians));
-  say("\nwritten to docs/performance.md");
-}
-
-async function cluster(kind: Kind, protocol: Protocol): Promise<Measured> {
-  await using cluster = await startCluster({ kind, protocol, python, certificates });
-  return await measured(cluster.clientCommand(kind === "python" ? "peers/dask_peer.py" : "peers/ours.ts"));
-}
-
-async function bullmq(): Promise<Measured> {
+/** Measures BullMQ with a new Redis. `args` are for `peers/measure.mjs`. */
+export async function bullmq(nodeFolder: string, ...args: readonly string[]): Promise<Measured> {
   await using processes = new AsyncDisposableStack();
   const port = String(freePort());
   const start = (command: Command) => processes.use(new TestProcess({ command }));
@@ -107,26 +51,25 @@ async function bullmq(): Promise<Measured> {
   for (let i = 0; i < 2; i++) {
     await start(["node", `${nodeFolder}/bullmq_worker.mjs`, port]).line(/Ready/, { stream: "stdout" });
   }
-  return await measured(["node", `${nodeFolder}/bullmq.mjs`, port]);
+  return await measured(["node", `${nodeFolder}/bullmq.mjs`, port, ...args]);
 }
 
 async function measured(command: Command): Promise<Measured> {
   const PYTHONPATH = ["graphs/", "peers/"].map((path) => new URL(path, import.meta.url).pathname).join(":");
-  const { code, stdout, stderr } = await runToEnd({ command, env: { PYTHONPATH } });
-  if (code !== 0) throw new Error(`"${command.join(" ")}" failed:\n${stderr}`);
-  return JSON.parse(stdout.trim().split("\n").at(-1) ?? "") as Measured;
+  return await printedBy({ command, env: { PYTHONPATH } });
 }
 
 function pathOf(program: string): string {
   return new URL(program, programs).pathname;
 }
 
-async function has(program: string): Promise<boolean> {
+/** Whether a program is installed. */
+export async function has(program: string): Promise<boolean> {
   return await run([program, "--version"], { quiet: true }).then(({ code }) => code === 0, () => false);
 }
 
 /** Returns a folder with the programs for Node and what they import. */
-async function installForNode(): Promise<string> {
+export async function installForNode(): Promise<string> {
   const folder = `${cacheFolder()}/dask-distributed/peers`;
   await Deno.mkdir(folder, { recursive: true });
   for await (const { name } of Deno.readDir(programs)) {
@@ -151,3 +94,69 @@ async function must(command: Command): Promise<void> {
   const { code, output } = await run(command, { quiet: true });
   if (code !== 0) throw new Error(`"${command.join(" ")}" failed:\n${output}`);
 }
+
+async function main(): Promise<void> {
+  const { text, on } = toolFlags(Deno.args, {
+    rounds: { type: "string", value: "N", help: "How often each system is started [3]" },
+    only: { type: "string", value: "TEXT", help: "Only systems with this in their name; writes nothing" },
+    write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+  });
+  const only = text["only"];
+  const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
+
+  await using stack = new AsyncDisposableStack();
+  const certificates = stack.use(await makeCertificates());
+  const python = await pythonWithDask();
+  const nodeFolder = await installForNode();
+  const rayPython = await installRay();
+
+  const peers: Readonly<Record<string, () => Promise<Measured>>> = {
+    "this package, tls": () => onCluster({ kind: "deno", protocol: "tls", certificates }),
+    "this package, tcp": () => onCluster({ kind: "deno", protocol: "tcp", certificates }),
+    "Python Dask, tls": () => onCluster({ kind: "python", protocol: "tls", certificates, python }),
+    "Python Dask, tcp": () => onCluster({ kind: "python", protocol: "tcp", certificates, python }),
+    "Ray, tcp": () => measured([rayPython, pathOf("ray_peer.py")]),
+    ...await has("redis-server") && { "BullMQ with Redis, tcp": () => bullmq(nodeFolder) },
+    "piscina, threads of one process": () => measured(["node", `${nodeFolder}/piscina.mjs`]),
+  };
+  const results: Record<string, Measured[]> = {};
+  for (let round = 1; round <= rounds; round++) {
+    for (const [name, measure] of Object.entries(peers)) {
+      if (only !== undefined && !name.includes(only)) continue;
+      say(`round ${round} of ${rounds}: ${name}`);
+      (results[name] ??= []).push(await measure());
+    }
+  }
+
+  const ms = (seconds: number) => `${(1000 * seconds).toFixed(2)} ms`;
+  const lines = [
+    "| system | one task, median | p99 | 10,000 small tasks |",
+    "|---|--:|--:|--:|",
+    ...Object.entries(results).map(([name, all]) => {
+      const of = (value: (one: Measured) => number) => quantile(all.map(value));
+      const rate = Math.round(of(({ many }) => quantile(many))).toLocaleString("en");
+      const [median, worst] = [
+        of(({ single }) => quantile(single)),
+        of(({ single }) => quantile(single, 0.99)),
+      ];
+      return `| ${name} | ${ms(median)} | ${ms(worst)} | ${rate} tasks/s |`;
+    }),
+  ];
+  say(`\n${lines.join("\n")}`);
+  if (only === undefined && on["write"] !== false) {
+    const starts = rounds === 1 ? "once" : `${rounds} times`;
+    const facts = `${await circumstances(python)} Each was started ${starts}, in turn.`;
+    const page = new URL("../docs/performance.md", import.meta.url);
+    await replaceSection(page, "peers", `${facts}\n\n${lines.join("\n")}`);
+    const medians = Object.entries(results).map(([name, all]) => {
+      return [name, {
+        seconds: quantile(all.map((one) => quantile(one.single))),
+        rate: all.map(({ many }) => many),
+      }];
+    });
+    await remember("peers", facts, Object.fromEntries(medians));
+    say("\nwritten to docs/performance.md");
+  }
+}
+
+if (import.meta.main) await main();

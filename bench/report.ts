@@ -8,7 +8,7 @@ import { run } from "../tools/run.ts";
 import { wrapped } from "../tools/wrapped.ts";
 import type { Kind, Protocol } from "./clusters.ts";
 
-/** Sizes of the workloads; the same for both packages. */
+/** Sizes of the workloads. */
 export interface Sizes {
   /** Rounds of map+gather and tree reduction per cluster. */
   readonly rounds: number;
@@ -116,10 +116,10 @@ function rows(sizes: Sizes): Row[] {
 }
 
 /** Returns the numbers of the table by row: medians over the clusters. */
-export function numbers(runs: Runs, sizes: Sizes): Readonly<Record<string, number>> {
+export function numbers(runs: Runs, sizes: Sizes, daskSizes: Sizes): Readonly<Record<string, number>> {
   const cells: Record<string, number> = {};
-  for (const row of rows(sizes)) {
-    for (const kind of ["python", "deno"] as const) {
+  for (const kind of ["python", "deno"] as const) {
+    for (const row of rows(kind === "python" ? daskSizes : sizes)) {
       for (const protocol of ["tls", "tcp"] as const) {
         cells[`${row.name}, ${kind}, ${protocol}, ${row.unit}`] = cell(runs[kind][protocol], row);
       }
@@ -129,15 +129,16 @@ export function numbers(runs: Runs, sizes: Sizes): Readonly<Record<string, numbe
 }
 
 /** Returns the table, with one line per workload and protocol: medians over the clusters. */
-export function table(runs: Runs, sizes: Sizes): string {
+export function table(runs: Runs, sizes: Sizes, daskSizes: Sizes = sizes): string {
   const lines = [
     "| workload | link | Python Dask | here | better by | TLS costs here | a bare link |",
     "|---|---|---:|---:|---:|---:|---:|",
   ];
-  for (const row of rows(sizes)) {
+  for (const [i, row] of rows(sizes).entries()) {
+    const daskRow = rows(daskSizes)[i] ?? row;
     const tcp = cell(runs.deno.tcp, row);
     for (const protocol of ["tls", "tcp"] as const) {
-      const [python, deno] = [cell(runs.python[protocol], row), cell(runs.deno[protocol], row)];
+      const [python, deno] = [cell(runs.python[protocol], daskRow), cell(runs.deno[protocol], row)];
       const gain = row.isRate ? deno / python : python / deno;
       const cost = row.isRate ? tcp / deno - 1 : deno / tcp - 1;
       const costText = protocol === "tls" ? `${(100 * cost).toFixed(0)} %` : "";
@@ -178,14 +179,26 @@ function shown(value: number, { unit }: Row): string {
   return `${text} ${unit}`;
 }
 
-/** Replaces the text between two markers in a Markdown file. Long lines are wrapped, except in tables. */
-export async function replaceSection(file: URL, name: string, text: string): Promise<void> {
+/** The page with the tables. */
+export const PAGE: URL = new URL("../docs/performance.md", import.meta.url);
+
+/** Returns the text of a Markdown file up to a section, between its two markers, and from its end on. */
+export async function aroundSection(
+  file: URL,
+  name: string,
+): Promise<readonly [before: string, section: string, after: string]> {
   const [begin, end] = [`<!-- ${name}: begin -->`, `<!-- ${name}: end -->`];
   const old = await Deno.readTextFile(file);
   const [from, to] = [old.indexOf(begin), old.indexOf(end)];
   if (from < 0 || to < from) throw new Error(`"${file.pathname}" has no lines "${begin}" and "${end}"`);
+  return [old.slice(0, from + begin.length), old.slice(from + begin.length, to), old.slice(to)];
+}
+
+/** Replaces the text between two markers in a Markdown file. Long lines are wrapped, except in tables. */
+export async function replaceSection(file: URL, name: string, text: string): Promise<void> {
+  const [before, , after] = await aroundSection(file, name);
   const lines = text.split("\n").map((line) => line.startsWith("|") ? line : wrapped(line)).join("\n");
-  await Deno.writeTextFile(file, `${old.slice(0, from + begin.length)}\n${lines}\n${old.slice(to)}`);
+  await Deno.writeTextFile(file, `${before}\n${lines}\n${after}`);
 }
 
 const HISTORY = new URL("history.jsonl", import.meta.url);

@@ -10,6 +10,7 @@ from distributed import Client
 from distributed.security import Security
 
 counter = itertools.count(1)
+APART = 10**7  # between the arguments of two workloads, so that no task occurs twice
 
 
 def inc(x):
@@ -22,7 +23,7 @@ def add(x, y):
 
 def merge(client, tasks):
     """Many tasks, and one that takes all their results."""
-    start = next(counter) * tasks
+    start = next(counter) * APART
     inputs = range(start, start + tasks)
     assert client.submit(sum, client.map(inc, inputs)).result() == sum(inputs) + tasks
 
@@ -30,7 +31,7 @@ def merge(client, tasks):
 def tree(client, tasks):
     """Numbers are added in pairs until one is left."""
     leaves = 1 << (tasks.bit_length() - 2)
-    start = next(counter) * leaves
+    start = next(counter) * APART
     level = client.map(inc, range(start, start + leaves))
     total = sum(range(start, start + leaves)) + leaves
     while len(level) > 1:
@@ -44,17 +45,20 @@ def array(client, tasks):
     assert client.compute(da.full((tasks,), value, chunks=1).sum()).result() == value * tasks
 
 
-def main(tasks, rounds, addresses, ca, cert, key):
-    security = Security(require_encryption=True, tls_ca_file=ca, tls_client_cert=cert, tls_client_key=key)
+def main(tasks, rounds, addresses, ca, cert, key, *names):
+    works = [work for work in (merge, tree, array) if work.__name__ in names]
+    security = None
+    if ca:
+        security = Security(require_encryption=True, tls_ca_file=ca, tls_client_cert=cert, tls_client_key=key)
     clients = [Client(address, security=security) for address in addresses.split(",")]
-    seconds = {work.__name__: [[] for _ in clients] for work in (merge, tree, array)}
-    for round in range(int(rounds) + 1):  # the first one does not count
-        for work in (merge, tree, array):
+    seconds = {work.__name__: [[] for _ in clients] for work in works}
+    for round in range(int(rounds) + 1):  # the first one is small, and does not count
+        for work in works:
             order = list(enumerate(clients))
             for index, client in order if round % 2 else order[::-1]:
                 start = time.perf_counter()
                 with client.as_current():
-                    work(client, int(tasks))
+                    work(client, int(tasks) if round > 0 else 64)
                 if round > 0:
                     seconds[work.__name__][index].append(time.perf_counter() - start)
     print(json.dumps(seconds))

@@ -7,58 +7,96 @@
  * @module
  */
 
-import { assertEquals } from "@std/assert";
 import { wholeNumber } from "../cli/flags.ts";
-import { runToEnd } from "../testing/processes.ts";
 import { pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
-import { makeCertificates, startCluster } from "./clusters.ts";
-import { machine, quantile, replaceSection, today } from "./report.ts";
+import {
+  type Certificates,
+  filesOf,
+  makeCertificates,
+  printedBy,
+  type Protocol,
+  startCluster,
+} from "./clusters.ts";
+import { machine, PAGE, quantile, replaceSection, today } from "./report.ts";
 
 /** Seconds of each round, on Dask's scheduler and on this one. */
-type Seconds = readonly [python: readonly number[], deno: readonly number[]];
+export type Seconds = readonly [python: readonly number[], deno: readonly number[]];
 
-const { text, on } = toolFlags(Deno.args, {
-  rounds: { type: "string", value: "N", help: "Rounds of each workload [5]" },
-  tasks: { type: "string", value: "N", help: "Tasks of a workload [10000]" },
-  write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
-});
-const rounds = wholeNumber("rounds", text["rounds"] ?? "5", 1, 1000);
-const tasks = wholeNumber("tasks", text["tasks"] ?? "10000", 16, 1_000_000);
+/** All workloads of `schedulers.py`. */
+export const WORKLOADS: readonly string[] = ["merge", "tree", "array"];
 
-const python = await pythonWithDask();
-await using certificates = await makeCertificates();
-const [loadBefore = 0] = Deno.loadavg();
-const common = { protocol: "tls", workers: "python", certificates, python } as const;
-await using theirs = await startCluster({ kind: "python", ...common });
-await using ours = await startCluster({ kind: "deno", ...common });
-const files = ["ca.pem", "client.pem", "client.key"].map((name) => `${certificates.folder}/${name}`);
-const program = new URL("schedulers.py", import.meta.url).pathname;
-const { code, stdout, stderr } = await runToEnd({
-  command: [python, program, String(tasks), String(rounds), `${theirs.address},${ours.address}`, ...files],
-});
-assertEquals(code, 0, stderr);
-
-const rate = (seconds: readonly number[]) => Math.round(tasks / quantile(seconds)).toLocaleString("en");
-const rows = Object.entries(JSON.parse(stdout) as Readonly<Record<string, Seconds>>).map(
-  ([name, [dask, deno]]) => {
-    const ratios = dask.map((seconds, i) => seconds / (deno[i] ?? NaN));
-    return `| ${name} | ${rate(dask)} | ${rate(deno)} | ${quantile(ratios).toFixed(2)} × |`;
-  },
-);
-const result = [
-  `${await machine()}; ${today()}. ${rounds} rounds of ${
-    tasks.toLocaleString("en")
-  } tasks in turn, over \`tls\`; ` +
-  `load before: ${loadBefore.toFixed(2)}.`,
-  "",
-  "| workload | Dask's scheduler, tasks/s | this scheduler, tasks/s | ratio, round by round |",
-  "|---|--:|--:|--:|",
-  ...rows,
-].join("\n");
-say(`\n${result}`);
-if (on["write"] !== false) {
-  await replaceSection(new URL("../docs/performance.md", import.meta.url), "schedulers", result);
-  say("\nwritten to docs/performance.md");
+/** What is measured. */
+export interface Trial {
+  /** Names of workloads. */
+  readonly names: readonly string[];
+  /** Tasks of each. */
+  readonly tasks: number;
+  /** Rounds of each. */
+  readonly rounds: number;
+  /** Scheme of all links. */
+  readonly protocol: Protocol;
+  /** Certificates of the roles. */
+  readonly certificates: Certificates;
+  /** Python interpreter with `distributed`. */
+  readonly python: string;
 }
+
+/** Runs workloads on both schedulers in turn. Returns their seconds by name. */
+export async function onBothSchedulers(trial: Trial): Promise<Readonly<Record<string, Seconds>>> {
+  const { names, tasks, rounds, protocol, certificates, python } = trial;
+  const common = { protocol, workers: "python", certificates, python } as const;
+  await using theirs = await startCluster({ kind: "python", ...common });
+  await using ours = await startCluster({ kind: "deno", ...common });
+  const program = new URL("schedulers.py", import.meta.url).pathname;
+  const links = [`${theirs.address},${ours.address}`, ...filesOf(certificates, "client", protocol)];
+  return await printedBy({ command: [python, program, String(tasks), String(rounds), ...links, ...names] });
+}
+
+/** Returns how many times as fast this scheduler was: the median of the rounds. */
+export function gainOf([dask, deno]: Seconds): number {
+  return quantile(dask.map((seconds, i) => seconds / (deno[i] ?? NaN)));
+}
+
+/** Returns the table, with its circumstances. */
+export async function schedulersTable(
+  measured: Readonly<Record<string, Seconds>>,
+  { tasks, rounds, protocol }: Trial,
+  loadBefore: number,
+): Promise<string> {
+  const rate = (seconds: readonly number[]) => Math.round(tasks / quantile(seconds)).toLocaleString("en");
+  return [
+    `${await machine()}; ${today()}. ${rounds} rounds of ${tasks.toLocaleString("en")} tasks in turn, ` +
+    `over \`${protocol}\`; load before: ${loadBefore.toFixed(2)}.`,
+    "",
+    "| workload | Dask's scheduler, tasks/s | this scheduler, tasks/s | ratio, round by round |",
+    "|---|--:|--:|--:|",
+    ...Object.entries(measured).map(([name, both]) =>
+      `| ${name} | ${both.map(rate).join(" | ")} | ${gainOf(both).toFixed(2)} × |`
+    ),
+  ].join("\n");
+}
+
+async function main(): Promise<void> {
+  const { text, on } = toolFlags(Deno.args, {
+    rounds: { type: "string", value: "N", help: "Rounds of each workload [5]" },
+    tasks: { type: "string", value: "N", help: "Tasks of a workload [10000]" },
+    write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+  });
+  const rounds = wholeNumber("rounds", text["rounds"] ?? "5", 1, 1000);
+  const tasks = wholeNumber("tasks", text["tasks"] ?? "10000", 16, 1_000_000);
+
+  const python = await pythonWithDask();
+  await using certificates = await makeCertificates();
+  const [loadBefore = 0] = Deno.loadavg();
+  const trial = { names: WORKLOADS, tasks, rounds, protocol: "tls", certificates, python } as const;
+  const result = await schedulersTable(await onBothSchedulers(trial), trial, loadBefore);
+  say(`\n${result}`);
+  if (on["write"] !== false) {
+    await replaceSection(PAGE, "schedulers", result);
+    say("\nwritten to docs/performance.md");
+  }
+}
+
+if (import.meta.main) await main();

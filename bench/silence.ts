@@ -11,14 +11,16 @@ import { wholeNumber } from "../cli/flags.ts";
 import { Client } from "../mod.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
-import { makeCertificates } from "./clusters.ts";
+import { type Certificates, makeCertificates, type Protocol, securityOf } from "./clusters.ts";
 import { machine, quantile, today } from "./report.ts";
 import { WorkloadRunner } from "./workload_runner.ts";
 import { full } from "./workloads.ts";
 
 /** An answer, by the clock of `performance`. */
-interface Answer {
+export interface Answer {
+  /** When it was asked for. */
   readonly asked: number;
+  /** When it came. */
   readonly came: number;
 }
 
@@ -39,33 +41,49 @@ function summary(answers: readonly Answer[]): string {
   return `${answers.length} answers, median ${at(0.5)}, p99 ${at(0.99)}, longest ${at(1)}`;
 }
 
-const { text } = toolFlags(Deno.args, {
-  tasks: { type: "string", value: "N", help: "Tasks of the graph [300000]" },
-  rounds: { type: "string", value: "N", help: "Graphs [3]" },
-  protocol: { type: "string", value: "NAME", help: "tls or tcp [tls]" },
-});
-const tasks = wholeNumber("tasks", text["tasks"] ?? "300000", 1, 10_000_000);
-const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
-const protocol = text["protocol"] === "tcp" ? "tcp" : "tls";
-
-await using certificates = await makeCertificates();
-const { folder } = certificates;
-const security = {
-  tlsCaFile: `${folder}/ca.pem`,
-  tlsClientCert: `${folder}/client.pem`,
-  tlsClientKey: `${folder}/client.key`,
-};
-say(`${await machine()}; ${today()}; ${protocol}`);
-for (let round = 0; round < rounds; round++) {
+/** Asks a new cluster while it runs a workload with so many tasks. Returns its seconds, and the answers. */
+export async function answersDuring(
+  workload: "arrive" | "announce",
+  tasks: number,
+  protocol: Protocol,
+  certificates: Certificates,
+): Promise<{ readonly seconds: readonly number[]; readonly answers: readonly Answer[] }> {
   await using runner = await WorkloadRunner.start({ protocol, certificates }, { ...full, tasks });
-  await using client = await Client.connect(runner.address, protocol === "tls" ? { security } : {});
+  await using client = await Client.connect(runner.address, { security: securityOf(certificates, protocol) });
+  await runner.run("firstTask"); // the other client has started
+  await client.nthreads(); // this one has its link
   let isOver = false;
-  const answering = ask(client, () => isOver);
-  const start = performance.now();
-  const [arrived = NaN, all = NaN] = await runner.run("arrive");
-  isOver = true;
-  const answers = await answering;
-  const during = answers.filter(({ asked }) => asked < start + arrived * 1000);
-  say(`a graph of ${tasks} tasks arrives within ${arrived.toFixed(2)} s: ${summary(during)}`);
-  say(`until their results are here, ${all.toFixed(2)} s: ${summary(answers)}`);
+  const [seconds, answers] = await Promise.all([
+    runner.run(workload).finally(() => isOver = true),
+    ask(client, () => isOver),
+  ]);
+  return { seconds, answers };
 }
+
+async function main(): Promise<void> {
+  const { text } = toolFlags(Deno.args, {
+    tasks: { type: "string", value: "N", help: "Tasks of the graph [300000]" },
+    rounds: { type: "string", value: "N", help: "Graphs [3]" },
+    protocol: { type: "string", value: "NAME", help: "tls or tcp [tls]" },
+  });
+  const tasks = wholeNumber("tasks", text["tasks"] ?? "300000", 1, 10_000_000);
+  const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
+  const protocol = text["protocol"] === "tcp" ? "tcp" : "tls";
+
+  await using certificates = await makeCertificates();
+  say(`${await machine()}; ${today()}; ${protocol}`);
+  for (let round = 0; round < rounds; round++) {
+    const { seconds: [arrived = NaN, all = NaN], answers } = await answersDuring(
+      "arrive",
+      tasks,
+      protocol,
+      certificates,
+    );
+    const start = answers[0]?.asked ?? NaN;
+    const during = answers.filter(({ asked }) => asked < start + arrived * 1000);
+    say(`a graph of ${tasks} tasks arrives within ${arrived.toFixed(2)} s: ${summary(during)}`);
+    say(`until their results are here, ${all.toFixed(2)} s: ${summary(answers)}`);
+  }
+}
+
+if (import.meta.main) await main();

@@ -47,4 +47,4 @@ for i in range(COUNT):
     state.queued.add(ts)
 gc.collect()
 after, _ = tracemalloc.get_traced_memory()
-print(f"distributed {distributed.__version__}: a queued task takes {round((after - before) / COUNT)} bytes")
+print(round((after - before) / COUNT))

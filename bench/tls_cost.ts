@@ -10,8 +10,8 @@
 import { wholeNumber } from "../cli/flags.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
-import { makeCertificates } from "./clusters.ts";
-import { machine, quantile, replaceSection, today } from "./report.ts";
+import { makeCertificates, type Protocol } from "./clusters.ts";
+import { machine, PAGE, quantile, replaceSection, today } from "./report.ts";
 import { WorkloadRunner } from "./workload_runner.ts";
 import { full } from "./workloads.ts";
 
@@ -24,50 +24,65 @@ async function round(runner: WorkloadRunner): Promise<number> {
   return seconds;
 }
 
-const { text, on } = toolFlags(Deno.args, {
-  clusters: { type: "string", value: "N", help: "Pairs of clusters [3]" },
-  rounds: { type: "string", value: "N", help: "Rounds of each pair [20]" },
-  tasks: { type: "string", value: "N", help: "Tasks of a round [10000]" },
-  write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
-});
-const clusters = wholeNumber("clusters", text["clusters"] ?? "3", 1, 100);
-const rounds = wholeNumber("rounds", text["rounds"] ?? "20", 1, 1000);
-const tasks = wholeNumber("tasks", text["tasks"] ?? "10000", 1, 1_000_000);
-const sizes = { ...full, rounds: 1, tasks };
+/** Returns the table of the seconds of rounds in turn, with its circumstances. */
+export async function tlsTable(
+  seconds: Readonly<Record<Protocol, readonly number[]>>,
+  tasks: number,
+  clusters: number,
+  loadBefore: number,
+): Promise<string> {
+  const rate = (values: readonly number[], at: number) =>
+    Math.round(tasks / quantile(values, 1 - at)).toLocaleString("en");
+  const ratios = seconds.tls.map((value, i) => value / (seconds.tcp[i] ?? NaN) - 1);
+  const cost = (at: number) => `${(100 * quantile(ratios, at)).toFixed(1)} %`;
+  const rows = [
+    `| map + gather of ${tasks.toLocaleString("en")} tasks | lower quartile | median | upper quartile |`,
+    "|---|---:|---:|---:|",
+    ...(["tls", "tcp"] as const).map((protocol) =>
+      `| ${protocol}, tasks/s | ${[0.25, 0.5, 0.75].map((at) => rate(seconds[protocol], at)).join(" | ")} |`
+    ),
+    `| TLS costs, round by round | ${[0.25, 0.5, 0.75].map(cost).join(" | ")} |`,
+  ];
+  const pairs = clusters === 1 ? "One pair" : `${clusters} pairs`;
+  const facts =
+    `${await machine()}; ${today()}. ${pairs} of clusters, ${seconds.tls.length / clusters} rounds in ` +
+    `turn; load before: ${loadBefore.toFixed(2)}.`;
+  return `${facts}\n\n${rows.join("\n")}`;
+}
 
-await using certificates = await makeCertificates();
-const seconds = { tls: [] as number[], tcp: [] as number[] };
-const [loadBefore = 0] = Deno.loadavg();
-for (let pair = 1; pair <= clusters; pair++) {
-  await using tls = await WorkloadRunner.start({ protocol: "tls", certificates }, sizes);
-  await using tcp = await WorkloadRunner.start({ protocol: "tcp", certificates }, sizes);
-  for (let i = 0; i < WARM_UP; i++) await Promise.all([round(tls), round(tcp)]);
-  for (let i = 0; i < rounds; i++) {
-    // The order changes, so that neither always runs second.
-    for (const first of i % 2 === 0 ? ["tls", "tcp"] as const : ["tcp", "tls"] as const) {
-      seconds[first].push(await round(first === "tls" ? tls : tcp));
+async function main(): Promise<void> {
+  const { text, on } = toolFlags(Deno.args, {
+    clusters: { type: "string", value: "N", help: "Pairs of clusters [3]" },
+    rounds: { type: "string", value: "N", help: "Rounds of each pair [20]" },
+    tasks: { type: "string", value: "N", help: "Tasks of a round [10000]" },
+    write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+  });
+  const clusters = wholeNumber("clusters", text["clusters"] ?? "3", 1, 100);
+  const rounds = wholeNumber("rounds", text["rounds"] ?? "20", 1, 1000);
+  const tasks = wholeNumber("tasks", text["tasks"] ?? "10000", 1, 1_000_000);
+  const sizes = { ...full, rounds: 1, tasks };
+
+  await using certificates = await makeCertificates();
+  const seconds = { tls: [] as number[], tcp: [] as number[] };
+  const [loadBefore = 0] = Deno.loadavg();
+  for (let pair = 1; pair <= clusters; pair++) {
+    await using tls = await WorkloadRunner.start({ protocol: "tls", certificates }, sizes);
+    await using tcp = await WorkloadRunner.start({ protocol: "tcp", certificates }, sizes);
+    for (let i = 0; i < WARM_UP; i++) await Promise.all([round(tls), round(tcp)]);
+    for (let i = 0; i < rounds; i++) {
+      // The order changes, so that neither always runs second.
+      for (const first of i % 2 === 0 ? ["tls", "tcp"] as const : ["tcp", "tls"] as const) {
+        seconds[first].push(await round(first === "tls" ? tls : tcp));
+      }
     }
+    say(`pair ${pair} of ${clusters}`);
   }
-  say(`pair ${pair} of ${clusters}`);
+  const result = await tlsTable(seconds, tasks, clusters, loadBefore);
+  say(`\n${result}`);
+  if (on["write"] !== false) {
+    await replaceSection(PAGE, "tls", result);
+    say("\nwritten to docs/performance.md");
+  }
 }
-const rate = (values: readonly number[], at: number) =>
-  Math.round(tasks / quantile(values, 1 - at)).toLocaleString("en");
-const ratios = seconds.tls.map((value, i) => value / (seconds.tcp[i] ?? NaN) - 1);
-const cost = (at: number) => `${(100 * quantile(ratios, at)).toFixed(1)} %`;
-const rows = [
-  `| map + gather of ${tasks.toLocaleString("en")} tasks | lower quartile | median | upper quartile |`,
-  "|---|---:|---:|---:|",
-  ...(["tls", "tcp"] as const).map((protocol) =>
-    `| ${protocol}, tasks/s | ${[0.25, 0.5, 0.75].map((at) => rate(seconds[protocol], at)).join(" | ")} |`
-  ),
-  `| TLS costs, round by round | ${[0.25, 0.5, 0.75].map(cost).join(" | ")} |`,
-];
-const facts =
-  `${await machine()}; ${today()}. ${clusters} pairs of clusters, ${rounds} rounds in turn; load before: ` +
-  `${loadBefore.toFixed(2)}.`;
-const result = `${facts}\n\n${rows.join("\n")}`;
-say(`\n${result}`);
-if (on["write"] !== false) {
-  await replaceSection(new URL("../docs/performance.md", import.meta.url), "tls", result);
-  say("\nwritten to docs/performance.md");
-}
+
+if (import.meta.main) await main();

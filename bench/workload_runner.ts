@@ -19,6 +19,8 @@ export class WorkloadRunner implements AsyncDisposable {
   readonly processes: readonly TestProcess[];
   /** Address of the scheduler. */
   readonly address: string;
+  /** The cluster, for other clients. */
+  readonly cluster: Cluster;
   #asked = 0;
 
   private constructor(stack: AsyncDisposableStack, client: TestProcess, cluster: Cluster) {
@@ -26,6 +28,7 @@ export class WorkloadRunner implements AsyncDisposable {
     this.#client = client;
     this.processes = [client, cluster.scheduler, ...cluster.workers];
     this.address = cluster.address;
+    this.cluster = cluster;
   }
 
   /** Starts both. */

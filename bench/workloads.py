@@ -107,7 +107,7 @@ class Program:
 
 
 async def main():
-    address, ca, cert, key, sizes = sys.argv[1:6]
+    address, ca, cert, key, sizes, *names = sys.argv[1:]
     security = None
     if ca:
         security = Security(tls_ca_file=ca, tls_client_cert=cert, tls_client_key=key, require_encryption=True)
@@ -122,7 +122,7 @@ async def main():
             "gatherBulk": program.gather_bulk,
             "workerToWorker": program.worker_to_worker,
         }
-        results = {name: [seconds async for seconds in run()] for name, run in workloads.items()}
+        results = {name: [seconds async for seconds in workloads[name]()] for name in names}
     print(json.dumps(results))
 
 

@@ -62,19 +62,32 @@ async function mapGather(client: Client, sizes: Sizes): Promise<number[]> {
   return seconds;
 }
 
+/** Submits a map, and returns its Futures when the scheduler knows all tasks. */
+async function known(client: Client, inputs: readonly number[]): Promise<Future<number>[]> {
+  const futures = client.map((x: number) => x + 1, inputs);
+  await client.dataset("arrived").publish(null); // is heard after the graph
+  return futures;
+}
+
 /** Seconds until the scheduler knows all tasks of a map, and until their results are here. */
 async function arrive(client: Client, sizes: Sizes): Promise<number[]> {
   const inputs = distinct(sizes.tasks);
   const start = performance.now();
-  const futures = client.map((x: number) => x + 1, inputs);
-  const dataset = client.dataset("arrived");
-  await dataset.publish(null); // is heard after the graph
+  const futures = await known(client, inputs);
   const arrived = since(start);
   await client.gather(futures);
   const all = since(start);
-  await dataset.unpublish();
+  await client.dataset("arrived").unpublish();
   release(futures);
   return [arrived, all];
+}
+
+/** Seconds until the scheduler knows all tasks of a map. They go on, so this is a cluster's last workload. */
+async function announce(client: Client, sizes: Sizes): Promise<number[]> {
+  const inputs = distinct(sizes.tasks);
+  const start = performance.now();
+  await known(client, inputs);
+  return [since(start)];
 }
 
 async function tree(client: Client, sizes: Sizes): Promise<number[]> {
@@ -230,4 +243,5 @@ export const allWorkloads: Readonly<Record<string, Workload>> = {
   chain,
   scatter,
   arrive,
+  announce,
 };

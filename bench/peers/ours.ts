@@ -4,13 +4,10 @@
  * @module
  */
 
-import { Client } from "../../mod.ts";
+import { connectByArguments } from "../connect.ts";
 import { measure } from "./measure.mjs";
 
-const [address = "", ca = "", cert = "", key = ""] = Deno.args;
-const security = { tlsCaFile: ca, tlsClientCert: cert, tlsClientKey: key };
-await using client = await Client.connect(address, ca === "" ? {} : { security });
-await client.waitForWorkers(2);
+await using client = await connectByArguments(2);
 const inc = (x: number): number => x + 1;
 await measure(
   async (x: number) => {
