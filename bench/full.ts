@@ -8,21 +8,20 @@
  * @module
  */
 
-import { assertEquals } from "@std/assert";
 import { choiceFrom, UsageError, wholeNumber } from "../cli/flags.ts";
 import { pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 import { makeCertificates, type Protocol } from "./clusters.ts";
+import { Contest, graphsTable, type Timing } from "./graphs/contest.ts";
 import { workloads } from "./graphs/graph.ts";
-import { GraphRunner, writeGraph } from "./graphs/runner.ts";
-import { circumstances, quantile, remember, replaceSection } from "./report.ts";
+import { circumstances, PAGE, remember, replaceSection } from "./report.ts";
 
 /** Larger graphs take Dask minutes, so they run here alone. */
 const DASK_TASKS = 20_000;
 
 const { text, on, positional } = toolFlags(Deno.args, {
-  rounds: { type: "string", value: "N", help: "How often each graph runs, after once to warm up [3]" },
+  rounds: { type: "string", value: "N", help: "How often each graph runs [3]" },
   protocol: { type: "string", value: "tls|tcp", help: "Only over this scheme" },
   json: { type: "string", value: "FILE", help: "Write all times to this file" },
   write: { type: "boolean", help: "Write the table to docs/performance.md [on, if all graphs ran]" },
@@ -38,70 +37,35 @@ for (const name of names) {
   }
 }
 
-await using stack = new AsyncDisposableStack();
-const folder = await Deno.makeTempDir();
-stack.defer(() => Deno.remove(folder, { recursive: true }));
-const certificates = stack.use(await makeCertificates());
+await using certificates = await makeCertificates();
 const python = await pythonWithDask();
 const [loadBefore = 0] = Deno.loadavg();
 
+const timings: Timing[] = [];
 /** Seconds by graph, protocol and kind. */
-const seconds: Record<string, Record<string, Record<string, number[]>>> = {};
-const lines = [
-  "| graph | tasks | link | Python Dask | here | better by | here, of the ideal |",
-  "|---|--:|---|--:|--:|--:|--:|",
-];
-for (const protocol of protocols) {
-  await using clusters = new AsyncDisposableStack();
-  const ours = clusters.use(await GraphRunner.start({ kind: "deno", protocol, certificates }));
-  const theirs = clusters.use(await GraphRunner.start({ kind: "python", protocol, certificates, python }));
-  for (const name of names) {
-    const workload = workloads[name];
-    if (workload === undefined) continue;
-    const graph = workload.graph();
-    const count = graph.tasks.length;
-    const file = await writeGraph(folder, name, graph);
-    say(`${workload.title} over ${protocol}`);
-    const { result: expected } = await ours.run(file);
-    const times = { deno: [] as number[], python: [] as number[] };
-    for (let round = 0; round < rounds; round++) {
-      const mine = await ours.run(file);
-      times.deno.push(mine.seconds);
-      assertEquals(mine.result, expected, `The result of "${name}" is another one each time`);
-      if (count > DASK_TASKS) continue;
-      const dask = await theirs.run(file);
-      times.python.push(dask.seconds);
-      assertEquals(mine.result, dask.result, `The results of "${name}" differ`);
-    }
-    (seconds[name] ??= {})[protocol] = times;
-    const [mine, dask] = [quantile(times.deno), quantile(times.python)];
-    lines.push(
-      [
-        `| ${workload.title} | ${count.toLocaleString("en")} | ${protocol}`,
-        Number.isNaN(dask) ? "" : shown(dask),
-        shown(mine),
-        Number.isNaN(dask) ? "" : `${(dask / mine).toFixed(1)}×`,
-        workload.ideal === undefined ? "" : `${(100 * workload.ideal / mine).toFixed(0)} %`,
-      ].join(" | ") + " |",
-    );
-    say(`  ${lines.at(-1)}`);
+const seconds: Record<string, Record<string, Record<string, readonly number[]>>> = {};
+await using contest = new Contest(certificates, python);
+for (const name of names) {
+  const isForDask = (workloads[name]?.graph().tasks.length ?? 0) <= DASK_TASKS;
+  const kinds = isForDask ? ["deno", "python"] as const : ["deno"] as const;
+  const entries = protocols.flatMap((protocol) => kinds.map((kind) => ({ name, kind, protocol, part: 1 })));
+  say(name);
+  for (const timing of await contest.run(entries, rounds)) {
+    timings.push(timing);
+    ((seconds[name] ??= {})[timing.protocol] ??= {})[timing.kind] = timing.seconds;
   }
 }
 
-function shown(value: number): string {
-  return value < 1 ? `${(1000 * value).toFixed(0)} ms` : `${value.toFixed(1)} s`;
-}
-
+const table = graphsTable(timings);
 const facts = `${await circumstances(python)} Medians of ${rounds}, in turn; load before: ${
   loadBefore.toFixed(2)
 }.`;
-say(`\n${lines.join("\n")}`);
+say(`\n${table}`);
 if (text["json"] !== undefined) {
   await Deno.writeTextFile(text["json"], `${JSON.stringify({ facts, seconds }, null, 2)}\n`);
 }
 if (on["write"] ?? positional.length === 0) {
-  const page = new URL("../docs/performance.md", import.meta.url);
-  await replaceSection(page, "graphs", `${facts}\n\n${lines.join("\n")}`);
+  await replaceSection(PAGE, "graphs", `${facts}\n\n${table}`);
   await remember("full", facts, seconds);
   say("\nwritten to docs/performance.md");
 }

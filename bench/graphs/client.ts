@@ -7,14 +7,12 @@
  * @module
  */
 
-import { Client, type Delayed, delayed } from "../../mod.ts";
+import { type Delayed, delayed } from "../../mod.ts";
+import { connectByArguments } from "../connect.ts";
 import { functions } from "./functions.ts";
 import type { Graph } from "./graph.ts";
 
-const [address = "", ca = "", cert = "", key = ""] = Deno.args;
-const security = { tlsCaFile: ca, tlsClientCert: cert, tlsClientKey: key };
-await using client = await Client.connect(address, ca === "" ? {} : { security });
-await client.waitForWorkers(1);
+await using client = await connectByArguments(1);
 
 type AnyFunction = (...args: readonly unknown[]) => unknown;
 const calls = Object.fromEntries(

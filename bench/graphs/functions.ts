@@ -20,6 +20,11 @@ export const functions = {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
     return i;
   },
+  busy: (ms: number, i: number): number => {
+    const end = performance.now() + ms;
+    while (performance.now() < end);
+    return i;
+  },
 
   people: (partition: number, count: number): Person[] => {
     let random = partition + 1;

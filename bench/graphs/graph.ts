@@ -24,13 +24,11 @@ export interface Graph {
 export interface Workload {
   /** What it does. */
   readonly title: string;
-  /** Makes it. */
-  readonly graph: () => Graph;
-  /** Seconds that it takes if nothing but its tasks takes time. */
-  readonly ideal?: number;
+  /** Makes it, or one of the same shape with about that part of its tasks. */
+  readonly graph: (part?: number) => Graph;
+  /** Seconds that each task takes, if that is fixed. */
+  readonly taskSeconds?: number;
 }
-
-const WORKERS = 2;
 
 class Builder {
   readonly tasks: Task[] = [];
@@ -92,9 +90,13 @@ function chain(length: number): Graph {
   });
 }
 
-/** Tasks that sleep in their thread. */
-function sleep(count: number, ms: number): Graph {
-  return build((to) => range(count).forEach((i) => to.add("sleep", ms, i)), true);
+/** Tasks that sleep in their thread, or keep it busy. */
+function timed(name: "sleep" | "busy", count: number, ms: number): Workload {
+  return {
+    title: `${count.toLocaleString("en")} tasks that ${name === "sleep" ? "sleep" : "are busy for"} ${ms} ms`,
+    graph: (part = 1) => build((to) => range(count * part).forEach((i) => to.add(name, ms, i)), true),
+    taskSeconds: ms / 1000,
+  };
 }
 
 /** Filtered partitions, the pairs of all records of any two of them, and the number of pairs. */
@@ -141,27 +143,26 @@ function wordbag(texts: number, partitions: number): Graph {
   });
 }
 
+/** A graph whose tasks grow in number with its size, or with this power of it. */
+function sized(title: string, size: number, make: (size: number) => Graph, power = 1): Workload {
+  return { title, graph: (part = 1) => make(Math.ceil(size * part ** (1 / power))) };
+}
+
 /** The workloads by name. */
 export const workloads: Readonly<Record<string, Workload>> = {
-  "empty-10k": { title: "10,000 empty tasks", graph: () => empty(10_000) },
-  "merge-10k": { title: "merge of 10,000 tasks", graph: () => merge(10_000) },
-  "tree-13": { title: "tree of 2^13 numbers", graph: () => tree(2 ** 13) },
-  "chain-1000": { title: "chain of 1,000 tasks", graph: () => chain(1000) },
-  "sleep-1": {
-    title: "2,000 tasks that sleep 1 ms",
-    graph: () => sleep(2000, 1),
-    ideal: 2000 * 0.001 / WORKERS,
-  },
-  "sleep-10": {
-    title: "1,000 tasks that sleep 10 ms",
-    graph: () => sleep(1000, 10),
-    ideal: 1000 * 0.01 / WORKERS,
-  },
-  "bag-20": { title: "bag of 10,000 records in 20 partitions", graph: () => bag(10_000, 20) },
-  "groupby-30": { title: "means by group over 30 days", graph: () => groupby(30) },
-  "shuffle-60": { title: "shuffle of 60 partitions", graph: () => shuffle(60) },
-  "wordbag-20": { title: "words of 4,000 texts in 20 partitions", graph: () => wordbag(4000, 20) },
-  "empty-100k": { title: "100,000 empty tasks", graph: () => empty(100_000) },
-  "merge-100k": { title: "merge of 100,000 tasks", graph: () => merge(100_000) },
-  "tree-17": { title: "tree of 2^17 numbers", graph: () => tree(2 ** 17) },
+  "empty-10k": sized("10,000 empty tasks", 10_000, empty),
+  "merge-10k": sized("merge of 10,000 tasks", 10_000, merge),
+  "tree-13": sized("tree of 2^13 numbers", 2 ** 13, tree),
+  "chain-1000": sized("chain of 1,000 tasks", 1000, chain),
+  "sleep-1": timed("sleep", 2000, 1),
+  "sleep-10": timed("sleep", 400, 10),
+  "busy-1": timed("busy", 2000, 1),
+  "busy-10": timed("busy", 400, 10),
+  "bag-20": sized("bag of 10,000 records in 20 partitions", 20, (parts) => bag(500 * parts, parts), 2),
+  "groupby-30": sized("means by group over 30 days", 30, groupby),
+  "shuffle-60": sized("shuffle of 60 partitions", 60, shuffle, 2),
+  "wordbag-20": sized("words of 4,000 texts in 20 partitions", 20, (parts) => wordbag(200 * parts, parts)),
+  "empty-100k": sized("100,000 empty tasks", 100_000, empty),
+  "merge-100k": sized("merge of 100,000 tasks", 100_000, merge),
+  "tree-17": sized("tree of 2^17 numbers", 2 ** 17, tree),
 };

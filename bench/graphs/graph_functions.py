@@ -37,6 +37,13 @@ def sleep(ms, i):
     return i
 
 
+def busy(ms, i):
+    end = time.perf_counter() + ms / 1000
+    while time.perf_counter() < end:
+        pass
+    return i
+
+
 def people(partition, count):
     return [(x % 1000, x % 97) for x in generate(partition + 1, count)]
 
@@ -122,6 +129,7 @@ FUNCTIONS = {
     "sum": sum,
     "bytes": make_bytes,
     "sleep": sleep,
+    "busy": busy,
     "people": people,
     "adults": adults,
     "olderPairs": older_pairs,

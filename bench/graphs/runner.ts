@@ -4,8 +4,9 @@
  * @module
  */
 
+import { CAN_SEE_CPU, untilIdle } from "../../testing/cpu.ts";
 import { TestProcess } from "../../testing/processes.ts";
-import { type ClusterOptions, startCluster } from "../clusters.ts";
+import { type Cluster, type ClusterOptions, startCluster } from "../clusters.ts";
 import type { Graph } from "./graph.ts";
 
 /** Time limit of a graph, in seconds. */
@@ -23,11 +24,13 @@ export interface Answer {
 export class GraphRunner implements AsyncDisposable {
   readonly #stack: AsyncDisposableStack;
   readonly #client: TestProcess;
+  readonly #cluster: Cluster;
   #asked = 0;
 
-  private constructor(stack: AsyncDisposableStack, client: TestProcess) {
+  private constructor(stack: AsyncDisposableStack, client: TestProcess, cluster: Cluster) {
     this.#stack = stack;
     this.#client = client;
+    this.#cluster = cluster;
   }
 
   /** Starts both. */
@@ -38,15 +41,31 @@ export class GraphRunner implements AsyncDisposable {
       options.kind === "python" ? "graphs/client.py" : "graphs/client.ts",
     );
     const client = cleanup.use(new TestProcess({ command, name: `${options.kind} client`, stdin: "piped" }));
-    return new GraphRunner(cleanup.move(), client);
+    return new GraphRunner(cleanup.move(), client, cluster);
   }
 
   /** Runs the graph in a file. */
   async run(file: string): Promise<Answer> {
+    this.#signal("SIGCONT");
     const answer = new RegExp(`^${this.#asked++} (.*)\n`, "m");
     await this.#client.write(`${file}\n`);
     const [, text = ""] = await this.#client.line(answer, { stream: "stdout", deadline: DEADLINE });
     return JSON.parse(text) as Answer;
+  }
+
+  /** Resolves when the scheduler has cleared away the last graph. */
+  async settle(): Promise<void> {
+    if (CAN_SEE_CPU) await untilIdle(this.#cluster.scheduler.pid);
+  }
+
+  /** Stops all processes until the next graph. Dask's take processor time from others even when idle. */
+  pause(): void {
+    this.#signal("SIGSTOP");
+  }
+
+  #signal(signal: Deno.Signal): void {
+    if (!CAN_SEE_CPU) return;
+    for (const one of [this.#cluster.scheduler, ...this.#cluster.workers, this.#client]) one.kill(signal);
   }
 
   /** Kills all processes. */
