@@ -1,0 +1,212 @@
+/**
+ * Targets for single calls and large values, and for the start of roles. They share the new clusters of
+ * `compare.ts`.
+ *
+ * @module
+ */
+
+import { TestProcess } from "../../testing/processes.ts";
+import type { Cluster, Kind, Protocol } from "../clusters.ts";
+import { compare, type Comparison, forDask, quick, writeComparison } from "../compare.ts";
+import { quantile } from "../report.ts";
+import { full, workloads } from "../workloads.ts";
+import { once, type Rows, type Setting } from "./family.ts";
+import { atMost, either, faster, figure, type Line, overLinks, smaller } from "./judge.ts";
+
+/** Workloads that each row needs. */
+const NEEDS: Readonly<Record<string, readonly string[]>> = {
+  "one-task": ["latency"],
+  "rpc": ["rpc"],
+  "bulk": ["gatherBulk", "workerToWorker"],
+};
+
+/** What a program that scatters and gathers took. */
+interface Scattered {
+  /** Seconds of the scatter. */
+  readonly scatter: number;
+  /** Seconds of the gather. */
+  readonly gather: number;
+  /** Longest time in seconds that its event loop stood still; only for this package. */
+  readonly still?: number;
+  /** Bytes of its memory before it had the value. */
+  readonly before: number;
+  /** The most bytes of its memory; only on Linux. */
+  readonly peak: number;
+}
+
+/** What is measured on a cluster after the workloads. */
+interface More {
+  readonly kind: Kind;
+  readonly protocol: Protocol;
+  readonly startSeconds: Cluster["startSeconds"];
+  /** It is settled. A failure is for its own row alone. */
+  readonly scattered: Promise<Scattered> | undefined;
+}
+
+/** Has a new client scatter and gather so many bytes. */
+async function scatter(cluster: Cluster, kind: Kind, nbytes: number): Promise<Scattered> {
+  const program = cluster.clientCommand(`targets/programs/scatter.${kind === "python" ? "py" : "ts"}`);
+  await using client = new TestProcess({
+    command: [...program, String(nbytes)],
+    name: "client",
+    stdin: "piped",
+  });
+  const [line] = await client.line(/^\{.*\}\n/m, { stream: "stdout", deadline: 120 });
+  const status = await Deno.readTextFile(`/proc/${client.pid}/status`);
+  return {
+    ...JSON.parse(line) as Omit<Scattered, "peak">,
+    peak: 1024 * Number(status.match(/VmHWM:\s*(\d+)/)?.[1]),
+  };
+}
+
+function comparisonOf({ isQuick, rounds, wanted, fillsTables, python, certificates }: Setting): Comparison {
+  const needed = Object.entries(NEEDS).flatMap(([row, names]) => wanted.has(row) ? names : []);
+  const names = fillsTables ? Object.keys(workloads) : needed;
+  // Single tasks are measured when V8 has compiled the code; the row of BullMQ has the first ones.
+  const warmUp = names[0] === "latency" ? ["mapGather", "tree"] : [];
+  // One large value on each cluster: the median is over the clusters.
+  const sizes = { deno: { ...full, transfers: 1 }, python: { ...forDask, transfers: 1 } };
+  return {
+    repeats: rounds,
+    names: { deno: [...warmUp, ...names], python: names },
+    sizes: isQuick ? { deno: quick, python: quick } : sizes,
+    python,
+    certificates,
+  };
+}
+
+/** One task, calls, large values and starts, beside Dask's and beside bare links. */
+export function calls(setting: Setting): Rows {
+  const comparison = comparisonOf(setting);
+  const scatterBytes = setting.isQuick ? 32e6 : 1e9;
+  const more: More[] = [];
+  const compared = once(async () => {
+    const runs = await compare({
+      ...comparison,
+      more: async (cluster, kind, protocol) => {
+        const scattered = setting.wanted.has("scatter") ? scatter(cluster, kind, scatterBytes) : undefined;
+        await Promise.allSettled([scattered]);
+        more.push({ kind, protocol, startSeconds: cluster.startSeconds, scattered });
+      },
+    });
+    if (setting.writes && setting.fillsTables) await writeComparison(runs, comparison, setting.loadBefore);
+    return runs;
+  });
+  /** Returns a function for the milliseconds of a workload: the median over clusters of a quantile. */
+  const milliseconds = async () => {
+    const runs = await compared();
+    return (kind: Kind | "bare", link: Protocol, workload: string, at = 0.5) =>
+      1000 * quantile(runs[kind][link].map((measured) => quantile(measured[workload] ?? [], at)));
+  };
+  const moreOf = (kind: Kind, link: Protocol) =>
+    more.filter((one) => one.kind === kind && one.protocol === link);
+
+  return {
+    "one-task": async () => {
+      const ms = await milliseconds();
+      const { deno, python } = comparison.sizes;
+      return ([["median", 0.5, 20], ["p99", 0.99, 10]] as const).map(([name, at, times]) => ({
+        what: `submit → result, ${name} of ${deno.submits} (Dask: ${python.submits})`,
+        target: `≤ 1/${times} of Dask's`,
+        readings: overLinks((link) =>
+          smaller(ms("deno", link, "latency", at), ms("python", link, "latency", at), "ms", 1 / times)
+        ),
+      }));
+    },
+
+    "rpc": async () => {
+      const ms = await milliseconds();
+      return [{
+        what: "round trip, median",
+        target: "tls: ≤ 1/3 of Dask's, or ≤ 1.3× a bare echo; tcp: ≤ 1/4 of Dask's",
+        tcpCounts: true,
+        readings: overLinks((link) => {
+          const beside = (kind: Kind | "bare", most: number) =>
+            smaller(ms("deno", link, "rpc"), ms(kind, link, "rpc"), "ms", most);
+          if (link === "tcp") return beside("python", 1 / 4);
+          return either(beside("python", 1 / 3), beside("bare", 1.3), "a bare echo");
+        }),
+      }];
+    },
+
+    "bulk": async () => {
+      const ms = await milliseconds();
+      const mib = comparison.sizes.deno.nbytes / 2 ** 20;
+      return Object.entries({ workerToWorker: "from worker to worker", gatherBulk: "gathered" }).map((
+        [name, how],
+      ) => ({
+        what: `${mib} MiB ${how}`,
+        target: "≥ 1.2× Dask's on both; on tls that, or ≥ 0.9× a bare stream",
+        tcpCounts: true,
+        readings: overLinks((link) => {
+          const beside = (theirs: number, least: number) =>
+            faster(1000 * mib / ms("deno", link, name), 1000 * mib / theirs, "MiB/s", least);
+          const dask = beside(ms("python", link, name), 1.2);
+          return link === "tcp" ? dask : either(dask, beside(ms("bare", link, "bulk"), 0.9), "a bare stream");
+        }),
+      }));
+    },
+
+    "start": async () => {
+      await compared();
+      const whats = [["scheduler", "until it listens"], [
+        "worker",
+        "with nanny, until it is registered",
+      ]] as const;
+      return whats.map(([role, until]) => ({
+        what: `a ${role} ${until}`,
+        target: "≤ 1/5 of Dask's",
+        readings: overLinks((link) => {
+          const seconds = (kind: Kind) =>
+            quantile(moreOf(kind, link).flatMap((one) => one.startSeconds[role]));
+          return smaller(seconds("deno"), seconds("python"), "s", 1 / 5);
+        }),
+      }));
+    },
+
+    "scatter": async () => {
+      await compared();
+      const all = await Promise.all(more.map(async (one) => ({ ...one, scattered: await one.scattered })));
+      return scatterLines(
+        scatterBytes,
+        (kind, link, value) =>
+          quantile(
+            all.flatMap(({ scattered, ...one }) =>
+              scattered !== undefined && one.kind === kind && one.protocol === link ? [value(scattered)] : []
+            ),
+          ),
+      );
+    },
+  };
+}
+
+function scatterLines(
+  nbytes: number,
+  median: (kind: Kind, link: Protocol, value: (one: Scattered) => number) => number,
+): Line[] {
+  return [
+    ...(["scatter", "gather"] as const).map((step) => ({
+      what: `${step} of ${figure(nbytes / 1e6)} MB of floats in one array`,
+      target: "≥ Dask's with numpy",
+      readings: overLinks((link) => {
+        const rate = (kind: Kind) => nbytes / 1e6 / median(kind, link, (one) => one[step]);
+        return faster(rate("deno"), rate("python"), "MB/s", 1);
+      }),
+    })),
+    {
+      what: "growth of the client's memory at its peak, with the value",
+      target: "≤ 2× the value",
+      readings: overLinks((link) => {
+        const growth = (kind: Kind) => median(kind, link, ({ peak, before }) => (peak - before) / nbytes);
+        return atMost(growth("deno"), `× (Dask: ${figure(growth("python"))}×)`, 2);
+      }),
+    },
+    {
+      what: "longest stillness of the client's event loop",
+      target: "≤ 100 ms",
+      readings: overLinks((link) =>
+        atMost(1000 * median("deno", link, ({ still = NaN }) => still), " ms", 100)
+      ),
+    },
+  ];
+}
