@@ -32,7 +32,8 @@ async function timed<T>(step: () => Promise<T>): Promise<[number, T]> {
 
 const value = new Float64Array(length);
 for (let i = 0; i < length; i++) value[i] = i;
-const [scatter, future] = await timed(() => client.scatter(value));
+// Dask makes no copy either. Both hash the value for its key.
+const [scatter, future] = await timed(() => client.scatter(value, { copy: false }));
 value.buffer.transfer(0); // gives its memory back now, as Python's `del` does
 const [gather, back] = await timed(() => future.result());
 let isRight = back.length === length;
