@@ -34,7 +34,7 @@ keepErrorClasses(
   [SchedulerClosed, "SCHEDULER_CLOSED"],
   [SecurityError, "SECURITY"],
   [SerializationError, "SERIALIZATION"],
-  [TaskError],
+  [TaskError, "TASK_ERROR"],
   [TimeoutError, "TIMEOUT"],
   [TlsRefusedError, "TLS_REFUSED"],
   [cluster.FunctionLoadError, "FUNCTION_LOAD"],

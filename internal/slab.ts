@@ -5,6 +5,8 @@
  * @module
  */
 
+import { assert } from "./assert.ts";
+
 /** Larger views get a buffer of their own, so that little of a block is left unused. */
 const VIEWS_PER_BLOCK = 8;
 /** Up to this length, a loop copies faster than `set`, which needs a view of the source. */
@@ -29,6 +31,7 @@ export class Slab {
 
   /** Returns `length` bytes that are zero. */
   allocate(length: number): Uint8Array<ArrayBuffer> { // hot: per task
+    assert(Number.isInteger(length) && length >= 0, "A view has a length that is none");
     if (length * VIEWS_PER_BLOCK > this.#blockBytes) return new Uint8Array(length);
     if (this.#used + length > this.#blockBytes) {
       this.#block = new ArrayBuffer(this.#blockBytes);

@@ -1,4 +1,5 @@
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertThrows } from "@std/assert";
+import { AssertionError } from "./assert.ts";
 import { Slab } from "./slab.ts";
 
 Deno.test("Slab hands out no byte twice, and all are zero", () => {
@@ -9,6 +10,16 @@ Deno.test("Slab hands out no byte twice, and all are zero", () => {
     return view.fill(i);
   });
   views.forEach((view, i) => assertEquals(view, new Uint8Array(i % 40).fill(i)));
+});
+
+Deno.test("Slab refuses lengths by which it would hand out bytes again", () => {
+  const slab = new Slab(256);
+  const first = slab.allocate(1).fill(1);
+  for (const length of [NaN, -0.9, -1, 0.5, undefined]) {
+    assertThrows(() => slab.allocate(length as number), AssertionError);
+  }
+  slab.allocate(1).fill(2);
+  assertEquals(first[0], 1);
 });
 
 Deno.test("Slab makes one buffer for many small views, and one each for larger ones", () => {

@@ -44,8 +44,8 @@ const BLOCK_BYTES = 2 ** 20;
 const TRUSTED_BYTES = 64 * 2 ** 20;
 /** Same as {@linkcode TRUSTED_BYTES}, for all shards of one frame, which are read into adjacent memory. */
 const TRUSTED_RUN_BYTES = 512 * 2 ** 20;
-/** The same for answers: this side asked for the value, and to join its shards would take as much again. */
-const ASKED_RUN_BYTES = 16 * 2 ** 30;
+/** The same on links that this side opened: their number is its own choice, and results come by them. */
+const ASKED_RUN_BYTES = 4 * 2 ** 30;
 /** Minimum size of a read straight into the memory of a frame. */
 const DIRECT_BYTES = 64 * 1024;
 /** Shards contain whole items, so they can be shorter by almost one item. */

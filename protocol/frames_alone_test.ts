@@ -13,7 +13,7 @@ Deno.test("FrameReader spends no memory on announced lengths", () => {
   const before = Deno.memoryUsage().rss;
   const readers: FrameReader[] = [];
   for (let i = 0; i < 64; i++) {
-    const reader = new FrameReader();
+    const reader = new FrameReader(undefined, undefined, i % 2 === 0);
     reader.push(head(2, [100, 2 ** 39]));
     reader.push(new Uint8Array(101));
     assertEquals(reader.next(), undefined);

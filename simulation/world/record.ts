@@ -6,6 +6,7 @@
  */
 
 import { isRecord } from "../../messages/common.ts";
+import { type ComputeTask, inputsOf } from "../../messages/scheduler_worker.ts";
 
 /** Whether a message is a batch of a stream, not a request or an answer. */
 export function isBatch(message: unknown): message is readonly { readonly op: string }[] {
@@ -20,10 +21,8 @@ export function briefly(message: object): string {
   if ("keys" in message) parts.push([...message.keys as Iterable<string> | null ?? []].join());
   if ("run_id" in message) parts.push(`#${message.run_id}`);
   if ("who_has" in message) {
-    const whoHas = message.who_has as Record<string, readonly string[]>;
-    parts.push(
-      Object.keys(whoHas).map((key) => `${key}@${(whoHas[key] ?? []).map(tail).join("+")}`).join(","),
-    );
+    const inputs = inputsOf({ nbytes: {}, ...message } as ComputeTask); // other messages name holders alike
+    parts.push(inputs.map(([key, , holders]) => `${key}@${holders.map(tail).join("+")}`).join(","));
   }
   if ("functions" in message) {
     const { functions } = message;

@@ -69,6 +69,8 @@ export interface Batch {
   readonly values: readonly PackedValue[];
 }
 
+const NO_BATCH: Batch = { bytes: { arena: new ArrayBuffer(0), buffers: [], headers: [] }, values: [] };
+
 /** A result that a task reads where it is. */
 export interface LentValue {
   /** Key of the result. */
@@ -91,8 +93,8 @@ export class Job {
   readonly hash: FunctionHash;
   /** As it came. */
   readonly task: PackedTask;
-  /** What it came with. */
-  readonly batch: Batch;
+  /** What it came with, until it has ended. */
+  batch: Batch;
   /** Milliseconds since the thread's time origin when it began. */
   start = 0;
   /** When its arguments were there. */
@@ -117,6 +119,13 @@ export class Job {
     this.hash = hash;
     this.task = task;
     this.batch = batch;
+  }
+
+  /** Notes that its outcome is known. A timer that it has set may keep it for long, but not its inputs. */
+  end(): void { // hot: per task
+    this.isEnded = true;
+    this.batch = NO_BATCH;
+    this.seceded?.resolve();
   }
 
   /** Whether no other task may run beside it. */

@@ -383,8 +383,8 @@ export function unpackPayload(
   copied: typeof Copied[keyof typeof Copied],
 ): Serialized { // hot: per task
   if (header === PLAIN && (row[first] as number) >= 0) {
-    const length = row[first + 1] as number;
-    return new Serialized(PLAIN_HEADER, [slab.copy(frameView(bytes, row[first] as number, length), length)]);
+    const frame = frameView(bytes, row[first] as number, row[first + 1] as number);
+    return new Serialized(PLAIN_HEADER, [slab.copy(frame, frame.length)]);
   }
   const frames: Uint8Array[] = [];
   for (let i = first; i < row.length; i += 2) {

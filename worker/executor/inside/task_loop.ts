@@ -447,8 +447,7 @@ export class TaskLoop<Large> {
   #end(job: Job, error?: unknown): void {
     this.#spans?.end(job, error);
     Atomics.store(this.#slots.states, job.slot, SlotState.finished);
-    job.isEnded = true;
-    job.seceded?.resolve();
+    job.end();
     this.#current = undefined;
     this.#previous = job;
   }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type FunctionHash, isName, isRecord } from "../../../messages/common.ts";
+import { type FunctionHash, isInteger, isName, isRecord } from "../../../messages/common.ts";
 import type { SerializedHeader } from "../../../protocol/serialized.ts";
 import type { LineLevel, ProcessUsage } from "../executor.ts";
 import {
@@ -203,6 +203,7 @@ export function outcomesFrom(text: string): readonly PackedOutcome[] {
     check(Array.isArray(row) && isText(row[4]) && isText(row[5]));
     check(row[1] !== OutcomeKind.success || isName(row[4]));
     for (let at = 0; at < row.length; at++) check(typeof row[at] === "number" || at === 4 || at === 5);
+    for (let at = 10; at < row.length; at += 2) check(isInteger(row[at]) && isInteger(row[at + 1]));
   }
   return rows as readonly PackedOutcome[];
 }

@@ -139,6 +139,11 @@ Deno.test("outcomesFrom refuses rows that would fail later", () => {
   ) {
     assertThrows(() => outcomesFrom(JSON.stringify([row.with(at, value as number)])), TypeError);
   }
+  const whole = [0, 1, 2, 3, "number", "", 0, 0, 0, -1];
+  assertEquals(outcomesFrom(JSON.stringify([[...whole, 0, 5]])).length, 1);
+  for (const places of [[0], [0, -0.9], [0.5, 1], [0, 1, 1]]) {
+    assertThrows(() => outcomesFrom(JSON.stringify([[...whole, ...places]])), TypeError);
+  }
   for (const text of ["{}", "[1]", "[[]]", "null"]) assertThrows(() => outcomesFrom(text), TypeError);
   assertThrows(() => outcomesFrom("junk"), SyntaxError);
 });

@@ -68,12 +68,12 @@ Deno.test("ThreadExecutor hands large frames over unharmed, both ways", async ()
   );
 });
 
-Deno.test("ThreadExecutor.collectGarbage frees the inputs that an idle thread has used", async () => {
+Deno.test("ThreadExecutor.collectGarbage frees the inputs of a task, also if it left a timer", async () => {
   await using harness = await Harness.start();
   const used = () => Deno.memoryUsage().rss;
   const size = 300e6;
   const run = (bytes: number) =>
-    harness.run((x: Uint8Array) => x.length, [null], {
+    harness.run((x: Uint8Array) => AbortSignal.timeout(600_000) && x.length, [null], {
       references: [["a", 0]],
       results: { a: new Uint8Array(bytes).fill(1) },
     });
