@@ -120,14 +120,14 @@ Deno.test("A thread that is free gets a task, however large its inputs are", () 
   assertEquals(state.counts(), { memory: 3, "long-running": 1, executing: 2 });
 });
 
-Deno.test("FeedAhead feeds threads with 5 ms of work, less at once after a long task, more only slowly", () => {
+Deno.test("FeedAhead feeds threads with 20 ms of work, less at once after a long task, more only slowly", () => {
   const ahead = new FeedAhead(2);
   const slots = (...durations: number[]): number => {
     for (const seconds of durations) ahead.add(seconds);
     return ahead.slots;
   };
-  assertEquals([ahead.slots, slots(0.001), slots(0.0049), slots(0.006)], [2, 10, 8, 4]);
-  assertEquals([slots(0.001), slots(...new Array(40).fill(0.001))], [4, 6]);
+  assertEquals([ahead.slots, slots(0.004), slots(0.0196), slots(0.024)], [2, 10, 8, 4]);
+  assertEquals([slots(0.004), slots(...new Array(40).fill(0.004))], [4, 6]);
   assertEquals(slots(...new Array(500).fill(0)), 2 * 256);
   ahead.setThreads(1);
   assertEquals(ahead.slots, 256);
@@ -143,6 +143,6 @@ Deno.test("A worker goes on after a task if another takes its result, or if it h
   };
   const others = (count: number) => Array.from({ length: count }, (_, i) => compute(`other-${i}`));
   assertEquals([goesOn(0.001), goesOn(0.001, compute("y", { x: [HERE] }))], [false, true]);
-  assertEquals([goesOn(0.001, ...others(20)), goesOn(0.001, ...others(30))], [false, true]);
+  assertEquals([goesOn(0.001, ...others(35)), goesOn(0.001, ...others(45))], [false, true]);
   assertEquals([goesOn(1, ...others(1)), goesOn(1, ...others(2))], [false, true]);
 });

@@ -12,7 +12,7 @@
 import { assert } from "../../internal/assert.ts";
 
 /** Seconds of work in a thread's queue. */
-const AHEAD_SECONDS = 0.005;
+const AHEAD_SECONDS = 0.02;
 /**
  * Tasks up to so many seconds have the next one waiting behind them. For longer ones it does not matter that
  * the thread waits a millisecond.

@@ -92,8 +92,8 @@ Deno.test("WorkerState hands out as many tasks as it has slots, by priority", ()
     op: "execute",
     key: "x2",
   }]);
-  // Threads are fed ahead with 5 ms of work: two of these per thread.
-  assertInstructions(feed(state, succeeded("x1", { start: 1, stop: 1.0024 })), [
+  // Threads are fed ahead with 20 ms of work: two of these per thread.
+  assertInstructions(feed(state, succeeded("x1", { start: 1, stop: 1.0096 })), [
     { op: "task-finished", key: "x1" },
     { op: "execute", key: "x3" },
     { op: "execute", key: "x4" },
