@@ -186,7 +186,7 @@ function scatterLines(
 ): Line[] {
   return [
     ...(["scatter", "gather"] as const).map((step) => ({
-      what: `${step} of ${figure(nbytes / 1e6)} MB of floats in one array, without a copy`,
+      what: `${step} of ${figure(nbytes / 1e6)} MB of floats in one array`,
       target: "≥ Dask's with numpy",
       readings: overLinks((link) => {
         const rate = (kind: Kind) => nbytes / 1e6 / median(kind, link, (one) => one[step]);
