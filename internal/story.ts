@@ -59,6 +59,8 @@ export class Story<StateName extends string> {
   /** Two per entry: depth of the stack of recommendations before the transition, and after it. */
   readonly #depths: Uint32Array;
   #count = 0;
+  /** Place of the next entry. */
+  #next = 0;
   /** Entries that nobody has taken yet; undefined if nobody wants them. */
   #news: StoryEntry<StateName>[] | undefined;
 
@@ -97,7 +99,9 @@ export class Story<StateName extends string> {
     before = 0,
     after = 0,
   ): void {
-    const index = this.#count++ % this.#length;
+    const index = this.#next;
+    this.#next = index + 1 === this.#length ? 0 : index + 1;
+    this.#count++;
     this.#keys[index] = key;
     this.#events[index] = event;
     this.#stimuli[index] = stimulusId;

@@ -120,7 +120,7 @@ export class Outbox {
     const graph: GrowingGraph = {
       op: "update-graph",
       groups: [],
-      functions: {},
+      functions: Object.create(null), // for others V8 would make a hidden class with each new hash
       annotations,
       fifo_timeout: FIFO_TIMEOUT,
       number: ++this.last,

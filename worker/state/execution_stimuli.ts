@@ -42,8 +42,8 @@ function unexpected(m: WorkerMachine, key: Key, what: string): AssertionError {
   return new AssertionError(`Task "${key}" came back from the executor, which ${what}. Story:\n${story}`);
 }
 
-/** A task returned. */
-export function executeSuccess(m: WorkerMachine, stimulus: ExecuteSuccess): void { // hot: per task
+/** A task returned a value. Returns its record. */
+export function executeSuccess(m: WorkerMachine, stimulus: ExecuteSuccess): TaskState { // hot: per task
   const { key, start, stop, nbytes } = stimulus;
   const ts = runningTask(m, key, stimulus.run_id);
   assertTask(nbytes >= 0, ts, "has a result of less than no bytes");
@@ -54,6 +54,7 @@ export function executeSuccess(m: WorkerMachine, stimulus: ExecuteSuccess): void
   ts.typename = stimulus.typename;
   ts.thread = stimulus.thread;
   m.recommend(ts, State.MEMORY, stimulus);
+  return ts;
 }
 
 /** A task failed. */

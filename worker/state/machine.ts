@@ -240,7 +240,8 @@ export class WorkerMachine {
   }
 
   /** Notes that no peer is known to hold `ts`. */
-  clearHolders(ts: TaskState): void {
+  clearHolders(ts: TaskState): void { // hot: per task
+    if (ts.whoHas.size === 0) return;
     for (const worker of ts.whoHas) this.#removeHeld(ts, worker);
     ts.clearHolders();
   }

@@ -28,8 +28,8 @@ import {
   stealRequest,
   unpause,
 } from "./scheduler_stimuli.ts";
-import type { Stimulus } from "./stimulus.ts";
-import { State } from "./task_state.ts";
+import type { ExecuteSuccess, Stimulus } from "./stimulus.ts";
+import { State, type TaskState } from "./task_state.ts";
 import { executionAge } from "./timed_runs.ts";
 import {
   gatherBusy,
@@ -44,25 +44,27 @@ import { runTransitions } from "./transitions.ts";
 export function handleStimulus(m: WorkerMachine, stimulus: Stimulus): void { // hot: per task
   m.stimulusId = stimulus.stimulus_id;
   m.addedKeys = null;
+  if (stimulus.op === "execute-success") {
+    const ts = executeSuccess(m, stimulus);
+    runTransitions(m);
+    return dropUnwanted(m, ts.key, ts);
+  }
   recommend(m, stimulus);
   runTransitions(m);
-  if (stimulus.op === "execute-success") dropUnwanted(m, stimulus.key);
-  else if (stimulus.op === "gather-success" || stimulus.op === "update-data") {
-    for (const key of stimulus.data.keys()) dropUnwanted(m, key);
+  if (stimulus.op === "gather-success" || stimulus.op === "update-data") {
+    for (const key of stimulus.data.keys()) dropUnwanted(m, key, m.tasks.get(key));
   }
 }
 
 /** Drops a result that nobody wants. The shell stores results before it passes the stimulus. */
-function dropUnwanted(m: WorkerMachine, key: Key): void {
-  if (m.tasks.get(key)?.state !== State.MEMORY) m.instructions.push({ op: "drop-data", key });
+function dropUnwanted(m: WorkerMachine, key: Key, ts: TaskState | undefined): void {
+  if (ts?.state !== State.MEMORY) m.instructions.push({ op: "drop-data", key });
 }
 
-function recommend(m: WorkerMachine, stimulus: Stimulus): void { // hot: per task
+function recommend(m: WorkerMachine, stimulus: Exclude<Stimulus, ExecuteSuccess>): void { // hot: per task
   switch (stimulus.op) {
     case "compute-task":
       return computeTask(m, stimulus);
-    case "execute-success":
-      return executeSuccess(m, stimulus);
     case "execute-failure":
       return executeFailure(m, stimulus);
     case "execute-reschedule":

@@ -91,6 +91,7 @@ export const NO_GENERATION: number = -Infinity;
 
 /** The empty set that all tasks share at first; most tasks never need their own. */
 const NO_TASKS: ReadonlySet<TaskState> = new Set();
+const NO_DEPENDENCIES: readonly TaskState[] = [];
 const NO_ADDRESSES: ReadonlySet<Address> = new Set();
 const NO_STARTSTOPS: readonly StartStop[] = [];
 
@@ -144,8 +145,8 @@ export class TaskState implements HeapItem {
   generation: number;
   /** Written by the heap of tasks to be run. */
   heapIndex: number = -1;
-  /** Tasks whose results this one needs. */
-  dependencies: ReadonlySet<TaskState> = NO_TASKS;
+  /** Tasks whose results this one needs, each once. */
+  dependencies: readonly TaskState[] = NO_DEPENDENCIES;
   /** Tasks that need this one's result. */
   dependents: ReadonlySet<TaskState> = NO_TASKS;
   /** Dependencies that are not in memory. */
@@ -203,7 +204,9 @@ export class TaskState implements HeapItem {
 
   /** Adds a dependency, on both sides. */
   addDependency(dependency: TaskState): void {
-    this.dependencies = withTask(this.dependencies, dependency);
+    if (dependency.dependents.has(this)) return;
+    if (this.dependencies.length === 0) this.dependencies = [dependency];
+    else (this.dependencies as TaskState[]).push(dependency);
     dependency.dependents = withTask(dependency.dependents, this);
   }
 
@@ -216,20 +219,23 @@ export class TaskState implements HeapItem {
 
   /** Notes that the result of `dependency` is here. */
   removeWaitingFor(dependency: TaskState): void {
-    if ((this.waitingForData as Set<TaskState>).delete(dependency)) return;
-    assertTask(this.dependencies.has(dependency), this, "is told of a result that it does not depend on");
+    const before = this.waitingForData.size;
+    this.waitingForData = withoutTask(this.waitingForData, dependency);
+    if (this.waitingForData.size < before) return;
+    assertTask(dependency.dependents.has(this), this, "is told of a result that it does not depend on");
   }
 
   /** Clears the dependencies that this task waited for, on both sides. */
   clearWaitingFor(): void {
-    for (const dependency of this.dependencies) (dependency.waiters as Set<TaskState>).delete(this);
+    for (const dependency of this.dependencies) dependency.waiters = withoutTask(dependency.waiters, this);
     this.waitingForData = NO_TASKS;
   }
 
   /** Notes that `dependent` is forgotten. */
   removeDependent(dependent: TaskState): void {
-    const wasThere = (this.dependents as Set<TaskState>).delete(dependent);
-    assertTask(wasThere, dependent, "gives up a result that it does not depend on");
+    const before = this.dependents.size;
+    this.dependents = withoutTask(this.dependents, dependent);
+    assertTask(this.dependents.size < before, dependent, "gives up a result that it does not depend on");
   }
 
   /** Notes that `peer` holds the result. */
@@ -265,5 +271,12 @@ export class TaskState implements HeapItem {
 function withTask(tasks: ReadonlySet<TaskState>, task: TaskState): ReadonlySet<TaskState> {
   if (tasks === NO_TASKS) return new Set([task]);
   (tasks as Set<TaskState>).add(task);
+  return tasks;
+}
+
+/** The last task is not deleted: V8 would make a new table for the empty set. */
+function withoutTask(tasks: ReadonlySet<TaskState>, task: TaskState): ReadonlySet<TaskState> {
+  if (tasks.size <= 1) return tasks.has(task) ? NO_TASKS : tasks;
+  (tasks as Set<TaskState>).delete(task);
   return tasks;
 }

@@ -78,14 +78,12 @@ export function readyExecuting(m: WorkerMachine, ts: TaskState): void { // hot: 
   });
 }
 
-function keysOf(tasks: ReadonlySet<TaskState>): readonly Key[] {
-  if (tasks.size === 0) return NO_KEYS;
-  const keys: Key[] = [];
-  for (const ts of tasks) {
+function keysOf(tasks: readonly TaskState[]): readonly Key[] {
+  if (tasks.length === 0) return NO_KEYS;
+  return tasks.map((ts) => {
     assertTask(ts.state === State.MEMORY, ts, "is to be given to the executor, and is not here");
-    keys.push(ts.key);
-  }
-  return keys;
+    return ts.key;
+  });
 }
 
 /** Ours: a task that was handed to the executor came back before it began. */
@@ -181,6 +179,7 @@ export function toMemory(m: WorkerMachine, ts: TaskState): void { // hot: per ta
   m.setState(ts, State.MEMORY);
   m.nbytes += ts.nbytes;
   ts.runSpec = null; // the arguments are not needed any more
+  if (ts.dependents.size === 0) return;
   for (const dependent of ts.dependents) {
     dependent.removeWaitingFor(ts);
     if (dependent.state === State.WAITING && dependent.waitingForData.size === 0) {

@@ -67,11 +67,11 @@ function validateLinks(m: WorkerMachine, ts: TaskState): void {
   }
   for (const dependent of ts.dependents) {
     assert(m.tasks.get(dependent.key) === dependent, () => `Dependent "${dependent.key}" is not known`);
-    assert(dependent.dependencies.has(ts), () => `Dependent "${dependent.key}" does not know of it`);
+    assert(dependent.dependencies.includes(ts), () => `Dependent "${dependent.key}" does not know of it`);
     assert(ts.state === State.MEMORY || !dependent.isReady(), () => `Dependent "${dependent.key}" is ready`);
   }
   for (const dependency of ts.waitingForData) {
-    assert(ts.dependencies.has(dependency), () => `It waits for "${dependency.key}", no dependency`);
+    assert(dependency.dependents.has(ts), () => `It waits for "${dependency.key}", no dependency`);
     assert(dependency.waiters.has(ts), () => `"${dependency.key}" does not know that it waits`);
     assert(dependency.state !== State.MEMORY, () => `It waits for "${dependency.key}", which is here`);
   }

@@ -76,7 +76,7 @@ function success(key: Key, run_id: number): ExecuteSuccess {
     type: TYPE,
     typename: "number",
     start: 1,
-    stop: 1.0003, // so that 64 are handed out at a time
+    stop: 1.0012, // so that 64 are handed out at a time
     thread: 1,
     stimulus_id: "executed-1",
   };

@@ -92,7 +92,9 @@ export class FunctionBodies implements Extension {
     if (body.workers.has(ws)) return;
     body.workers.add(ws);
     addTo(this.#given, ws, body);
-    m.outbox.tellWorker(ws, { op: "register-functions", functions: { [hash]: body.bytes } });
+    const functions: Record<FunctionHash, Uint8Array> = Object.create(null); // no hidden class for each hash
+    functions[hash] = body.bytes;
+    m.outbox.tellWorker(ws, { op: "register-functions", functions });
   }
 
   /** Drops the body of a function that no task names, unless a client still owns it. */
