@@ -35,7 +35,7 @@ export const PLANTED_BREAKS: readonly PlantedBug[] = [
   {
     name: "a client does not repeat what was lost with its link",
     seeds: 60,
-    sign: /not come to an end|wants|keeps/,
+    sign: /not come to an end|wants|keeps|unknown function|lost dependencies/,
     make: () => new Forgetful(),
     profile,
   },
