@@ -45,6 +45,7 @@ export {
   type TaskStreamOptions,
   type VersionsOptions,
   type WorkerLogsOptions,
+  type WorkersOptions,
 } from "./client/cluster_view.ts";
 export { Coordinator } from "./client/coordinator.ts";
 export type {

@@ -17,7 +17,7 @@ import { type CamelCased, camelCased } from "../messages/camel_case.ts";
 import type { Address, Key } from "../messages/common.ts";
 import type { TaskRecord } from "../messages/diagnostics.ts";
 import type { LinkFacts, SchedulerIdentity, TaskExplanation, Versions } from "../messages/facts.ts";
-import { ANY_KEY, PLACE, PLACES } from "../messages/names.ts";
+import { ANY_KEY, ANY_PLACES, PLACE, PLACES } from "../messages/names.ts";
 import type { FieldsOf, Operation } from "../messages/operations.ts";
 import type { Profile as WireProfile } from "../messages/profile.ts";
 import { type Profile, profileFrom } from "./profile.ts";
@@ -65,6 +65,14 @@ export interface VersionsOptions extends WaitOptions {
   /** Whether a warning tells which versions differ. Default: false. */
   check?: boolean;
 }
+
+/** Options of questions about workers, such as {@linkcode ClusterView.nthreads}. */
+export interface WorkersOptions extends WaitOptions {
+  /** Addresses or names of the workers. Default: all. */
+  workers?: readonly string[];
+}
+
+const WORKERS_OPTIONS: Kinds<WorkersOptions> = { ...WAIT_OPTIONS, workers: ANY_PLACES };
 
 /** Options of {@linkcode ClusterView.getSchedulerLogs}. */
 export interface LogsOptions extends WaitOptions {
@@ -220,20 +228,18 @@ export abstract class ClusterView {
   }
 
   /** Returns the keys of the results that each worker holds, by the worker's address. */
-  async hasWhat(options?: WaitOptions): Promise<Record<Address, Key[]>> {
-    return shownKeys(await this.#ask("hasWhat", SCHEDULER_OPERATIONS.has_what, { workers: null }, options));
+  async hasWhat(options?: WorkersOptions): Promise<Record<Address, Key[]>> {
+    return shownKeys(await this.#askOfWorkers("hasWhat", SCHEDULER_OPERATIONS.has_what, options));
   }
 
   /** Returns the keys of the unfinished tasks that each worker was given, by the worker's address. */
-  async processing(options?: WaitOptions): Promise<Record<Address, Key[]>> {
-    return shownKeys(
-      await this.#ask("processing", SCHEDULER_OPERATIONS.processing, { workers: null }, options),
-    );
+  async processing(options?: WorkersOptions): Promise<Record<Address, Key[]>> {
+    return shownKeys(await this.#askOfWorkers("processing", SCHEDULER_OPERATIONS.processing, options));
   }
 
   /** Returns the number of threads of each worker, by the worker's address. */
-  nthreads(options?: WaitOptions): Promise<Record<Address, number>> {
-    return this.#ask("nthreads", SCHEDULER_OPERATIONS.ncores, { workers: null }, options);
+  nthreads(options?: WorkersOptions): Promise<Record<Address, number>> {
+    return this.#askOfWorkers("nthreads", SCHEDULER_OPERATIONS.ncores, options);
   }
 
   /** Returns the bytes of all results on the cluster, by the name of the function that made them. */
@@ -436,6 +442,15 @@ export abstract class ClusterView {
   ): Promise<Reply> {
     checkOptions(`Client.${method}`, options, WAIT_OPTIONS);
     return await this.#session.ask(operation, request, options, operation.op);
+  }
+
+  async #askOfWorkers<Reply>(
+    method: string,
+    operation: Operation<{ readonly op: string; readonly workers: readonly string[] | null }, Reply>,
+    options: WorkersOptions | undefined,
+  ): Promise<Reply> {
+    checkOptions(`Client.${method}`, options, WORKERS_OPTIONS);
+    return await this.#session.ask(operation, { workers: options?.workers ?? null }, options, operation.op);
   }
 }
 

@@ -46,6 +46,9 @@ export function logFailure(
     ...showsArguments ? [`Arguments: ${argumentsText(args, references.map(([name]) => name))}`] : [],
     `Exception: ${exceptionText}`,
     tracebackText,
+    ...tracebackText.includes("task:")
+      ? ["(Lines in task:… count from the start of the function as it was sent)"]
+      : [],
   ];
   logger.warning(lines.join("\n"), { key, attempt });
 }

@@ -80,3 +80,12 @@ export class Cancellations {
     return over.flatMap(({ wants }) => wants);
   }
 }
+
+const BY_INPUT = ", which was cancelled";
+
+/** Returns why a task is cancelled whose input was. Along a chain, only the first cause is kept. */
+export function reasonByInput(input: Key, reason: string | undefined): string {
+  const at = reason?.startsWith('it takes "') === true ? reason.indexOf(BY_INPUT) : -1;
+  const cause = reason === undefined ? "" : at < 0 ? `: ${reason}` : reason.slice(at + BY_INPUT.length);
+  return `it takes "${input}"${BY_INPUT}${cause}`;
+}

@@ -11,7 +11,7 @@ import { TextMap } from "../../internal/text_map.ts";
 import { awaitedKeys, type ClientStreamMessage } from "../../messages/client_scheduler.ts";
 import type { CancelledKeys, KeyInMemory, StillWanted } from "../../messages/scheduler_client.ts";
 import type { ClientId, FunctionHash, Key } from "../../messages/common.ts";
-import { Cancellations } from "./cancellations.ts";
+import { Cancellations, reasonByInput } from "./cancellations.ts";
 import type { ClientEffects } from "./effects.ts";
 import { FunctionUses } from "./function_uses.ts";
 import { type FutureStatus, KeyRecord, type KeyState, Want, type WantRef } from "./key_state.ts";
@@ -263,7 +263,7 @@ export class ClientState {
     const [key] = row;
     if (this.#disconnected !== undefined) return this.#refuse(key, this.#disconnected);
     for (const input of inputs) {
-      if (!this.has(input)) return this.#refuse(key, `it takes "${input.key}", which was cancelled`);
+      if (!this.has(input)) return this.#refuse(key, reasonByInput(input.key, input.reason));
     }
     if (this.#isShared(key)) return;
     // Of two tasks with one key, the first can be refused, and the second not. Numbers tell them apart.

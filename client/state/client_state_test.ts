@@ -422,7 +422,7 @@ Deno.test("ClientState cancels a task at once that takes something cancelled, an
   const b = client.submit(INC, "b", NO_ANNOTATIONS, a);
   assertEquals([b.status, b.reason, client.flush()], [
     "cancelled",
-    `it takes "a", which was cancelled`,
+    `it takes "a", which was cancelled: enough`,
     [],
   ]);
 });

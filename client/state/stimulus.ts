@@ -37,8 +37,8 @@ export interface Submit {
   readonly row: TaskRow;
   /** Options of the task. */
   readonly annotations: GraphAnnotations;
-  /** Wants whose results it takes: if one is cancelled, the new Future is cancelled, too. Default: none. */
-  readonly inputs?: readonly WantRef[];
+  /** Wants whose results it takes. If one is cancelled, so is the new Future, for the same reason. */
+  readonly inputs?: readonly (WantRef & { readonly reason?: string | undefined })[];
 }
 
 /**

@@ -160,4 +160,11 @@ Deno.test("Client.nthreads, hasWhat and processing tell of each worker", async (
   assertEquals<unknown>(await client.nthreads(), { [address]: 2 });
   assertEquals<unknown>(await client.hasWhat(), { [address]: [future.key] });
   assertEquals<unknown>(await client.processing(), { [address]: [] });
+  assertEquals<unknown>(await client.nthreads({ workers: ["w0"] }), { [address]: 2 });
+  const none = { workers: [] };
+  assertEquals([await client.nthreads(none), await client.hasWhat(none), await client.processing(none)], [
+    {},
+    {},
+    {},
+  ]);
 });

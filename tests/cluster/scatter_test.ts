@@ -110,6 +110,9 @@ Deno.test("Client.scatter: a value that is lost cancels its Future and what depe
   await workers[1]?.close();
   await assertRejects(() => waiting.result(), CancelledError);
   await assertRejects(() => data.result(), CancelledError, "had the only copy of this scattered value");
+  const late = client.submit((n: number) => n, client.submit((text: string) => text.length, data));
+  const { message } = await assertRejects(() => late.result(), CancelledError, "had the only copy");
+  assertEquals(message.match(/it takes/g)?.length, 1);
 });
 
 Deno.test("Client.scatter frees the value with its last Future", async () => {

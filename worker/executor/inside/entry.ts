@@ -106,8 +106,8 @@ const END_MS = 1000;
 const now = performance.now.bind(performance);
 
 /**
- * Returns `end` as a function that waits until V8 stops the thread. Deno only asks for that, and forgets it if
- * the module that is being imported gets to its end before: the task would go on as if nothing had happened.
+ * Returns `end` as a function that waits until V8 stops the thread. Deno only asks for that, and forgets it
+ * if the module that is being imported gets to its end before: the task would go on as if nothing happened.
  */
 function final<A extends unknown[], R>(end: (...args: A) => R): (...args: A) => R {
   return (...args) => {
