@@ -16,7 +16,7 @@ const IDLE_MS = 5000;
 
 /** How much a program uses a client. */
 export class ClientUse {
-  /** Number of its waits so far. */
+  /** Number of its waits and Futures so far. */
   calls = 0;
   /** Called when the program begins to wait. */
   onWait: () => void = () => {};

@@ -255,6 +255,7 @@ export class Session implements FutureOwner {
 
   /** Returns a Future of `state`. */
   future<T>(state: KeyState): Future<T> {
+    this.use.calls++;
     return makeFuture<T>(this, state);
   }
 
@@ -443,9 +444,7 @@ export class Session implements FutureOwner {
     }
   }
 
-  /**
-   * Returns the values of states when all have ended. If a result is lost meanwhile, it waits for it again.
-   */
+  /** Returns the values of states when all have ended. A result that is lost meanwhile is awaited again. */
   async fetch(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<unknown[]> {
     using deadline = this.deadline(options, describeTasks(states));
     const fetched: Fetched = new Map();

@@ -144,5 +144,7 @@ Deno.test("A worker goes on after a task if another takes its result, or if it h
   const others = (count: number) => Array.from({ length: count }, (_, i) => compute(`other-${i}`));
   assertEquals([goesOn(0.001), goesOn(0.001, compute("y", { x: [HERE] }))], [false, true]);
   assertEquals([goesOn(0.001, ...others(35)), goesOn(0.001, ...others(45))], [false, true]);
+  const lessUrgent = others(45).map((task) => ({ ...task, priority: [1] }));
+  assertEquals(goesOn(0.001, ...lessUrgent), false);
   assertEquals([goesOn(1, ...others(1)), goesOn(1, ...others(2))], [false, true]);
 });

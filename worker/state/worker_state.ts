@@ -27,7 +27,7 @@ import { ensureComputing } from "./compute.ts";
 import { nextDeadline } from "./deadlines.ts";
 import type { WorkerEffects } from "./effects.ts";
 import { ensureCommunicating } from "./gather.ts";
-import { WorkerMachine, type WorkerStateOptions } from "./machine.ts";
+import { urgencyOf, WorkerMachine, type WorkerStateOptions } from "./machine.ts";
 import { snapshot, type WorkerStateSnapshot } from "./snapshot.ts";
 import { handleStimulus } from "./stimuli.ts";
 import type { Stimulus } from "./stimulus.ts";
@@ -107,9 +107,15 @@ export class WorkerState {
 
   /** Whether the worker has enough to do after a task: one that takes its result, or many others. */
   goesOnAfter(key: Key): boolean { // hot: per task
-    const { feedAhead, ready } = this.#machine;
-    if (ready.size >= feedAhead.slots && feedAhead.secondsFor(ready.size) > BACKLOG_SECONDS) return true;
-    for (const ts of this.#machine.tasks.get(key)?.dependents ?? []) if (ts.isProcessing()) return true;
+    const { feedAhead, ready, tasks } = this.#machine;
+    const ts = tasks.get(key);
+    const next = ready.peek();
+    if (ts === undefined) return false;
+    // What follows a more urgent task must not wait behind the others.
+    const hasBacklog = next !== undefined && urgencyOf(next) <= urgencyOf(ts) &&
+      ready.size >= feedAhead.slots;
+    if (hasBacklog && feedAhead.secondsFor(ready.size) > BACKLOG_SECONDS) return true;
+    for (const dependent of ts.dependents) if (dependent.isProcessing()) return true;
     return false;
   }
 
