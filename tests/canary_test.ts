@@ -8,6 +8,8 @@ import { assertEquals } from "@std/assert";
 import { connect, type ConnectionOptions, createServer, type TLSSocket } from "node:tls";
 import type { AddressInfo } from "node:net";
 import { shownCertificates, tcpBelow } from "../transport/tls/node_internals.ts";
+import { Inbox } from "../transport/tls/inbox.ts";
+import { giveOnRead, shareEncrypted } from "../transport/tls/read_in_place.ts";
 import { isReadable } from "../security/x509/webpki.ts";
 import { parseCertificate } from "../security/x509/certificate.ts";
 import { claim, NULL, OddCa } from "../testing/pki/odd_certificates.ts";
@@ -210,6 +212,11 @@ Deno.test("Canary: node:tls has the handle by which reading is held back", async
     tell(
       "a node:tls socket has the TCP handle below that back-pressure needs",
       socket !== undefined && tcpBelow(socket) !== undefined,
+      true,
+    );
+    tell(
+      "a node:tls socket can be made to read into memory of ours",
+      socket !== undefined && shareEncrypted(socket) && giveOnRead(socket, new Inbox().onRead),
       true,
     );
     await gone(socket);

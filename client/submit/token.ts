@@ -52,7 +52,8 @@ const THREAD_BYTES = 64 * 1024;
 const PIECES_AT_ONCE = 4;
 
 /**
- * Token of a large scattered value: a hash of the hashes of its pieces.
+ * Token of a large scattered value: a hash of the hashes of its pieces. Those are of SHA-512, which is fast
+ * on all processors. SHA-256 is faster where they have instructions for it, and much slower elsewhere.
  *
  * @param inThreads Whether other threads do the work, while the program goes on. The token is the same.
  */
@@ -63,17 +64,22 @@ export async function largeValueToken(
 ): Promise<string> {
   const digest = async (piece: Uint8Array) =>
     inThreads && piece.length >= THREAD_BYTES
-      ? new Uint8Array(await crypto.subtle.digest("SHA-256", piece as Uint8Array<ArrayBuffer>))
-      : createHash("sha256").update(piece).digest();
+      ? new Uint8Array(await crypto.subtle.digest("SHA-512", piece as Uint8Array<ArrayBuffer>))
+      : createHash("sha512").update(piece).digest();
   const pieces: Uint8Array[] = [];
   for (const frame of value.frames) {
     for (let at = 0; at < frame.length; at += PIECE_BYTES) pieces.push(frame.subarray(at, at + PIECE_BYTES));
   }
+  const digests: Uint8Array[] = [];
+  const waiting = pieces.entries();
+  await Promise.all(Array.from({ length: PIECES_AT_ONCE }, async () => {
+    for (const [index, piece] of waiting) {
+      signal?.throwIfAborted();
+      digests[index] = await digest(piece);
+    }
+  }));
   const hash = createHash("sha256").update(shapeOf(value));
-  for (let i = 0; i < pieces.length; i += PIECES_AT_ONCE) {
-    signal?.throwIfAborted();
-    for (const part of await Promise.all(pieces.slice(i, i + PIECES_AT_ONCE).map(digest))) hash.update(part);
-  }
+  for (const part of digests) hash.update(part);
   return hash.digest("hex").slice(0, TOKEN_LENGTH);
 }
 

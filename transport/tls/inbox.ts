@@ -1,15 +1,14 @@
 /**
  * Buffers chunks of a socket for a reader.
  *
- * A dialled socket writes into buffers that it is given (`onread`): where the bytes belong, if the reader
- * said that, else into buffers of ours, which are used again once the reader is done with them. An accepted
- * one gives chunks of its own (`data`), because `node:tls` has no `onread` for it. Either way the socket is
- * told to stop when the reader is behind.
+ * A socket writes into buffers that it is given (`onread`): where the bytes belong, if the reader said that,
+ * else into buffers of ours, which are used again once the reader is done with them. One that has no `onread`
+ * gives chunks of its own (`data`). Either way the socket is told to stop when the reader is behind.
  *
  * @module
  */
 
-/** A dialled socket's buffers. Larger ones gain nothing: a TLS record has at most 16 KiB. */
+/** A socket's buffers. Larger ones gain nothing: a TLS record has at most 16 KiB. */
 const BUFFER_BYTES = 64 * 1024;
 
 /** A smaller rest of the reader's room is not worth a read of its own. */
@@ -17,6 +16,14 @@ const ROOM_BYTES_MIN = 16 * 1024;
 
 /** Number of waiting chunks from which on the socket has to stop. */
 const QUEUE_LIMIT = 2;
+
+/** The option `onread` of a socket of `node:net`. */
+export interface OnRead {
+  /** Returns memory for the socket to fill from its beginning. */
+  readonly buffer: () => Uint8Array;
+  /** Is told how many bytes were written there. */
+  readonly callback: (length: number, buffer: Uint8Array) => boolean;
+}
 
 /** Chunks between a socket and its one reader. */
 export class Inbox {
@@ -42,6 +49,15 @@ export class Inbox {
     const own = this.#free.pop() ?? new ArrayBuffer(BUFFER_BYTES);
     this.#used.add(own);
     return new Uint8Array(own);
+  };
+
+  /** What has a socket write into this inbox. */
+  readonly onRead: OnRead = {
+    buffer: this.buffer,
+    callback: (length, buffer) => {
+      this.push(buffer.subarray(0, length));
+      return true;
+    },
   };
 
   /** Sets the function that stops and resumes the socket. */

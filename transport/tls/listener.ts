@@ -26,6 +26,7 @@ import {
   tlsAbove,
 } from "./node_internals.ts";
 import type { NodeStream } from "./node_stream.ts";
+import { giveOnRead } from "./read_in_place.ts";
 import type { TlsListener, TlsListenOptions } from "./tls_transport.ts";
 
 /** Time a peer has for the TLS handshake unless the listener says otherwise. */
@@ -178,7 +179,10 @@ class NodeListener implements TlsListener {
       this.#refuse(error instanceof Error ? error : new Error(String(error)), address, handshake);
       return;
     }
+    // What came with the end of the handshake must not be overtaken.
+    for (let early; (early = socket.read()) !== null;) inbox.push(early);
     socket.on("data", (chunk: Uint8Array) => inbox.push(chunk));
+    if (!this.#isForStrangers) giveOnRead(socket, inbox.onRead);
     onConnection(stream);
   }
 

@@ -10,7 +10,7 @@ import { TLSSocket } from "node:tls";
 import type { ShownCertificates } from "../../security/x509/peer_chain.ts";
 
 /** Returns a property of a value that may not be an object. */
-function field(value: unknown, name: string): unknown {
+export function field(value: unknown, name: string): unknown {
   return typeof value === "object" && value !== null ? Reflect.get(value, name) : undefined;
 }
 

@@ -16,7 +16,7 @@ import { asRefusal, hungUp, TlsRefusedError, wrongKey } from "../../security/ver
 import type { TlsPeer } from "../../security/verdict.ts";
 import type { ShownCertificates } from "../../security/x509/peer_chain.ts";
 import { found, handOut, hostPort, own, shownBy, tlsOptions } from "./hand_out.ts";
-import { Inbox } from "./inbox.ts";
+import { Inbox, type OnRead } from "./inbox.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "./link_local.ts";
 import { listenTls, listenToStrangers } from "./listener.ts";
 import { bytesFrom, guardCertificates, lacksKey } from "./node_internals.ts";
@@ -24,11 +24,6 @@ import type { TlsDialOptions, TlsTransport } from "./tls_transport.ts";
 
 /** The transport of every `tls://` link. */
 export const nodeTls: TlsTransport = { dial, listen: listenTls, listenToStrangers };
-
-interface OnRead {
-  readonly buffer: () => Uint8Array;
-  readonly callback: (length: number, buffer: Uint8Array) => boolean;
-}
 
 async function dial(options: TlsDialOptions): Promise<ByteStream> {
   const { hostname, port, context, signal } = options;
@@ -122,13 +117,7 @@ function dialOptions(host: string, { port, context, sni }: TlsDialOptions, inbox
     host,
     port,
     ...sni !== undefined && { servername: sni },
-    onread: {
-      buffer: inbox.buffer,
-      callback: (length, buffer) => {
-        inbox.push(buffer.subarray(0, length));
-        return true;
-      },
-    },
+    onread: inbox.onRead,
     // Dask's rule: the dedicated CA is the trust. Names and addresses are not compared.
     checkServerIdentity: () => undefined,
   };
