@@ -37,6 +37,8 @@ export interface Surroundings<Large> {
   readonly exit: () => void;
   /** Called when it begins or stops waiting for a promise. */
   readonly onAwait?: (isAwaiting: boolean) => void;
+  /** Stops the thread until a batch of tasks was handled, at most for so many milliseconds. */
+  readonly takeWithin?: ((ms: number) => void) | undefined;
 }
 
 /** Tasks run. */
@@ -57,7 +59,7 @@ export function onExit(act: () => void): void {
 
 /** Begins. */
 export function beginTasks<Large>(
-  { slots, rules, post, large, exit, onAwait = () => {} }: Surroundings<Large>,
+  { slots, rules, post, large, exit, onAwait = () => {}, takeWithin }: Surroundings<Large>,
 ): RunningTasks {
   const end = (): void => {
     try {
@@ -72,7 +74,7 @@ export function beginTasks<Large>(
   if (rules.loopChecks) hideChecks();
   const builtins = new Builtins();
   rehearse(rules, builtins); // before the loop, which announces itself to tasks
-  const loop = new TaskLoop({ slots, rules, post, large, onAwait, builtins });
+  const loop = new TaskLoop({ slots, rules, post, large, onAwait, builtins, takeWithin });
   announceTasks(() => loop.currentTask());
   const links = new TaskLinks((message) => post({ op: "link", message }));
   announcePlace({

@@ -120,7 +120,17 @@ function final<A extends unknown[], R>(end: (...args: A) => R): (...args: A) => 
 Deno.exit = final(Deno.exit);
 globalThis.close = final(close);
 
-const { handle, end } = beginTasks({ slots: new Slots(memory), rules, post, large, exit, onAwait });
+// Samples of stacks would take the wait for work.
+const takeWithin = rules.sampling === undefined ? line.takeWithin.bind(line) : undefined;
+const { handle, end } = beginTasks({
+  slots: new Slots(memory),
+  rules,
+  post,
+  large,
+  exit,
+  onAwait,
+  takeWithin,
+});
 line.listen(handle);
 if (rules.sampling !== undefined) {
   const { sampleStacks } = await import("./stack_sampler.ts"); // most threads never need the inspector

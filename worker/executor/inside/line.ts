@@ -19,18 +19,20 @@ const Cell = {
   taken: 1,
   /** Messages of this direction that came by the port. */
   heard: 2,
+  /** Those that were sent by it. */
+  posted: 3,
   /** Bytes of the frames. */
-  frames: 3,
+  frames: 4,
   /** Bytes of the text behind them. */
-  text: 4,
+  text: 5,
 } as const;
-const HEAD = 4 * 5;
+const HEAD = 4 * 6;
 
 /** Bytes of the memory of a line. */
 export const LINE_BYTES = 2 * (HEAD + ROOM);
 
 // Tasks run in the same realm, and may replace what is global.
-const { load, store, add, notify, waitAsync } = Atomics;
+const { load, store, add, notify, wait, waitAsync } = Atomics;
 const encoder = new TextEncoder();
 const encodeInto = encoder.encodeInto.bind(encoder);
 const decoder = new TextDecoder();
@@ -51,6 +53,11 @@ class Tray {
   constructor(memory: SharedArrayBuffer, at: number) {
     this.cells = new Int32Array(memory, at, HEAD / 4);
     this.#room = new Uint8Array(memory, at + HEAD, ROOM);
+  }
+
+  /** Whether all that was sent by the port has been heard. */
+  get isPortEmpty(): boolean {
+    return load(this.cells, Cell.heard) === load(this.cells, Cell.posted);
   }
 
   /** Leaves a batch, if it fits and the last one was taken. */
@@ -92,8 +99,6 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   readonly #in: Tray;
   readonly #batchOps: readonly [sent: string, heard: string];
   readonly #postMessage: MessagePort["postMessage"];
-  /** Messages that went by the port. */
-  #posted = 0;
   #onMessage: (message: Heard) => void = () => {};
   #isClosed = false;
 
@@ -113,10 +118,21 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   /** Sends a message; `moved` buffers are no longer ours. */
   post(message: Sent, moved: ArrayBuffer[] = []): void {
     // A batch must not overtake what is still on its way through the port.
-    const isInOrder = load(this.#out.cells, Cell.heard) === this.#posted;
-    if (message.op === this.#batchOps[0] && isInOrder && this.#out.leave(message as unknown as Batch)) return;
-    this.#posted = this.#posted + 1 | 0;
+    const out = this.#out;
+    if (message.op === this.#batchOps[0] && out.isPortEmpty && out.leave(message as unknown as Batch)) return;
+    add(out.cells, Cell.posted, 1);
     this.#postMessage(message, moved);
+    notify(out.cells, Cell.left); // ends `takeWithin`
+  }
+
+  /**
+   * Stops this thread until a batch is left in the shared memory, and takes it. That saves turns of the event
+   * loop. Returns without one after `ms`, or when something comes by the port.
+   */
+  takeWithin(ms: number): void { // hot: per batch
+    const { cells, isPortEmpty } = this.#in;
+    if (isPortEmpty) wait(cells, Cell.left, load(cells, Cell.taken), ms);
+    this.take();
   }
 
   /** Calls `onMessage` with what arrives, in the order in which it was sent. */

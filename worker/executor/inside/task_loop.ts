@@ -49,6 +49,12 @@ const INSPECTION_MS = 3;
  */
 const IDLE_INSPECTION_MS = 20;
 
+/**
+ * Milliseconds that a turn may last while the thread waits in it for further tasks. Timers that tasks have
+ * left behind are late by as much.
+ */
+const TURN_MS = 20;
+
 /** Share of the grace that synchronous code gets: at its end the worker would replace the thread. */
 const GRACE_SHARE = 0.9;
 
@@ -69,6 +75,8 @@ export interface TaskLoopParts<Large> {
   readonly onAwait: (isAwaiting: boolean) => void;
   /** Checks the built-ins. */
   readonly builtins: Builtins;
+  /** Stops the thread until tasks were given to {@linkcode TaskLoop.handle}, at most for so long. */
+  readonly takeWithin?: ((ms: number) => void) | undefined;
 }
 
 /** A batch that was not looked at yet. A list of them takes no method that a running task could replace. */
@@ -122,6 +130,8 @@ export class TaskLoop<Large> {
   #isInspected = true;
   /** Whether one of the tasks since then may have changed them. */
   #isDoubtful = false;
+  /** Whether a task of this turn may have begun something that needs the event loop. */
+  #needsLoop = false;
   #flushTimer: ReturnType<typeof setTimeout> | undefined = undefined;
   #inspectionTimer: ReturnType<typeof setTimeout> | undefined = undefined;
   readonly #inputs = new UsedInputs(() => !this.#isDue && this.#awaited.size === 0 && this.#isInspected);
@@ -266,6 +276,25 @@ export class TaskLoop<Large> {
   }
 
   #run(): void {
+    const until = now() + TURN_MS;
+    this.#needsLoop = false;
+    do this.#runQueue(); while (this.#waitForMore(until));
+    this.#isDue = false;
+    if (this.#awaited.size > 0) this.#flushLater();
+    else this.#rest();
+  }
+
+  /** Waits for tasks in this turn, if nothing else needs the thread. Returns whether some came. */
+  #waitForMore(until: number): boolean { // hot: per batch
+    if (this.#needsLoop || this.#isUnusable || this.#awaited.size + this.#seceded.size > 0) return false;
+    const left = until - now();
+    if (left <= 0) return false;
+    this.flush();
+    this.#parts.takeWithin?.(left);
+    return this.#firstLetter !== undefined;
+  }
+
+  #runQueue(): void {
     if (this.#firstLetter !== undefined) {
       if (this.#isDoubtful && now() - this.#inspectedAt > IDLE_INSPECTION_MS) this.#inspect(this.#previous);
       this.#readLetters();
@@ -281,15 +310,13 @@ export class TaskLoop<Large> {
       }
       if (this.#outcomes.size > 0 && (job.fn === undefined || job.fn.longest > BATCH_MS)) this.flush();
       this.#begin(job);
+      if (job.fn?.isImmediate !== true || !job.fn.isHarmless) this.#needsLoop = true;
       if (this.#outcomes.age(now()) > BATCH_MS) this.flush();
     }
-    this.#isDue = false;
     if (this.#next === this.#queue.length || this.#isUnusable) {
       this.#queue = [];
       this.#next = 0;
     }
-    if (this.#awaited.size > 0) this.#flushLater();
-    else this.#rest();
   }
 
   /** Marks a task as begun, unless it was taken back. */

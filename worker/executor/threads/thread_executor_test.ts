@@ -351,3 +351,16 @@ Deno.test("ThreadExecutor runs from a remote URL, with net and read alone", asyn
   await Deno.remove(cache, { recursive: true });
   assertEquals([code, new TextDecoder().decode(stdout)], [0, "42\n"], new TextDecoder().decode(stderr));
 });
+
+Deno.test("ThreadExecutor lets timers of earlier tasks go on while short tasks follow each other", async () => {
+  await using harness = await Harness.start({ nthreads: 1 });
+  const folder = await Deno.makeTempDir();
+  try {
+    await harness.run((path: string) => void setTimeout(() => Deno.mkdirSync(path), 50), [`${folder}/late`]);
+    for (let x = 0; [...Deno.readDirSync(folder)].length === 0; x++) {
+      assertEquals(await harness.run((x: number) => x + 1, [x]), x + 1);
+    }
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});
