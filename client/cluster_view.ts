@@ -81,10 +81,7 @@ export interface LogsOptions extends WaitOptions {
 }
 
 /** Options of {@linkcode ClusterView.getWorkerLogs}. */
-export interface WorkerLogsOptions extends LogsOptions {
-  /** Addresses or names of the workers. Default: all. */
-  workers?: readonly string[];
-}
+export interface WorkerLogsOptions extends LogsOptions, WorkersOptions {}
 
 /** A line of a log, with its level, such as `"WARNING"`. */
 export type LogLine = readonly [level: string, line: string];

@@ -13,7 +13,6 @@ import { inParts } from "../rpc/in_parts.ts";
 import { ConnectionPool } from "../rpc/pool.ts";
 import type { Config } from "../config/config.ts";
 import { getLogger } from "../config/logging.ts";
-import { systemClock } from "../internal/clock.ts";
 import { Deadline, type DeadlineOptions, orAborted } from "../internal/deadline.ts";
 import {
   type ClientStreamMessage,
@@ -357,7 +356,7 @@ export class Session implements FutureOwner {
    */
   readonly later = (act: () => void): void => {
     // There is no other core in a simulated cluster, and the same seed must set the same timers.
-    if (this.platform.clock !== systemClock) return queueMicrotask(act);
+    if (this.platform.isSimulated === true) return queueMicrotask(act);
     const cancel = this.platform.clock.timer(LATER_MS, () => {
       disown();
       act();

@@ -32,6 +32,8 @@ export interface Platform {
   readonly ids: Ids;
   /** Links. */
   readonly network: Network;
+  /** Whether its time is simulated. Then no other thread can work meanwhile. Default: no. */
+  readonly isSimulated?: boolean;
 }
 
 /** The real one. */

@@ -85,7 +85,9 @@ export interface ComputeTask {
 }
 
 /** Returns the dependencies of a task. A size that is not known, or is none, is -1. */
-export function inputsOf({ inputs, who_has, nbytes }: ComputeTask): readonly Input[] { // hot: per task
+export function inputsOf( // hot: per task
+  { inputs, who_has, nbytes }: Pick<ComputeTask, "inputs" | "who_has" | "nbytes">,
+): readonly Input[] {
   return inputs ?? Object.entries(who_has).map(([key, holders]) => {
     const size = nbytes[key];
     return [key as Key, isSize(size) ? size : -1, holders];

@@ -9,7 +9,6 @@ import { CommClosed } from "../../comm/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Platform } from "../../comm/platform.ts";
 import { getLogger } from "../../config/logging.ts";
-import { systemClock } from "../../internal/clock.ts";
 import { Deadline, type DeadlineOptions } from "../../internal/deadline.ts";
 import { BOOLEAN, either, whole } from "../../internal/kinds.ts";
 import type { Kinds } from "../../internal/options.ts";
@@ -91,7 +90,7 @@ export interface ScatterHost {
   /** Whether links pass values by reference. */
   readonly sharesMemory: boolean;
   /** Clock, and source of random keys. */
-  readonly platform: Pick<Platform, "clock" | "ids">;
+  readonly platform: Omit<Platform, "network">;
   /** Connections to workers and the scheduler. */
   readonly pool: Pick<ConnectionPool, "call">;
   /** @throws {SchedulerClosed} If the session has ended. */
@@ -140,7 +139,7 @@ export class Scatterer {
     let key = isLarge ? undefined : keyOf(name, hash ? valueToken(sent) : randomToken(platform.ids));
     using deadline = this.#host.deadline(options, `workers to take "${key ?? `${name}-…`}"`);
     // A simulated cluster does not wait for other threads.
-    key ??= keyOf(name, await largeValueToken(sent, platform.clock === systemClock, deadline.signal));
+    key ??= keyOf(name, await largeValueToken(sent, platform.isSimulated !== true, deadline.signal));
     const future = await this.#store(key, sent, options, deadline);
     if (sent !== given) this.#memory.giveBack(sent);
     return future;

@@ -21,7 +21,7 @@ export function briefly(message: object): string {
   if ("keys" in message) parts.push([...message.keys as Iterable<string> | null ?? []].join());
   if ("run_id" in message) parts.push(`#${message.run_id}`);
   if ("who_has" in message) {
-    const inputs = inputsOf({ nbytes: {}, ...message } as ComputeTask); // other messages name holders alike
+    const inputs = inputsOf({ nbytes: {}, ...message as Pick<ComputeTask, "inputs" | "who_has"> });
     parts.push(inputs.map(([key, , holders]) => `${key}@${holders.map(tail).join("+")}`).join(","));
   }
   if ("functions" in message) {

@@ -72,6 +72,7 @@ export class Role {
       clock: this.#clock,
       ids: new SeededIds(world.random.below(2 ** 31)),
       network: network.of(this),
+      isSimulated: true,
     };
   }
 
