@@ -6,7 +6,7 @@
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import { clearTimeout, setTimeout } from "node:timers";
+import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:timers";
 
 type Callback = (this: unknown, ...args: unknown[]) => unknown;
 
@@ -25,11 +25,12 @@ export function noteThrowers<Who extends object>(
   let last: { readonly who: Who | undefined; readonly error: unknown } | undefined;
   const noting = (callback: unknown): unknown => {
     if (typeof callback !== "function") return callback;
+    const who = origin();
     const call: Callback = function (...args) {
       try {
         return Reflect.apply(callback, this, args);
       } catch (error) {
-        last = { who: origin(), error };
+        last = { who: origin() ?? who, error };
         throw error;
       }
     };
@@ -65,14 +66,18 @@ export function noteThrowers<Who extends object>(
 function wrapNodeTimers(wrap: (callback: unknown) => unknown): void {
   const timer = setTimeout(() => {}, 1);
   clearTimeout(timer);
+  const immediate = setImmediate(() => {});
+  clearImmediate(immediate);
   const { defineProperty } = Reflect;
-  defineProperty(Object.getPrototypeOf(timer), "_onTimeout", {
-    configurable: true,
-    set(this: object, callback: unknown) {
-      const value = wrap(callback);
-      defineProperty(this, "_onTimeout", { value, writable: true, configurable: true, enumerable: true });
-    },
-  });
+  for (const [example, name] of [[timer, "_onTimeout"], [immediate, "_onImmediate"]] as const) {
+    defineProperty(Object.getPrototypeOf(example), name, {
+      configurable: true,
+      set(this: object, callback: unknown) {
+        const value = wrap(callback);
+        defineProperty(this, name, { value, writable: true, configurable: true, enumerable: true });
+      },
+    });
+  }
 }
 
 /** Has the signals of `AbortSignal.timeout` aborted in the context of the code that asked for them. */

@@ -175,6 +175,10 @@ Deno.test("ThreadExecutor fails a task with what it throws outside of its promis
       const timers = await import("node:timers");
       return new Promise(() => timers.setTimeout(() => JSON.parse("{"), 1));
     },
+    "immediate of Node's": async () => {
+      const timers = await import("node:timers");
+      return new Promise(() => timers.setImmediate(() => JSON.parse("{")));
+    },
     "callback of Node's": async () => {
       const { stat } = await import("node:fs");
       return new Promise(() => stat(".", () => JSON.parse("{")));
