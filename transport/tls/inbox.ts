@@ -67,7 +67,7 @@ export class Inbox {
 
   /** Takes a chunk from the socket. Those that were under way when it was told to stop are taken as well. */
   push(chunk: Uint8Array): void {
-    if (this.#discarding) return;
+    if (this.#discarding) return this.#reuse(chunk);
     this.#room = behind(this.#room, chunk.length);
     const waiting = this.#waiting;
     if (waiting !== undefined) {
@@ -136,7 +136,11 @@ export class Inbox {
     const lent = this.#lent;
     if (lent === undefined) return;
     this.#lent = undefined;
-    if (this.#used.delete(lent.buffer) && this.#free.length < QUEUE_LIMIT) this.#free.push(lent.buffer);
+    this.#reuse(lent);
+  }
+
+  #reuse({ buffer }: Uint8Array): void {
+    if (this.#used.delete(buffer) && this.#free.length < QUEUE_LIMIT) this.#free.push(buffer);
   }
 
   #wake(): void {

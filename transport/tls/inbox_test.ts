@@ -118,3 +118,15 @@ Deno.test("Inbox.discard drops what is there and comes, and lets the socket go o
   assertEquals(flow, [false, true]);
   await assertRejects(() => inbox.read(), Error, "over");
 });
+
+Deno.test("Inbox takes no more memory for what still comes after it has begun to discard", () => {
+  const inbox = new Inbox();
+  inbox.discard(new Error("closed"));
+  const buffers = new Set<ArrayBufferLike>();
+  for (let i = 0; i < 100; i++) {
+    const memory = inbox.onRead.buffer();
+    buffers.add(memory.buffer);
+    inbox.onRead.callback(1, memory);
+  }
+  assertEquals(buffers.size, 1);
+});
