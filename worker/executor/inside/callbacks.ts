@@ -10,6 +10,9 @@ import { clearImmediate, clearTimeout, setImmediate, setTimeout } from "node:tim
 
 type Callback = (this: unknown, ...args: unknown[]) => unknown;
 
+// The thread's own timers go through this module, and tasks may replace what is global.
+const { apply, defineProperty } = Reflect;
+
 /** Global functions that call another one later. */
 const TIMERS = ["setTimeout", "setInterval", "setImmediate"] as const;
 
@@ -28,7 +31,7 @@ export function noteThrowers<Who extends object>(
     const who = origin();
     const call: Callback = function (...args) {
       try {
-        return Reflect.apply(callback, this, args);
+        return apply(callback, this, args);
       } catch (error) {
         last = { who: origin() ?? who, error };
         throw error;
@@ -42,10 +45,10 @@ export function noteThrowers<Who extends object>(
     const timer: unknown = Reflect.get(globalThis, name);
     if (typeof timer !== "function") continue;
     const noted = function (this: unknown, callback: unknown, ...rest: unknown[]): unknown {
-      return Reflect.apply(timer, this, [noting(callback), ...rest]);
+      return apply(timer, this, [noting(callback), ...rest]);
     };
     Object.defineProperties(noted, Object.getOwnPropertyDescriptors(timer)); // its name, and what `promisify` wants
-    Reflect.defineProperty(globalThis, name, {
+    defineProperty(globalThis, name, {
       value: noted,
       writable: true,
       configurable: true,
@@ -68,13 +71,19 @@ function wrapNodeTimers(wrap: (callback: unknown) => unknown): void {
   clearTimeout(timer);
   const immediate = setImmediate(() => {});
   clearImmediate(immediate);
-  const { defineProperty } = Reflect;
   for (const [example, name] of [[timer, "_onTimeout"], [immediate, "_onImmediate"]] as const) {
     defineProperty(Object.getPrototypeOf(example), name, {
       configurable: true,
       set(this: object, callback: unknown) {
-        const value = wrap(callback);
-        defineProperty(this, name, { value, writable: true, configurable: true, enumerable: true });
+        // Without a prototype, to which a task could have given a property such as `get`.
+        const own = {
+          __proto__: null,
+          value: wrap(callback),
+          writable: true,
+          configurable: true,
+          enumerable: true,
+        };
+        defineProperty(this, name, own);
       },
     });
   }

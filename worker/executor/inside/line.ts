@@ -21,12 +21,14 @@ const Cell = {
   heard: 2,
   /** Those that were sent by it. */
   posted: 3,
+  /** Messages that were sent either way; `takeWithin` waits for a change. */
+  sent: 4,
   /** Bytes of the frames. */
-  frames: 4,
+  frames: 5,
   /** Bytes of the text behind them. */
-  text: 5,
+  text: 6,
 } as const;
-const HEAD = 4 * 6;
+const HEAD = 4 * 7;
 
 /** Bytes of the memory of a line. */
 export const LINE_BYTES = 2 * (HEAD + ROOM);
@@ -119,10 +121,12 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   post(message: Sent, moved: ArrayBuffer[] = []): void {
     // A batch must not overtake what is still on its way through the port.
     const out = this.#out;
-    if (message.op === this.#batchOps[0] && out.isPortEmpty && out.leave(message as unknown as Batch)) return;
-    add(out.cells, Cell.posted, 1);
-    this.#postMessage(message, moved);
-    notify(out.cells, Cell.left); // ends `takeWithin`
+    if (message.op !== this.#batchOps[0] || !out.isPortEmpty || !out.leave(message as unknown as Batch)) {
+      add(out.cells, Cell.posted, 1);
+      this.#postMessage(message, moved);
+    }
+    add(out.cells, Cell.sent, 1);
+    notify(out.cells, Cell.sent);
   }
 
   /**
@@ -130,8 +134,10 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
    * loop. Returns without one after `ms`, or when something comes by the port.
    */
   takeWithin(ms: number): void { // hot: per batch
-    const { cells, isPortEmpty } = this.#in;
-    if (isPortEmpty) wait(cells, Cell.left, load(cells, Cell.taken), ms);
+    const { cells } = this.#in;
+    const sent = load(cells, Cell.sent); // first, so that nothing can come unnoticed
+    const isEmpty = load(cells, Cell.left) === load(cells, Cell.taken) && this.#in.isPortEmpty;
+    if (isEmpty) wait(cells, Cell.sent, sent, ms);
     this.take();
   }
 

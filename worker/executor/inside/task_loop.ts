@@ -49,10 +49,7 @@ const INSPECTION_MS = 3;
  */
 const IDLE_INSPECTION_MS = 20;
 
-/**
- * Milliseconds that a turn may last while the thread waits in it for further tasks. Timers that tasks have
- * left behind are late by as much.
- */
+/** Milliseconds that a turn may last while the thread waits in it for further tasks. */
 const TURN_MS = 20;
 
 /** Share of the grace that synchronous code gets: at its end the worker would replace the thread. */
@@ -130,7 +127,7 @@ export class TaskLoop<Large> {
   #isInspected = true;
   /** Whether one of the tasks since then may have changed them. */
   #isDoubtful = false;
-  /** Whether a task of this turn may have begun something that needs the event loop. */
+  /** Whether a task ever ran here that may have left something behind, such as a timer. */
   #needsLoop = false;
   #flushTimer: ReturnType<typeof setTimeout> | undefined = undefined;
   #inspectionTimer: ReturnType<typeof setTimeout> | undefined = undefined;
@@ -277,7 +274,6 @@ export class TaskLoop<Large> {
 
   #run(): void {
     const until = now() + TURN_MS;
-    this.#needsLoop = false;
     do this.#runQueue(); while (this.#waitForMore(until));
     this.#isDue = false;
     if (this.#awaited.size > 0) this.#flushLater();
@@ -286,7 +282,7 @@ export class TaskLoop<Large> {
 
   /** Waits for tasks in this turn, if nothing else needs the thread. Returns whether some came. */
   #waitForMore(until: number): boolean { // hot: per batch
-    if (this.#needsLoop || this.#isUnusable || this.#awaited.size + this.#seceded.size > 0) return false;
+    if (this.#needsLoop || this.#isDoubtful || this.#isUnusable || this.#awaited.size > 0) return false;
     const left = until - now();
     if (left <= 0) return false;
     this.flush();
@@ -310,7 +306,7 @@ export class TaskLoop<Large> {
       }
       if (this.#outcomes.size > 0 && (job.fn === undefined || job.fn.longest > BATCH_MS)) this.flush();
       this.#begin(job);
-      if (job.fn?.isImmediate !== true || !job.fn.isHarmless) this.#needsLoop = true;
+      if (job.fn?.isImmediate !== true) this.#needsLoop = true;
       if (this.#outcomes.age(now()) > BATCH_MS) this.flush();
     }
     if (this.#next === this.#queue.length || this.#isUnusable) {

@@ -171,6 +171,21 @@ Deno.test("ThreadExecutor tells which task changed a built-in, once for each fun
   ]);
 });
 
+Deno.test("ThreadExecutor notices that a task broke what its timers use, also if its function is known", async () => {
+  using log = new LogWatch();
+  await using harness = await Harness.start();
+  const changes: Readonly<Record<string, (isMeant: boolean) => void>> = {
+    "Reflect.apply": (isMeant) => void (isMeant && (Reflect.apply = () => {})),
+    "Object.prototype.get": (isMeant) => void (isMeant && Reflect.set(Object.prototype, "get", () => {})),
+  };
+  for (const [name, change] of Object.entries(changes)) {
+    for (let i = 0; i < 30; i++) await harness.run(change, [false]);
+    await harness.run(change, [true]);
+    assertEquals(await harness.run((x: number) => x + 1, [1]), 2);
+    assertMatch(await log.line(new RegExp(`changed ${name}|begins no task`)), /changed/);
+  }
+});
+
 Deno.test("ThreadExecutor goes on after a timer that a task left behind blocks its thread", async () => {
   using log = new LogWatch();
   await using harness = await Harness.start();
