@@ -4,14 +4,15 @@
  * @module
  */
 
+import { functionBody } from "../client/functions/function_source.ts";
 import { sharedMemory } from "../internal/shared_memory.ts";
-import type { FunctionHash, Key } from "../messages/common.ts";
-import { encodeMsgpack } from "../protocol/msgpack.ts";
+import type { Key } from "../messages/common.ts";
 import { bytesPayload, serializeArguments } from "../protocol/values.ts";
 import type { ExecutionRequest, StartExecutor } from "../worker/executor/executor.ts";
 
-const increment = "increment" as FunctionHash;
-const sizeOf = "sizeOf" as FunctionHash;
+// As a client sends them, with what it found out about their source.
+const increment = functionBody((x: number) => x + 1);
+const sizeOf = functionBody((x: Uint8Array) => x.byteLength);
 
 /** Defines the benchmarks. `where` ends their names, such as `" in a process"`; `what` is what is started. */
 export async function benchExecutor(start: StartExecutor, where: string, what: string): Promise<void> {
@@ -24,14 +25,7 @@ export async function benchExecutor(start: StartExecutor, where: string, what: s
       if (left === 0) finish();
     },
   });
-  executor.addFunction(
-    increment,
-    encodeMsgpack({ kind: "source", name: "increment", source: "(x) => x + 1" }),
-  );
-  executor.addFunction(
-    sizeOf,
-    encodeMsgpack({ kind: "source", name: "sizeOf", source: "(x) => x.byteLength" }),
-  );
+  for (const { hash, body } of [increment, sizeOf]) executor.addFunction(hash, body);
 
   const run = async (batches: readonly (readonly ExecutionRequest[])[]): Promise<void> => {
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -43,7 +37,7 @@ export async function benchExecutor(start: StartExecutor, where: string, what: s
   const all = Array.from({ length: 10_000 }, (_, i): ExecutionRequest => ({
     key: `increment-0123456789abcdef-${i}` as Key,
     runId: i,
-    functionHash: increment,
+    functionHash: increment.hash,
     args: serializeArguments([i]),
     references: [],
     dependencies: [],
@@ -57,7 +51,7 @@ export async function benchExecutor(start: StartExecutor, where: string, what: s
     const big: ExecutionRequest = {
       key: "size" as Key,
       runId: 1,
-      functionHash: sizeOf,
+      functionHash: sizeOf.hash,
       args: serializeArguments([null]),
       references: [["big" as Key, 0]],
       dependencies: [["big" as Key, bytesPayload(sharedMemory(mib * 2 ** 20))]],
