@@ -110,9 +110,13 @@ class InprocComm implements Comm {
     return this.#reader.promise;
   }
 
-  async write(message: unknown): Promise<void> {
-    if (this.#ended !== undefined) throw this.#ended;
-    await this.prepare(message)();
+  write(message: unknown): Promise<void> { // hot: per message
+    if (this.#ended !== undefined) return Promise.reject(this.#ended);
+    try {
+      return this.#send(copyMessage(message, 0));
+    } catch (error) {
+      return Promise.reject(error); // it can't be copied: the link stays
+    }
   }
 
   prepare(message: unknown): () => Promise<void> {
@@ -126,7 +130,8 @@ class InprocComm implements Comm {
     if (peer === undefined || this.#peerEnded !== undefined) {
       throw this.#peerEnded ?? this.#closedBy("this side");
     }
-    await peer.#receive(copy);
+    const room = peer.#receive(copy);
+    if (room !== undefined) await room;
   }
 
   /** Resolves when there is room for more. */
