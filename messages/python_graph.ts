@@ -95,12 +95,13 @@ export interface FailedGraph {
 export function parsePickledGraph(message: RawMessage): PickledGraph {
   const { expr_ser, internal_priority, actors, annotations, span_metadata } = message;
   if (!(expr_ser instanceof Serialized)) return refuse(message, "expr_ser", "serialized");
+  const keys = checkKeys(message, "keys"); // first: a user knows this field, and a wrong key is in both
   const hasOrder = internal_priority !== null && internal_priority !== undefined;
   const order = hasOrder ? checkKeyed(message, "internal_priority") : null;
   return {
     op: "pickled-graph",
     expression: expr_ser,
-    keys: checkKeys(message, "keys"),
+    keys,
     order: order !== null && Object.values(order).every(isPlace) ? order as Record<Key, number> : null,
     submittingTask: optionalKey(message, "submitting_task"),
     fifoTimeout: optionalSeconds(message, "fifo_timeout") ?? 0,

@@ -68,6 +68,7 @@ Deno.test("parseClientStreamMessage refuses graphs of Python clients that are no
     [{ expr_ser: 1 }, `"expr_ser" must be serialized`],
     [{ keys: 1 }, `"keys"`],
     [{ internal_priority: 1 }, `"internal_priority"`],
+    [{ keys: ["k".repeat(20_000)], internal_priority: { ["k".repeat(20_000)]: 0 } }, `field "keys"`],
     [{ submitting_task: {} }, `"submitting_task"`],
     [{ fifo_timeout: true }, `"fifo_timeout" must be a duration`],
     [{ fifo_timeout: "soon" }, `"update-graph"`],
