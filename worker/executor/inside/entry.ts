@@ -96,9 +96,12 @@ const emit = process.emit.bind(process);
  * the thread is terminated at that moment, it stays in that loop for ever, and keeps a core busy.
  */
 function exit(): void {
-  emit("exit", 0);
-  dispatch(new Event("unload"));
-  close();
+  try {
+    emit("exit", 0);
+    dispatch(new Event("unload"));
+  } finally { // listeners of tasks may throw
+    close();
+  }
 }
 
 /** Milliseconds for V8 to stop a thread that has ended. `exit` says why there must be a limit. */
@@ -122,16 +125,10 @@ globalThis.close = final(close);
 
 // Samples of stacks would take the wait for work.
 const takeWithin = rules.sampling === undefined ? line.takeWithin.bind(line) : undefined;
-const { handle, end } = beginTasks({
-  slots: new Slots(memory),
-  rules,
-  post,
-  large,
-  exit,
-  onAwait,
-  takeWithin,
-});
+const slots = new Slots(memory);
+const { handle, end } = beginTasks({ slots, rules, post, large, exit, onAwait, takeWithin });
 line.listen(handle);
+void slots.onClosing(end);
 if (rules.sampling !== undefined) {
   const { sampleStacks } = await import("./stack_sampler.ts"); // most threads never need the inspector
   sampleStacks(rules.sampling, (stacks) => post({ op: "stacks", stacks }));

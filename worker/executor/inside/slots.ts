@@ -64,6 +64,14 @@ export class Slots {
   setCounts(loops: number, tasks: number): void {
     Atomics.store(this.stops, 1, tasks);
     Atomics.store(this.stops, 0, loops);
+    if (tasks === ALL) Atomics.notify(this.stops, 1);
+  }
+
+  /** Calls `act` when the thread is to end. Unlike a message, that arrives whatever tasks did to objects. */
+  async onClosing(act: () => void): Promise<void> {
+    const { waitAsync, load } = Atomics; // tasks may replace them
+    for (let count; (count = load(this.stops, 1)) !== ALL;) await waitAsync(this.stops, 1, count).value;
+    act();
   }
 
   /** Has a loop call a function, or ends that wish: V8 looks there whether the heap is full. */

@@ -196,6 +196,37 @@ Deno.test("ThreadExecutor replaces the thread of a task that does not end, and r
   );
 });
 
+/** What could keep a thread from ending when it is asked to. */
+const HINDRANCES: Readonly<Record<string, string>> = {
+  "gave all objects a then, so that no message arrives": "Object.prototype.then = () => {}",
+  "did that, and throws when its thread ends":
+    'Object.prototype.then = () => {}; process.on("exit", () => { throw new Error("own error") })',
+};
+
+for (const [name, hindrance] of Object.entries(HINDRANCES)) {
+  Deno.test(`ThreadExecutor ends the thread of a task that does not end, and ${name}`, async () => {
+    await using harness = await Harness.start();
+    using _log = new LogWatch();
+    using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+    const connect = async (port: number) => {
+      Reflect.set(globalThis, "conn", await Deno.connect({ hostname: "127.0.0.1", port }));
+    };
+    await harness.run(connect, [listener.addr.port]);
+    using conn = await listener.accept();
+    const stay = (hindrance: string) => {
+      (0, eval)(hindrance);
+      Reflect.get(globalThis, "conn").write(new Uint8Array(1));
+      return new Promise(() => {});
+    };
+    harness.executor.execute([harness.request(stay, [hindrance], { key: "stay" })]);
+    assertEquals(await conn.read(new Uint8Array(1)), 1);
+    harness.executor.interrupt(key("stay"), "cancelled");
+    harness.executor.abandon(key("stay"), 1);
+    assertEquals(await conn.read(new Uint8Array(1)), null, "its sockets end with the thread");
+    assertEquals(await harness.run((x: number) => x + 1, [1]), 2);
+  });
+}
+
 Deno.test("ThreadExecutor finds out which of the tasks in a thread filled its heap", async () => {
   await using harness = await Harness.start({ tasksPerThread: 2, heapBytes: 2 ** 25 });
   await using beside = new Begun();
