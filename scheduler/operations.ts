@@ -283,7 +283,7 @@ function heartbeatWorker(
 ): HeartbeatWorkerReply {
   speaksFor(host, comm, "heartbeat_worker", address);
   const heartbeat = { op: "heartbeat", worker: address, metrics, executing, digests } as const;
-  return host.watch.heartbeat(address, host.performer.ask<"heartbeat">(heartbeat).reply);
+  return host.watch.heartbeat(address, host.performer.ask<"heartbeat">(heartbeat).reply, host.clock.time());
 }
 
 /** Handles a worker's goodbye; its stream ends right after. */

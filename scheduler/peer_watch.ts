@@ -22,12 +22,17 @@ const THREAD_START_MS = 15_000;
 /** Workers that were given up and are remembered, so that they can be told if they come back. */
 const LOST_MAX = 1000;
 
+/** Seconds between the heartbeats of a worker that waits for its nanny to end it. */
+const REPLACED_INTERVAL = 1;
+
 /** Watches the peers of a scheduler. */
 export class PeerWatch {
   readonly #liveness: LivenessMonitor;
   readonly #peers: Peers;
   /** Workers that were given up, the earliest first. */
   readonly #lost = new Set<Address>();
+  /** Workers that were removed, and whose nannies are being asked to restart them. */
+  readonly #replaced = new Set<Address>();
 
   constructor(liveness: LivenessMonitor, peers: Peers) {
     this.#liveness = liveness;
@@ -56,10 +61,26 @@ export class PeerWatch {
     });
   }
 
-  /** Notes a heartbeat. Returns its answer, which tells a worker that was given up that it may come back. */
-  heartbeat(address: Address, reply: HeartbeatWorkerReply): HeartbeatWorkerReply {
+  /**
+   * Until `restarted` settles, a worker is not told that it is unknown. One of Python would end at that, and
+   * its nanny with it, if the nanny does not have its request yet.
+   */
+  async leaveToNanny(address: Address, restarted: Promise<void>): Promise<void> {
+    this.#replaced.add(address);
+    await restarted.finally(() => this.#replaced.delete(address));
+  }
+
+  /**
+   * Notes a heartbeat. Returns its answer, which tells a worker that was given up that it may come back.
+   *
+   * @param time Seconds since the epoch.
+   */
+  heartbeat(address: Address, reply: HeartbeatWorkerReply, time: number): HeartbeatWorkerReply {
     const peer = this.#peers.workers.get(address);
     if (peer !== undefined) peer.heartbeats++;
+    if (reply.status === "missing" && this.#replaced.has(address)) {
+      return { status: "OK", time, "heartbeat-interval": REPLACED_INTERVAL };
+    }
     return this.#lost.has(address) ? { ...reply, lost: true } : reply;
   }
 

@@ -37,10 +37,10 @@ Deno.test("PeerWatch tells a worker that comes back that it was given up, until 
   const address = "tcp://10.0.0.1:1" as Address;
   const peer = { comm: pair.server } as Parameters<PeerWatch["addWorker"]>[1];
   watch.addWorker(address, peer, true);
-  assertEquals(watch.heartbeat(address, { status: "OK" }), { status: "OK" });
+  assertEquals(watch.heartbeat(address, { status: "OK" }, 0), { status: "OK" });
   links[0]?.onGone?.(new CommClosed(address, "silent"), true);
   await assertRejects(() => pair.server.read(), CommClosed, "silent");
-  assertEquals(watch.heartbeat(address, { status: "missing" }), { status: "missing", lost: true });
+  assertEquals(watch.heartbeat(address, { status: "missing" }, 0), { status: "missing", lost: true });
   watch.addWorker(address, peer, true);
-  assertEquals(watch.heartbeat(address, { status: "OK" }), { status: "OK" });
+  assertEquals(watch.heartbeat(address, { status: "OK" }, 0), { status: "OK" });
 });

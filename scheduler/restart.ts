@@ -15,6 +15,7 @@ import type { ByWorker, ERRANDS } from "../messages/errands.ts";
 import type { Restart } from "../messages/membership.ts";
 import { NANNY_OPERATIONS } from "../messages/nanny_operations.ts";
 import type { ConnectionPool } from "../rpc/pool.ts";
+import type { PeerWatch } from "./peer_watch.ts";
 import type { Peers } from "./peers.ts";
 import type { Performer } from "./performer.ts";
 import type { SchedulerState } from "./state/scheduler_state.ts";
@@ -40,6 +41,12 @@ export interface RestartHost {
   readonly clock: Clock;
 }
 
+/** What a restart of all workers needs, which are removed before their nannies are asked. */
+export interface ClusterRestartHost extends RestartHost {
+  /** Answers heartbeats. */
+  readonly watch: Pick<PeerWatch, "leaveToNanny">;
+}
+
 /** The time-out of a restart, which nannies and the wait for their workers share. */
 class Patience extends Deadline {
   readonly #clock: Clock;
@@ -63,7 +70,7 @@ class Patience extends Deadline {
 export async function restart(
   { timeout, wait_for_workers: isWaiting }: Restart,
   signal: AbortSignal,
-  host: RestartHost,
+  host: ClusterRestartHost,
 ): Promise<null> {
   using patience = new Patience(timeout, signal, host.clock);
   const { count, nannies, closed } = begin(host, `restart-${host.clock.time()}`, timeout);
@@ -94,7 +101,7 @@ function lossOf(closed: readonly string[]): string {
  * nobody restarts.
  */
 function begin(
-  host: RestartHost,
+  host: ClusterRestartHost,
   stimulusId: string,
   seconds: number | null,
 ): { readonly count: number; readonly nannies: Promise<unknown>; readonly closed: readonly string[] } {
@@ -110,7 +117,8 @@ function begin(
       closed.push(name);
       logger.warning(`Worker ${address} has no nanny that could restart it: it is closed`);
     }
-    if (nanny !== null) nannies.push(restartNanny(host, nanny, seconds, "scheduler-restart"));
+    if (nanny === null) continue;
+    nannies.push(host.watch.leaveToNanny(address, restartNanny(host, nanny, seconds, "scheduler-restart")));
   }
   return { count: workers.length, nannies: Promise.all(nannies), closed };
 }

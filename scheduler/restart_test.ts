@@ -4,7 +4,7 @@ import { TimeoutError } from "../internal/errors.ts";
 import type { Address } from "../messages/common.ts";
 import { LogWatch } from "../testing/logs.ts";
 import type { WorkersWanted } from "./performer.ts";
-import { restart, type RestartHost, restartWorkers } from "./restart.ts";
+import { type ClusterRestartHost, restart, restartWorkers } from "./restart.ts";
 
 const WORKER = "tcp://10.0.0.1:1" as Address;
 const NANNY = "tcp://10.0.0.1:2" as Address;
@@ -33,6 +33,7 @@ function host(delay: number) {
     clock,
     state: { members: () => [worker], workerCount: 1 },
     peers: { cutOff: () => true },
+    watch: { leaveToNanny: (_worker: Address, restarted: Promise<void>) => restarted },
     performer: {
       handle: () => {},
       waitForWorkers: (wanted: WorkersWanted) => {
@@ -59,7 +60,7 @@ function host(delay: number) {
       },
     },
   };
-  return { waits, asked, scheduler: made as unknown as RestartHost };
+  return { waits, asked, scheduler: made as unknown as ClusterRestartHost };
 }
 
 const chosen = { op: "restart_workers", workers: null, wait_for_workers: true, on_error: "return" } as const;
@@ -108,7 +109,7 @@ Deno.test("restart names the workers that nobody starts again", async () => {
     state: { members: () => workers, workerCount: 0 },
     peers: { cutOff: () => false },
     performer: { handle: () => {}, waitForWorkers: () => Promise.resolve(null) },
-  } as unknown as RestartHost;
+  } as unknown as ClusterRestartHost;
   const { message } = await assertRejects(
     () => restart({ op: "restart", timeout: 10, wait_for_workers: true }, signal, lossy),
     TimeoutError,

@@ -1,8 +1,16 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { CancelledError, Client, SchedulerClosed } from "../../mod.ts";
+import type { Comm } from "../../comm/comm.ts";
+import { listen } from "../../comm/listen.ts";
+import { linkOptions } from "../../comm/secure.ts";
+import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
+import { CancelledError, Client, Scheduler, SchedulerClosed, Security } from "../../mod.ts";
+import { call } from "../../rpc/call.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 import { LogWatch } from "../../testing/logs.ts";
 import { EndlessTasks, spins } from "../../testing/endless_tasks.ts";
+import { FalseWorker } from "../../testing/false_worker.ts";
+import { METRICS } from "../../testing/scheduler_fixture.ts";
+import { linkTo } from "../../testing/scripted_peer.ts";
 
 Deno.test("Client.restart cancels the tasks of all clients, also endless ones, and workers begin anew", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
@@ -57,4 +65,37 @@ Deno.test("Client.restartWorkers has workers without a nanny register again, wit
   assertEquals(Object.entries(outcomes), [[address, "OK"]]);
   assertEquals(await cluster.client.submit(() => 5).result(), 5);
   await assertRejects(() => cluster.client.restartWorkers(["w0"], { signal: AbortSignal.abort() }));
+});
+
+Deno.test("A worker is not told to end while its nanny is asked to restart it: Python's would end the nanny", async () => {
+  using log = new LogWatch();
+  const security = await Security.temporary();
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
+  const asked = Promise.withResolvers<Comm>();
+  await using nanny = await listen("tls://127.0.0.1:0", {
+    ...await linkOptions(security, "worker"),
+    onComm: (comm) => void comm.read().then(() => asked.resolve(comm), asked.reject),
+  });
+  const registration = { nanny: nanny.contactAddress };
+  await using worker = await FalseWorker.start(scheduler.address, security, { name: "w", registration });
+  await using link = await linkTo(scheduler.address, security, "worker");
+  const beat = () =>
+    call(link, SCHEDULER_OPERATIONS.heartbeat_worker, {
+      address: worker.address,
+      now: 0,
+      metrics: METRICS,
+      executing: {},
+      extensions: {},
+    });
+  await using client = await Client.connect(scheduler.address, { security });
+
+  await using control = await linkTo(scheduler.address, security, "client");
+  await call(control, SCHEDULER_OPERATIONS.restart, { timeout: 60, wait_for_workers: false });
+  await using request = await asked.promise;
+  const { status, time, "heartbeat-interval": interval } = await beat();
+  assertEquals([status, typeof time, typeof interval], ["OK", "number", "number"]);
+  assertEquals(await client.nthreads(), {});
+  await request.write("timed out");
+  await log.line(/did not restart its worker/);
+  assertEquals((await beat()).status, "missing");
 });
