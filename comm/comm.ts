@@ -37,6 +37,8 @@ export interface JavascriptHandshake {
   readonly loop?: string;
   /** Milliseconds of silence after which the role gives up its peer. Absent: never. */
   readonly silence?: number;
+  /** No other code runs in the role's event loop, so it is never busy for long. */
+  readonly alone?: true;
 }
 
 /** A link that carries messages. */

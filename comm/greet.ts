@@ -51,6 +51,7 @@ export async function greet(
       peerAddress,
       compression: options.compression ?? null,
       silenceTimeout: options.silenceTimeout,
+      isAlone: options.isAlone,
       shardBytes: options.shardBytes,
       handshake: options.handshake,
       limits: options.limits,

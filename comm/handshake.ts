@@ -121,6 +121,7 @@ function parseJavascript(javascript: RawMessage): JavascriptHandshake {
     ...limits !== undefined && { limits },
     ...typeof loop === "string" && { loop },
     ...typeof silence === "number" && silence > 0 && { silence },
+    ...javascript["alone"] === true && { alone: true },
   };
 }
 
@@ -144,6 +145,11 @@ export function isPython({ javascript }: HandshakeInfo): boolean {
 /** Whether the peer runs in this thread's event loop, so that both are always busy at the same time. */
 export function sharesEventLoop({ javascript }: HandshakeInfo): boolean {
   return javascript?.loop === EVENT_LOOP;
+}
+
+/** Whether the peer may be alive and say nothing for long, while this thread goes on. */
+export function mayBeBusy(peer: HandshakeInfo): boolean {
+  return !sharesEventLoop(peer) && peer.javascript?.alone !== true;
 }
 
 /** Returns the options that both sides support. Both sides get the same result from the two messages. */

@@ -41,6 +41,11 @@ export interface LinkOptions {
    * link ends.
    */
   readonly silenceTimeout?: number | undefined;
+  /**
+   * Whether no other code runs in this role's event loop. Peers that dial it are told, and do not take its
+   * silence for work. Default: false.
+   */
+  readonly isAlone?: boolean | undefined;
   /** How often requests for data are sent again. Default: they are not. */
   readonly retries?: RequestRetries | undefined;
   /** Larger frames of values are cut. Default: 64 MiB. */

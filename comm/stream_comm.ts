@@ -59,6 +59,8 @@ export interface StreamCommOptions {
   /** See {@linkcode LinkOptions}. */
   readonly silenceTimeout?: number | undefined;
   /** See {@linkcode LinkOptions}. */
+  readonly isAlone?: boolean | undefined;
+  /** See {@linkcode LinkOptions}. */
   readonly shardBytes?: number | undefined;
   /** See {@linkcode LinkOptions}. */
   readonly memory?: FrameMemory | undefined;
@@ -81,6 +83,7 @@ export async function openStreamComm(stream: ByteStream, options: StreamCommOpti
   const more = {
     limits: ours,
     ...silence !== undefined && { silence },
+    ...options.isAlone === true && { alone: true as const },
   };
   const local = { ...handshakeInfo(localAddress, peerAddress, compression, more), ...options.handshake };
   const onAbort = () => stream.abort();

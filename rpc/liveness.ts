@@ -11,7 +11,7 @@
 
 import type { Comm } from "../comm/comm.ts";
 import { CommClosed } from "../comm/errors.ts";
-import { sharesEventLoop } from "../comm/handshake.ts";
+import { mayBeBusy, sharesEventLoop } from "../comm/handshake.ts";
 import { NotAskedError } from "../comm/knock.ts";
 import type { Platform } from "../comm/platform.ts";
 import type { Clock } from "../internal/clock.ts";
@@ -33,8 +33,8 @@ const BEATS = 6;
 const BEAT_STEPS = Math.ceil(STEPS / BEATS);
 
 /**
- * Multiple of the limit for which a scheduler may be silent if its machine can be reached: it may be busy, or
- * a proxy may have lost it.
+ * Multiple of the limit for which a scheduler within a program may be silent if its machine can be reached:
+ * the program may be busy, or a proxy may have lost it.
  */
 export const SCHEDULER_PATIENCE = 3;
 
@@ -54,7 +54,7 @@ export interface WatchedLink {
   isRegular?(): boolean;
   /**
    * Multiple of the limit for which a peer may be silent if it seems to be busy: its machine can be reached,
-   * or never answered. A peer in our own event loop is never busy when we are not.
+   * or never answered. It does not count for a peer in our own event loop, or one that is alone in its own.
    */
   patience(): number;
   /** Whether the peer owes a sign of life. Default: always. Asked in each step: requests cost nothing. */
@@ -246,7 +246,7 @@ export class LivenessMonitor {
 
 /** Whether a peer that may be busy has been silent for too many rounds. */
 function isPatienceOver({ link: { comm, patience } }: Watched, rounds: number): boolean {
-  return sharesEventLoop(comm.peerInfo) || rounds >= patience();
+  return !mayBeBusy(comm.peerInfo) || rounds >= patience();
 }
 
 /** A watched link. */

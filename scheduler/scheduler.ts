@@ -130,3 +130,9 @@ export class Scheduler implements AsyncDisposable {
 }
 
 showAs(Scheduler.prototype, ({ id, address }) => ({ id, address }));
+
+/** Same as {@linkcode Scheduler.start}, for a program that runs nothing else. */
+export async function startAsProgram(options: SchedulerOptions): Promise<SchedulerShell> {
+  checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
+  return await SchedulerShell.start(options, { isWholeProgram: true });
+}

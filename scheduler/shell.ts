@@ -78,8 +78,10 @@ const logger = getLogger("distributed.scheduler");
 /** Milliseconds that goodbyes to peers may take. */
 const GOODBYE_MS = 2000;
 
-/** Dependencies of a shell, replaced in tests and simulations. */
+/** Surroundings of a shell, replaced in tests and simulations. */
 export interface SchedulerParts {
+  /** Whether the scheduler is all that its program runs. Default: false. */
+  readonly isWholeProgram?: boolean;
   /** Time, ids and links. Default: the real ones. */
   readonly platform?: Platform;
   /** Creates the machine. */
@@ -233,7 +235,9 @@ export class SchedulerShell {
     });
     shell.#journal = journal;
     try {
-      const listener = shell.#listener = await shell.#server.listen(settings.place.address, links);
+      const isAlone = parts.isWholeProgram === true && preloads.length === 0;
+      const { address } = settings.place;
+      const listener = shell.#listener = await shell.#server.listen(address, { ...links, isAlone });
       if (settings.contactAddress !== undefined) {
         shell.#contact = advertisedAddress(settings.contactAddress, listener.listenAddress);
       }

@@ -3,6 +3,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { Certificates, startWorkerProcess } from "../../testing/clusters/process_cluster.ts";
 import { startRole } from "../../testing/processes.ts";
+import { SilentProxy } from "../../testing/silent_proxy.ts";
 import { SplitNetwork } from "../../testing/split_network.ts";
 
 const TIMEOUT = "3s";
@@ -93,6 +94,26 @@ for (const protocol of ["tls", "tcp"] as const) {
     },
   });
 }
+
+Deno.test("Worker and client give up a scheduler behind a silent proxy within the time-out", async () => {
+  await using certificates = await Certificates.make();
+  await using scheduler = startRole("scheduler.ts", [
+    ...["--host", "127.0.0.1", "--port", "0"],
+    ...await flagsOf(certificates, "scheduler"),
+  ]);
+  const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/);
+  await using proxy = new SilentProxy(address);
+  const settings = ["--config", `${certificates.folder}/timeouts.yaml`];
+  await using worker = await startWorkerProcess(proxy.address, certificates, ...settings);
+  const args = [proxy.address, certificates.folder, TIMEOUT];
+  await using client = startRole("testing/fixtures/busy_program.ts", args);
+  await client.line(/waiting/, { stream: "stdout" });
+  proxy.fallSilent();
+  // These seconds are counted in steps, so a busy machine does not make them more.
+  const silence = /No sign of life from \S+ for (\S+) s, though its machine accepts connections/;
+  const lines = await Promise.all([client.line(silence, { stream: "stdout" }), worker.line(silence)]);
+  for (const [line, seconds] of lines) assert(Number(seconds) <= 3, line);
+});
 
 Deno.test("A program in synchronous code and a worker that stands still are not taken for gone", async () => {
   await using certificates = await Certificates.make();
