@@ -4,26 +4,41 @@
  * @module
  */
 
+import { dirname } from "node:path";
+import { fileURLToPath } from "node:url";
+import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/runtime.ts";
 
 const decoder = new TextDecoder();
 
-/** Returns a local file; undefined if it can't be read with the permissions that there are. */
-export function readBytes(url: string): Uint8Array | undefined {
-  if (!url.startsWith("file:")) return undefined;
+/** A file that could not be read. */
+export interface Unread {
+  /** Whether it is known not to be there. */
+  readonly isAbsent: boolean;
+  /** The reason, with what helps. */
+  readonly why: string;
+}
+
+/** Returns the file at a `file:` URL, or why it can't be read. Never asks for a permission. */
+export function readBytes(url: string): Uint8Array | Unread {
   const path = new URL(url);
-  if (!runtime.may({ name: "read", path })) return undefined;
   try {
-    return runtime.readFileSync(path);
-  } catch {
-    return undefined; // it may be there for workers
+    if (runtime.may({ name: "read", path })) return runtime.readFileSync(path);
+    const flag = `${runtime.readFlag}=${dirname(fileURLToPath(path))}`;
+    return { isAbsent: false, why: `this program may not read it; run it with ${flag}` };
+  } catch (error) {
+    const isAbsent = runtime.faultOf(error) === "absent";
+    return {
+      isAbsent,
+      why: isAbsent ? "there is no such file here; put a copy of it there" : messageOf(error),
+    };
   }
 }
 
 /** Returns the text of a local file; undefined if it can't be read. */
 export function readText(url: string): string | undefined {
-  const bytes = readBytes(url);
-  return bytes && textFrom(bytes);
+  const bytes = url.startsWith("file:") ? readBytes(url) : undefined;
+  return bytes instanceof Uint8Array ? textFrom(bytes) : undefined;
 }
 
 /** Returns the text that bytes are in UTF-8. */

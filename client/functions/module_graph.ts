@@ -15,7 +15,7 @@ import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/node.ts";
 import { adviceFor, exactPackage } from "./exact_packages.ts";
-import { readBytes, readText, textFrom } from "./local_text.ts";
+import { readBytes, readText, textFrom, type Unread } from "./local_text.ts";
 import { isFromWeb, type WebPins, webPins } from "./web_modules.ts";
 
 const logger = getLogger("distributed.client");
@@ -32,6 +32,7 @@ const ANY_IMPORT = /(?:\bfrom|\bimport)\s*\(?\s*["'`]([^"'`$\n]+)["'`]/g;
 export interface ModuleGraph {
   /**
    * By the URL of each file: its version, which changes with every file that it needs, and its SHA-256.
+   * That is empty for a file that is imported, but not there.
    */
   readonly files: Readonly<Record<string, readonly [version: string, content: string]>>;
   /** URLs by name, from the program's import map; packages with their exact versions. */
@@ -53,6 +54,8 @@ interface File {
   needs: string;
 }
 
+const ABSENT: File = { text: "", content: "", imported: new Set(), needs: "" };
+
 /** JSR looks for calls of `import.meta.resolve` with a name that it knows, and warns of others. */
 const here = import.meta;
 
@@ -63,7 +66,7 @@ export function resolveHere(name: string): string {
 
 /**
  * Reads the module at `url` and the local modules that it imports. Returns undefined if the module is neither
- * from the Web nor a file, or can't be read here: then workers import whatever they find.
+ * from the Web nor a file, or can't be read here: then workers import whatever they find, and a warning says so.
  *
  * @param resolve Resolves a name by the import map of this program; throws if it is not there.
  * @param isUploaded Whether the texts are sent along.
@@ -75,6 +78,7 @@ export function readModuleGraph(
   isUploaded = false,
 ): ModuleGraph | undefined {
   if (isFromWeb(url)) return { files: {}, imports: {}, web: webPins(url) };
+  if (!url.startsWith("file:")) return undefined;
   const files = new Map<string, File>();
   const imports: Record<string, string> = {};
   const fromWeb = new Map<string, string>();
@@ -82,7 +86,13 @@ export function readModuleGraph(
   for (let at = stack.pop(); at !== undefined && files.size < FILES_MAX; at = stack.pop()) {
     if (files.has(at)) continue;
     const bytes = readBytes(at);
-    if (bytes === undefined) continue;
+    if (!(bytes instanceof Uint8Array)) {
+      // That an import is gone is a part of the version: else workers take the text that they saw first.
+      if (bytes.isAbsent && at !== url) files.set(at, ABSENT);
+      else if (!isUploaded || at !== url) warnOfUnread(at, bytes);
+      continue;
+    }
+    unread.delete(at);
     const text = textFrom(bytes);
     const content = sha256(bytes);
     const file: File = { text, content, imported: new Set(), needs: content };
@@ -105,8 +115,8 @@ export function readModuleGraph(
     }
   }
   if (!files.has(url)) return undefined;
-  const texts = isUploaded &&
-    Object.fromEntries(Array.from(files, ([at, { text }]) => [at, runnable(at, text)]));
+  const present = Array.from(files).filter(([, file]) => file !== ABSENT);
+  const texts = isUploaded && Object.fromEntries(present.map(([at, { text }]) => [at, runnable(at, text)]));
   const pins = Array.from(fromWeb, ([target, importer]) => webPins(target, importer));
   return {
     files: versionsOf(files),
@@ -210,6 +220,18 @@ function importsOfWasm(bytes: Uint8Array): { names: Set<string>; areSure: boolea
   } catch {
     return { names: new Set(), areSure: false }; // a mistake, which the worker will report
   }
+}
+
+const unread = new Set<string>();
+
+/** Warns once that the version of a file can't be known. */
+function warnOfUnread(url: string, { why }: Unread): void {
+  if (unread.has(url)) return;
+  unread.add(url);
+  logger.warning(
+    `Cannot read "${url}": ${why}. Until then its version is not known, and each worker runs the text that ` +
+      "it saw first, even after the file has changed",
+  );
 }
 
 const computing = new Set<string>();

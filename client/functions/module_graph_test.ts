@@ -155,9 +155,11 @@ Deno.test("readModuleGraph warns once of a module that computes the name of anot
   assertStringIncludes(lines[0] ?? "", `"${files.url("a.ts")}" computes the name of a module`);
 });
 
-Deno.test("readModuleGraph leaves what it can't read to the workers", () => {
-  assertEquals(readModuleGraph("file:///no/such/module.ts"), undefined);
-  assertEquals(readModuleGraph("npm:lib@1.2.3"), undefined);
+Deno.test("readModuleGraph leaves what it can't read to the workers, and warns of a file", () => {
+  const warnings = (url: string) => captureLog(() => assertEquals(readModuleGraph(url), undefined));
+  assertStringIncludes(warnings("file:///no/such/module.ts")[0] ?? "", "there is no such file");
+  assertEquals(warnings("file:///no/such/module.ts"), []);
+  assertEquals(warnings("npm:lib@1.2.3"), []);
 });
 
 Deno.test("readModuleGraph takes what the lock file has of modules from the Web", async () => {

@@ -8,9 +8,11 @@ import {
   assertThrows,
 } from "@std/assert";
 import { createHash } from "node:crypto";
+import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { remoteModule, TaskError } from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
+import { LogWatch } from "../../testing/logs.ts";
 import { runToEnd } from "../../testing/processes.ts";
 
 const URL_OF_TASKS = import.meta.resolve("../../testing/fixtures/tasks.ts");
@@ -130,6 +132,44 @@ Deno.test("remoteModule: a CommonJS module is there in the version of the job, t
   assertEquals(seen, ["a", "b", "a", "c"]);
 });
 
+Deno.test("remoteModule: after a file was deleted, tasks fail and run no earlier version", async () => {
+  await using modules = await makeModules("");
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const answer = () => cluster.client.submit(remoteModule<Tasks>(modules.url).answer, 1).result();
+  for (const version of ["v1 ", "v2 "]) {
+    modules.write(`export const version = "${version}";`);
+    assertEquals(await answer(), `${version}true`);
+  }
+  await Deno.remove(new URL("helper.ts", modules.url));
+  await assertRejects(answer, TaskError, 'helper.ts": the client has no such file');
+  modules.write('export const version = "v3 ";');
+  assertEquals(await answer(), "v3 true");
+  await Deno.remove(new URL(modules.url));
+  using log = new LogWatch();
+  await assertRejects(answer, TaskError, `Module not found "${modules.url}"`);
+  assertMatch(log.lines[0] ?? "", /Cannot read "file:.*tasks\.ts": there is no such file/);
+});
+
+Deno.test("remoteModule warns once of a file that the program may not read, and names the flag", async () => {
+  await using modules = await makeModules("");
+  const [main, tasks] = [new URL("main.ts", modules.url), fileURLToPath(modules.url)];
+  await Deno.writeTextFile(tasks, 'import "./helper.ts";');
+  await Deno.writeTextFile(
+    main,
+    `import { remoteModule } from "${import.meta.resolve("../../mod.ts")}";
+for (let i = 0; i < 2; i++) remoteModule("${modules.url}");`,
+  );
+  const config = fileURLToPath(import.meta.resolve("../../deno.json"));
+  for (const [flags, name] of [[[], "tasks"], [[`--allow-read=${tasks}`], "helper"]] as const) {
+    const { stderr } = await runToEnd({
+      command: [Deno.execPath(), "run", "--no-lock", "--config", config, ...flags, main.href],
+    });
+    const warnings = stderr.split("\n").filter((line) => line.includes("WARNING"));
+    assertEquals(warnings.length, 1, stderr);
+    assertMatch(stderr, new RegExp(`${name}\\.ts": this program may not.* --allow-read=${dirname(tasks)}`));
+  }
+});
+
 Deno.test("remoteModule: a worker refuses a version that it does not have, and a mended mistake stays mended", async () => {
   await using modules = await makeModules('export const version: string = "v1 ";');
   await using cluster = await startCluster({ nWorkers: 1 });
@@ -209,7 +249,10 @@ Deno.test("remoteModule: a mistake in an imported module is named with its place
   const { client } = cluster;
   const mistakes: readonly (readonly [text: string, reason: RegExp])[] = [
     ["export const version: string = ;", /Expression expected[^]*helper\.ts:1:32/],
-    ['import "./gone.ts";\nexport const version: string = "";', /Module not found "file:\/\/.*\/gone\.ts"/],
+    [
+      'import "./gone.ts";\nexport const version: string = "";',
+      /"file:\/\/.*\/gone\.ts": the client has no such/,
+    ],
     [
       'import "no-name";\nexport const version: string = "";',
       /no import map with that name. Import "npm:no-name"/,

@@ -15,7 +15,13 @@ import { currentTask } from "../current_task.ts";
 import { Reschedule } from "../reschedule.ts";
 import { nameCure } from "./missing_import.ts";
 import { nameFolder } from "./missing_permission.ts";
-import { importFailure, type ModuleVersions, versionedUrl, withoutVersions } from "./module_versions.ts";
+import {
+  checkPresent,
+  importFailure,
+  type ModuleVersions,
+  versionedUrl,
+  withoutVersions,
+} from "./module_versions.ts";
 import { noteInsertions, PREFIX } from "./positions.ts";
 import { ReadArguments } from "./read_arguments.ts";
 import { CHECKS, type CheckTexts, withChecks } from "./stop_checks.ts";
@@ -154,6 +160,7 @@ async function importFunction(
 ): Promise<TaskFunction> {
   let exports: Readonly<Record<string, unknown>>;
   try {
+    if (versions === undefined) checkPresent(url);
     const versioned = versions === undefined ? url : await versionedUrl(url, versions);
     exports = await importModule(versioned);
     if (versions?.web !== undefined) await checkWebTexts(versioned, versions.web);

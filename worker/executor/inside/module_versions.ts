@@ -16,7 +16,7 @@ import { isWasmFile, wasmModule } from "./wasm_module.ts";
 
 /** The local modules that a function needs; see `client/functions/module_graph.ts`. */
 export interface ModuleVersions {
-  /** Version and SHA-256 of each file, by URL. */
+  /** Version and SHA-256 of each file, by URL; no SHA-256 if the client lacks the file. */
   readonly files: Readonly<Record<string, readonly [version: string, content: string]>>;
   /** The client's import map. */
   readonly imports: Readonly<Record<string, string>>;
@@ -55,6 +55,20 @@ export async function versionedUrl(url: string, versions: ModuleVersions): Promi
     known.set(name, { url: file, content, versions });
   }
   return versioned;
+}
+
+/** Refuses a file without a version if it is gone: Deno would still import the text that it saw first. */
+export function checkPresent(url: string): void {
+  if (url.startsWith("file:") && isGone(new URL(url))) throw new Error(`Module not found "${url}"`);
+}
+
+function isGone(path: string | URL): boolean {
+  try {
+    Deno.statSync(path);
+    return false;
+  } catch (error) {
+    return error instanceof Deno.errors.NotFound; // the import reports all else
+  }
 }
 
 /**
@@ -126,6 +140,12 @@ function forgetRequired(url: string): void {
 }
 
 function checkContent({ url, content }: Known): void {
+  if (content === "") {
+    throw new Error(
+      `Module not found "${url}": the client has no such file; restore it or mend the import, and call ` +
+        "remoteModule(…) again",
+    );
+  }
   const bytes = Deno.readFileSync(new URL(url));
   if (createHash("sha256").update(bytes).digest("hex") === content) return;
   throw new Error(
