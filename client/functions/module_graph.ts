@@ -66,7 +66,7 @@ export function resolveHere(name: string): string {
 
 /**
  * Reads the module at `url` and the local modules that it imports. Returns undefined if the module is neither
- * from the Web nor a file, or can't be read here: then workers import whatever they find, and a warning says so.
+ * from the Web nor a file, or can't be read here: then workers import whatever they find.
  *
  * @param resolve Resolves a name by the import map of this program; throws if it is not there.
  * @param isUploaded Whether the texts are sent along.
@@ -128,8 +128,10 @@ export function readModuleGraph(
 
 function joined(pins: readonly WebPins[]): WebPins {
   return {
+    specifiers: Object.assign({}, ...new Set(pins.map(({ specifiers }) => specifiers))),
     remote: Object.assign({}, ...new Set(pins.map(({ remote }) => remote))),
     redirects: Object.assign({}, ...new Set(pins.map(({ redirects }) => redirects))),
+    roots: pins.flatMap(({ roots }) => roots),
   };
 }
 

@@ -163,7 +163,8 @@ Deno.test("readModuleGraph leaves what it can't read to the workers, and warns o
 });
 
 Deno.test("readModuleGraph takes what the lock file has of modules from the Web", async () => {
-  const web = {
+  const lock = {
+    specifiers: { "npm:lib@1": "1.2.3" },
     remote: { "https://a.example/v2/lib.ts": "12ab", "https://a.example/v2/more.ts": "34cd" },
     redirects: { "https://a.example/lib.ts": "https://a.example/v2/lib.ts" },
   };
@@ -171,8 +172,9 @@ Deno.test("readModuleGraph takes what the lock file has of modules from the Web"
     "a.ts": `import "./b.ts";`,
     "b.ts": `import "https://a.example/lib.ts";`,
     "c.ts": `import "npm:lib@1.2.3";`,
-    "deno.lock": JSON.stringify({ version: "5", ...web }),
+    "deno.lock": JSON.stringify({ version: "5", ...lock }),
   });
+  const web = { ...lock, roots: ["https://a.example/lib.ts"] };
   assertEquals(captureLog(() => assertEquals(readModuleGraph(files.url("a.ts"))?.web, web)), []);
   assertEquals(readModuleGraph(files.url("c.ts"))?.web, undefined);
 });

@@ -13,7 +13,10 @@ const logger = getLogger("distributed.client");
 const VERSION = /\d+\.\d+\.\d+|\b[0-9a-f]{40}\b/;
 
 /** What workers are told of modules from the Web (`docs/wire.md`). */
-export type WebPins = Pick<Lock, "remote" | "redirects">;
+export interface WebPins extends Lock {
+  /** URLs of those that are imported first: by the program, or by a local module. */
+  readonly roots: readonly string[];
+}
 
 /** Whether a specifier is the URL of a module from the Web. */
 export function isFromWeb(specifier: string): boolean {
@@ -21,8 +24,8 @@ export function isFromWeb(specifier: string): boolean {
 }
 
 /**
- * Returns what a lock file has of the module from the Web at `url`, with all others, for it may import them.
- * Warns if that is nothing, and `url` names no version.
+ * Returns what a lock file has of the module from the Web at `url`, with all others and all packages, for it
+ * may import them. Warns if that is nothing, and `url` names no version.
  *
  * @param importer URL of the module that imports it. Default: the program.
  */
@@ -30,7 +33,7 @@ export function webPins(url: string, importer?: string): WebPins {
   const lock = locksFor(importer).find(({ remote, redirects }) =>
     Object.hasOwn(remote, redirects[url] ?? url)
   );
-  if (lock !== undefined) return { remote: lock.remote, redirects: lock.redirects };
+  if (lock !== undefined) return { ...lock, roots: [url] };
   const { pathname, search } = new URL(url);
   if (!VERSION.test(pathname + search)) {
     logger.warning(
@@ -38,5 +41,5 @@ export function webPins(url: string, importer?: string): WebPins {
         `deno.lock by "deno cache ${importer ?? url}"`,
     );
   }
-  return { remote: {}, redirects: {} };
+  return { specifiers: {}, remote: {}, redirects: {}, roots: [url] };
 }

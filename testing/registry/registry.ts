@@ -12,7 +12,7 @@ import { type Manifest, publishedFiles, readManifest, root } from "../../tools/p
 export interface RegistryPackage {
   /** Scope and name. */
   readonly name: string;
-  /** Its only version. */
+  /** Its version. Of several packages with one name, the last is the latest. */
   readonly version: string;
   /** Modules by name. */
   readonly exports: Readonly<Record<string, string>>;
@@ -31,7 +31,10 @@ export interface Registry extends AsyncDisposable {
 /** Serves packages until it is disposed of. */
 export async function startRegistry(packages: readonly RegistryPackage[]): Promise<Registry> {
   const answers = new Map<string, Uint8Array<ArrayBuffer>>();
-  for (const one of packages) await addPackage(answers, one);
+  for (const one of packages) {
+    const versions = packages.filter(({ name }) => name === one.name).map(({ version }) => version);
+    await addPackage(answers, one, versions);
+  }
   const requests: string[] = [];
   const server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, (request) => {
     const path = decodeURIComponent(new URL(request.url).pathname);
@@ -50,6 +53,7 @@ export async function startRegistry(packages: readonly RegistryPackage[]): Promi
 async function addPackage(
   answers: Map<string, Uint8Array<ArrayBuffer>>,
   one: RegistryPackage,
+  all: readonly string[],
 ): Promise<void> {
   const [scope = "", name = ""] = one.name.slice(1).split("/");
   const manifest: Record<string, unknown> = {};
@@ -57,7 +61,8 @@ async function addPackage(
     manifest[`/${path}`] = { size: bytes.length, checksum: `sha256-${await sha256(bytes)}` };
     answers.set(`/${one.name}/${one.version}/${path}`, bytes);
   }
-  const meta = { scope, name, latest: one.version, versions: { [one.version]: {} } };
+  const versions = Object.fromEntries(all.map((version) => [version, {}]));
+  const meta = { scope, name, latest: one.version, versions };
   const answer = (path: string, value: unknown): void => {
     answers.set(`/${one.name}/${path}`, new TextEncoder().encode(JSON.stringify(value)));
   };

@@ -25,7 +25,7 @@ import {
 import { noteInsertions, PREFIX } from "./positions.ts";
 import { ReadArguments } from "./read_arguments.ts";
 import { CHECKS, type CheckTexts, withChecks } from "./stop_checks.ts";
-import { checkWebTexts, isWebPins } from "./web_texts.ts";
+import { importsCheck, isWebPins, prepareWebModules } from "./web_texts.ts";
 
 /** A function that tasks call. */
 export type TaskFunction = (...args: unknown[]) => unknown;
@@ -140,30 +140,47 @@ function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
     : undefined;
   const reads = new ReadArguments();
   let fn: TaskFunction | undefined;
+  let check: Imported["check"];
+  // What a function imports while it runs is known when it has ended; then its result can be refused.
+  const checked = (result: unknown) =>
+    check !== undefined && result instanceof Promise ? result.finally(check) : result;
   const prepare = async (args: readonly unknown[]) => {
     const callNow = callLater();
-    const imported = fn ??= await importFunction(url, name, versions);
+    if (fn === undefined) ({ fn, check } = await importFunction(url, name, versions));
+    const imported = fn;
     const settled = await reads.settle(imported, args);
-    return await callNow(() => imported(...settled));
+    return await callNow(() => checked(imported(...settled)));
   };
   const call: TaskFunction = (...args) => { // hot: per task
-    return fn === undefined || reads.isWanted ? prepare(args) : fn(...args);
+    return fn === undefined || reads.isWanted ? prepare(args) : checked(fn(...args));
   };
   readers.set(call, reads);
   return call;
+}
+
+/** A function of a module. */
+interface Imported {
+  readonly fn: TaskFunction;
+  /** Checks the modules from the Web that were imported so far, if it needs any. */
+  readonly check: (() => Promise<void> | undefined) | undefined;
 }
 
 async function importFunction(
   url: string,
   name: string,
   versions: ModuleVersions | undefined,
-): Promise<TaskFunction> {
+): Promise<Imported> {
   let exports: Readonly<Record<string, unknown>>;
+  let check: Imported["check"];
   try {
     if (versions === undefined) checkPresent(url);
     const versioned = versions === undefined ? url : await versionedUrl(url, versions);
+    if (versions?.web !== undefined) {
+      await prepareWebModules(versions.web);
+      check = importsCheck(versioned, versions.web);
+    }
     exports = await importModule(versioned);
-    if (versions?.web !== undefined) await checkWebTexts(versioned, versions.web);
+    await check?.();
   } catch (failure) {
     const cause = await importFailure(failure);
     nameCure(cause);
@@ -175,7 +192,7 @@ async function importFunction(
   }
   const found = Object.hasOwn(exports, name) ? exports[name] : undefined;
   if (typeof found === "function") {
-    return isClass(found) ? (...args) => new found(...args) : found as TaskFunction;
+    return { fn: isClass(found) ? (...args) => new found(...args) : found as TaskFunction, check };
   }
   throw new FunctionLoadError(
     `Cannot load "${name}" of "${url}": the module exports ${

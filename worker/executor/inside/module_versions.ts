@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import { messageOf } from "../../../internal/errors.ts";
 import { importModule } from "../../../internal/import_module.ts";
 import { noteResolved } from "./missing_import.ts";
-import { noteImport, type WebPins } from "./web_texts.ts";
+import { noteImport, pinnedName, type WebPins } from "./web_texts.ts";
 import { isWasmFile, wasmModule } from "./wasm_module.ts";
 
 /** The local modules that a function needs; see `client/functions/module_graph.ts`. */
@@ -103,7 +103,7 @@ function setHooks(): void {
       const { parentURL = "" } = context;
       const versions = known.get(parentURL)?.versions;
       if (versions === undefined) {
-        const found = next(name, context);
+        const found = next(pinnedName(parentURL, name), context);
         noteResolved(name, parentURL, found.url);
         if (/^https?:/.test(parentURL)) noteImport(parentURL, name, found.url);
         return found;
