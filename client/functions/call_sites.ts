@@ -23,6 +23,8 @@ const PREFIX = 14;
 const FILES_MAX = 1000;
 /** Frames of a stack that are looked at: up to four of this package, and the program's. */
 const FRAMES_MAX = 6;
+/** The same where a function is refused, which is some calls deeper. */
+const REFUSAL_FRAMES_MAX = 30;
 /** Digits of a function's hash in the name of its text; see `worker/executor/inside/load_function.ts`. */
 const DIGITS = 16;
 /**
@@ -104,6 +106,14 @@ export function rememberSite( // hot: per function
   else if (count === UNREAD_MAX) readStacks();
 }
 
+/** Returns file, line and column of the program's call that runs now, if that can be told. It is slow. */
+export function currentCall(): string | undefined {
+  const stack: Stack = {};
+  withRawStacks(() => Error.captureStackTrace(stack), REFUSAL_FRAMES_MAX);
+  const call = callOfProgram(stack);
+  return call && `${urlOf(call)}:${call.position}`;
+}
+
 function readStacks(): void {
   const stacks = unread;
   unread = [];
@@ -133,17 +143,17 @@ const rawFrames = (_: unknown, frames: unknown): unknown => frames;
  * Has stacks be lists of frames meanwhile: their text takes ten times as long. The property is never deleted:
  * that would make `Error`, and all code that uses it, slow for a while.
  */
-function withRawStacks<T>(act: () => T): T | undefined {
+function withRawStacks<T>(act: () => T, frames = FRAMES_MAX): T | undefined {
   const { prepareStackTrace: before, stackTraceLimit: limit } = errors;
   try {
     errors.prepareStackTrace = rawFrames;
-    errors.stackTraceLimit = FRAMES_MAX;
+    errors.stackTraceLimit = frames;
     return act();
   } catch {
     return undefined; // `Error` is frozen
   } finally {
     if (errors.prepareStackTrace === rawFrames) errors.prepareStackTrace = before;
-    if (errors.stackTraceLimit === FRAMES_MAX) errors.stackTraceLimit = limit;
+    if (errors.stackTraceLimit === frames) errors.stackTraceLimit = limit;
   }
 }
 

@@ -11,7 +11,7 @@ import { type ParsedFunction, parseFunction } from "../../internal/syntax/parse_
 import { findReadParameters } from "../../internal/syntax/read_parameters.ts";
 import type { FunctionHash } from "../../messages/common.ts";
 import { encodeMsgpack } from "../../protocol/msgpack.ts";
-import { type Later, rememberSite } from "./call_sites.ts";
+import { currentCall, type Later, rememberSite } from "./call_sites.ts";
 import { findDependencies, type NameUse } from "../../internal/syntax/free_variables.ts";
 import { isHarmless } from "./harmless.ts";
 import { isImmediate } from "./immediate.ts";
@@ -266,9 +266,19 @@ function parseSendable(name: string, source: string): ParsedFunction {
   return parsed;
 }
 
+/** Names the call in the message, as programs often log nothing else, and many functions have no name. */
+function refusal(message: string, place?: SourcePlace, options?: ErrorOptions): FunctionSourceError {
+  const call = currentCall();
+  return new FunctionSourceError(
+    call === undefined ? message : `${message}. Submitted at ${call}`,
+    place,
+    options,
+  );
+}
+
 function refuse(name: string, why: string, whatToDo: string, cause?: unknown): FunctionSourceError {
   const options = cause === undefined ? undefined : { cause };
-  return new FunctionSourceError(
+  return refusal(
     `Cannot send function "${name}" to a worker: ${why}; ${whatToDo}`,
     undefined,
     options,
@@ -296,7 +306,7 @@ function refuseBound(name: string, place: SourcePlace): FunctionSourceError {
     : place.name === "import.meta"
     ? "pass what you need of it as an argument"
     : "import an absolute URL";
-  return new FunctionSourceError(
+  return refusal(
     `Cannot send function "${name}" to a worker: it uses ${shown(place.name, place)}, ` +
       `which has no meaning there; ${whatToDo}`,
     place,
@@ -313,7 +323,7 @@ function refuseFree(name: string, places: readonly SourcePlace[]): FunctionSourc
   const isRecursive = places.some((place) => place.name === name);
   const own =
     `. If that is the function itself, write "function ${name}(…) {…}": only then it knows its name`;
-  return new FunctionSourceError(
+  return refusal(
     `Cannot send function "${name}" to a worker: it uses ${uses}, ${are} that tasks can use; pass ${it} inside, ` +
       `${way}${isRecursive ? own : ""}`,
     places[0],

@@ -105,7 +105,7 @@ Deno.test("functionBody names a free variable, its line, and what to do", () => 
   assertEquals(error.variable, "offset");
   assertEquals(error.line, 3);
   assertEquals(
-    error.message,
+    error.message.split(". Submitted at ")[0],
     `Cannot send function "lambda" to a worker: it uses "offset" in "return twice + offset;", which is neither ` +
       `declared in it nor a global that tasks can use; pass it as an argument, or declare it inside, ` +
       "or put the function into a module, and use remoteModule()",

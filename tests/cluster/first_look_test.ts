@@ -1,6 +1,13 @@
 /** What a program sees of this package before it looks into the documentation. */
 
-import { assert, assertEquals, assertInstanceOf, assertMatch } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertInstanceOf,
+  assertMatch,
+  assertRejects,
+  assertStringIncludes,
+} from "@std/assert";
 import {
   asCompleted,
   Client,
@@ -54,6 +61,28 @@ Deno.test("Every error of this package is a DistributedError with a code", async
     assertEquals([(error as DistributedError).code, (error as Error).name], [code, errorClass.name]);
   }
   assert(new SecurityError("x") instanceof DistributedError);
+});
+
+Deno.test("FunctionSourceError names the file and the line of the call that submitted", async () => {
+  await using client = await Client.connect(undefined, { security: {} });
+  const factor = 2;
+  const times = (x: number) => x * factor;
+  class Counter {
+    count = factor;
+  }
+  const calls = [
+    () => client.submit(times, 1),
+    () => client.with({ pure: false }).map(times, [1]),
+    () => client.run(times, 1),
+    () => client.submit(Math.abs, 1),
+    () => client.actor(Counter),
+  ];
+  const first = (await Deno.readTextFile(new URL(import.meta.url))).split("\n").indexOf("  const calls = [") +
+    2;
+  for (const [i, call] of calls.entries()) {
+    const { message } = await assertRejects(() => Promise.try<unknown, []>(call), FunctionSourceError);
+    assertStringIncludes(message, `Submitted at ${import.meta.url}:${first + i}:`);
+  }
 });
 
 Deno.test("asCompleted takes more Futures while it goes on", async () => {
