@@ -353,6 +353,8 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    * ```
    *
    * @throws {RunError} If it failed on a worker. The error has the results of the others.
+   * @throws {DistributedError} If there are only workers of Python, or Dask's own scheduler has none of
+   * TypeScript; its code is `"NO_WORKER"`.
    */
   run<P extends readonly unknown[], R>(
     fn: (...args: P) => R,

@@ -15,7 +15,7 @@ import { deserializeValue, serializeArguments } from "../protocol/values.ts";
 import { functionBody } from "./functions/function_source.ts";
 import { taskError } from "./futures/task_error.ts";
 import type { Session } from "./session.ts";
-import { workersOfTypescript } from "./running_workers.ts";
+import { lackOfWorkers, workersOfTypescript } from "./running_workers.ts";
 import { isolated } from "./submit/isolate.ts";
 
 /**
@@ -76,13 +76,26 @@ export async function runOnWorkers(
   session.checkOpen();
   const { name, body } = functionBody(fn);
   const msg = { op: "run", body, args: isolated(serializeArguments(args)) };
-  let chosen: readonly string[] | null = null;
-  if (workers !== undefined) chosen = await workersNamed(session, workers, signal);
-  // Dask's own scheduler would ask Python's workers, too.
-  else if (session.isPython) chosen = await workersOfTypescript(session, signal && { signal });
+  const options = signal && { signal };
+  const refuse = (why: string) => new DistributedError("NO_WORKER", `Cannot run "${name}": ${why}`);
+  let chosen = workers === undefined ? null : await workersNamed(session, workers, signal);
+  if (session.isPython) {
+    // Dask's own scheduler would ask Python's workers, too.
+    const able = await workersOfTypescript(session, options);
+    if (able.length === 0) throw refuse(lackOfWorkers(session.schedulerAddress));
+    chosen ??= able;
+  }
   const request = { msg, workers: chosen, hosts: null, nanny: false, on_error: "return" } as const;
-  const { broadcast } = SCHEDULER_OPERATIONS;
-  const answers = await session.ask(broadcast, request, signal && { signal }, `"${name}" on workers`);
+  const { broadcast, identity } = SCHEDULER_OPERATIONS;
+  const ask = () => session.ask(broadcast, request, options, `"${name}" on workers`);
+  let answers = await ask();
+  if (chosen === null && isEmpty(answers)) {
+    const { workers: all } = await session.ask(identity, { n_workers: 1 }, options, "identity");
+    // They are Python's, unless one has joined just now.
+    if (!isEmpty(all) && isEmpty(answers = await ask())) {
+      throw refuse(lackOfWorkers(session.schedulerAddress));
+    }
+  }
   const results: Record<Address, unknown> = Object.create(null);
   const errors: Record<Address, Error> = Object.create(null);
   for (const [address, answer] of Object.entries(answers) as [Address, unknown][]) {
@@ -95,6 +108,10 @@ export async function runOnWorkers(
   }
   if (Object.keys(errors).length > 0) throw new RunError(name, errors, results);
   return results;
+}
+
+function isEmpty(record: object): boolean {
+  return Object.keys(record).length === 0;
 }
 
 /** Returns the addresses of workers by address, name or host. */

@@ -7,6 +7,7 @@
 import type { Platform } from "../comm/platform.ts";
 import { getLogger } from "../config/logging.ts";
 import type { Deadline, DeadlineOptions } from "../internal/deadline.ts";
+import { messageOf } from "../internal/errors.ts";
 import type { Address } from "../messages/common.ts";
 import type { FieldsOf, Operation } from "../messages/operations.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
@@ -15,6 +16,8 @@ const logger = getLogger("distributed.client");
 
 /** Pause before Dask's scheduler is asked again, in milliseconds (`Client._wait_for_workers`). */
 const PAUSE = 100;
+/** Milliseconds until a program is told that its tasks wait for workers of this package. */
+const PATIENCE_MS = 3000;
 
 /** What the wait needs from its session. */
 interface Host {
@@ -69,15 +72,49 @@ export async function workersOfTypescript(
     .map(([address]) => address as Address);
 }
 
-/** Warns if Dask's own scheduler has no workers for functions of TypeScript. */
-export async function warnWithoutWorkers(
-  host: Pick<Host, "ask"> & { readonly schedulerAddress: Address },
-): Promise<void> {
-  if ((await workersOfTypescript(host, undefined)).length > 0) return;
-  logger.warning(
-    `Tasks wait: Dask's scheduler at "${host.schedulerAddress}" has no worker for functions of TypeScript. ` +
-      `Start one (jsr:@dask/distributed/worker), or call functions of Python by client.python`,
-  );
+/** Says that a scheduler has no workers for functions of TypeScript, and what to do. */
+export function lackOfWorkers(scheduler: Address): string {
+  return `the scheduler at "${scheduler}" has no worker for functions of TypeScript. Start one ` +
+    "(jsr:@dask/distributed/worker), or call functions of Python by client.python";
+}
+
+/** What waits for a worker. */
+type Waiting = "Tasks" | "Actors";
+
+/** What a {@linkcode WorkerLookout} needs from its session. */
+interface LookoutHost extends Host {
+  readonly schedulerAddress: Address;
+  readonly use: { readonly isAwaited: boolean };
+  own(resource: Disposable): () => void;
+}
+
+/** Warns if Dask's own scheduler has no workers for functions of TypeScript: it says nothing itself. */
+export class WorkerLookout {
+  readonly #host: LookoutHost;
+  readonly #lookedFor = new Set<Waiting>();
+
+  constructor(host: LookoutHost) {
+    this.#host = host;
+  }
+
+  /** Looks soon: once for tasks, and again and again for actors, as a program stands still for each. */
+  look(waiting: Waiting): void {
+    if (this.#lookedFor.has(waiting)) return;
+    this.#lookedFor.add(waiting);
+    const cancel = this.#host.platform.clock.timer(PATIENCE_MS, () => {
+      disown();
+      const { isAwaited } = this.#host.use; // if nobody waits now, the next task is a reason to look again
+      if (!isAwaited || waiting === "Actors") this.#lookedFor.delete(waiting);
+      if (!isAwaited) return;
+      this.#warn(waiting).catch((error) => logger.debug(`Cannot look for workers: ${messageOf(error)}`));
+    });
+    const disown = this.#host.own({ [Symbol.dispose]: cancel });
+  }
+
+  async #warn(waiting: Waiting): Promise<void> {
+    if ((await workersOfTypescript(this.#host, undefined)).length > 0) return;
+    logger.warning(`${waiting} wait: ${lackOfWorkers(this.#host.schedulerAddress)}`);
+  }
 }
 
 async function runningNow(

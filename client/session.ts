@@ -23,7 +23,7 @@ import {
 import type { Address, ClientId, Key } from "../messages/common.ts";
 import { isBreak } from "../rpc/breaks.ts";
 import { Pickled } from "../protocol/serialized.ts";
-import { runningWorkers, warnWithoutWorkers } from "./running_workers.ts";
+import { runningWorkers, WorkerLookout } from "./running_workers.ts";
 import type { FieldsOf, Operation } from "../messages/operations.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import type { MessageLimits } from "../protocol/message_limits.ts";
@@ -64,8 +64,6 @@ import type { Announce, FunctionBody, Say } from "./state/stimulus.ts";
 
 const logger = getLogger("distributed.client");
 
-/** Milliseconds until a program is told that its tasks wait for workers of this package. */
-const PATIENCE_MS = 3000;
 /** Milliseconds for which things wait that would delay what was just sent, or the next tasks of a series. */
 const LATER_MS = 1000;
 
@@ -109,7 +107,7 @@ export class Session implements FutureOwner {
   /** Disposed of when the scheduler is lost; undefined after that. */
   #owned: Set<Disposable> | undefined = new Set();
   readonly #dask = new DaskMessages();
-  #hasLooked = false;
+  readonly #lookout = new WorkerLookout(this);
   #closing: Promise<void> | undefined;
   /** Aborted when the client closes. */
   readonly #closed = new AbortController();
@@ -232,7 +230,9 @@ export class Session implements FutureOwner {
     if (annotations.retry_policy !== undefined) {
       this.refusePython('runs failed tasks again at once, after all errors: give "retries" as a number');
     }
-    if (this.isPython && !(row[1] instanceof Pickled)) this.#lookForWorkers();
+    if (this.isPython && !(row[1] instanceof Pickled)) {
+      this.#lookout.look(annotations.actor === true ? "Actors" : "Tasks");
+    }
     if (inputs.length === 0) return this.#performer.want({ op: "submit", fn, row, annotations });
     const own: KeyState[] = []; // what other clients of the scheduler want is not known here
     for (const input of inputs) if (ownerOf(input) === this) own.push(stateOf(input));
@@ -293,19 +293,6 @@ export class Session implements FutureOwner {
     } finally {
       wait[Symbol.dispose](); // `using` takes longer
     }
-  }
-
-  /** Dask's scheduler says nothing of tasks that no worker can run, so the client looks once. */
-  #lookForWorkers(): void {
-    if (this.#hasLooked) return;
-    this.#hasLooked = true;
-    const cancel = this.platform.clock.timer(PATIENCE_MS, () => {
-      disown();
-      this.#hasLooked = this.use.isAwaited; // if nobody waits now, the next task is a reason to look again
-      if (!this.#hasLooked) return;
-      warnWithoutWorkers(this).catch((error) => logger.debug(`Cannot look for workers: ${messageOf(error)}`));
-    });
-    const disown = this.own({ [Symbol.dispose]: cancel });
   }
 
   /**

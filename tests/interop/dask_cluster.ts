@@ -13,6 +13,7 @@ import {
   getTaskStream,
   MemorySampler,
   performanceReport,
+  Scheduler,
   span,
   TaskError,
   Worker,
@@ -20,6 +21,7 @@ import {
 import { fetchExplanation } from "../../cli/explain.ts";
 import { linkOptions } from "../../comm/secure.ts";
 import type { Address } from "../../messages/common.ts";
+import { LogWatch } from "../../testing/logs.ts";
 import { runToEnd } from "../../testing/processes.ts";
 import {
   CertificateFolder,
@@ -161,6 +163,32 @@ Deno.test("Client works on Dask's own scheduler as on ours, with functions of bo
   const aware = client.python("datetime:datetime.fromisoformat")("2026-01-02T03:04:05+01:00");
   assertEquals(await aware.result(LONG), new Date("2026-01-02T02:04:05Z"));
   await assertRejects(() => client.python("decimal:Decimal")("1.5").result(LONG), Error, '"decimal.Decimal"');
+});
+
+Deno.test("Client.run refuses where there are only workers of Python, on both schedulers", async () => {
+  const [dask, ofDask] = await startDaskScheduler();
+  await using _ = dask;
+  await using own = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
+  for (const address of [ofDask, own.address]) {
+    await using _worker = await startDaskWorker(address);
+    await using client = await Client.connect(address);
+    await client.waitForWorkers(1, LONG);
+    await assertRejects(() => client.run(() => 1), DistributedError, "no worker for functions of TypeScript");
+  }
+});
+
+Deno.test("Client.actor says that it waits for a worker on Dask's own scheduler, though a task did", async () => {
+  const [scheduler, address] = await startDaskScheduler();
+  await using _ = scheduler;
+  await using client = await Client.connect(address);
+  using log = new LogWatch();
+  const task = client.submit(() => 1).result(LONG);
+  await log.line(/Tasks wait: .* no worker for functions of TypeScript/);
+  const made = client.actor(() => ({ two: () => 2 }));
+  await log.line(/Actors wait: .* no worker for functions of TypeScript/);
+  await using _worker = await Worker.start(address, { nthreads: 1 });
+  using actor = await made;
+  assertEquals([await task, await actor.two()], [1, 2]);
 });
 
 Deno.test("Client cancels, retries and places tasks on Dask's own scheduler", async () => {
