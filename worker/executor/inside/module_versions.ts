@@ -11,12 +11,12 @@ import { fileURLToPath } from "node:url";
 import { messageOf } from "../../../internal/errors.ts";
 import { importModule } from "../../../internal/import_module.ts";
 import { noteResolved } from "./missing_import.ts";
-import { noteImport, type WebPins } from "./web_texts.ts";
+import { noteImport, pinnedName, type WebPins } from "./web_texts.ts";
 import { isWasmFile, wasmModule } from "./wasm_module.ts";
 
 /** The local modules that a function needs; see `client/functions/module_graph.ts`. */
 export interface ModuleVersions {
-  /** Version and SHA-256 of each file, by URL. */
+  /** Version and SHA-256 of each file, by URL; no SHA-256 if the client lacks the file. */
   readonly files: Readonly<Record<string, readonly [version: string, content: string]>>;
   /** The client's import map. */
   readonly imports: Readonly<Record<string, string>>;
@@ -57,6 +57,20 @@ export async function versionedUrl(url: string, versions: ModuleVersions): Promi
   return versioned;
 }
 
+/** Refuses a file without a version if it is gone: Deno would still import the text that it saw first. */
+export function checkPresent(url: string): void {
+  if (url.startsWith("file:") && isGone(new URL(url))) throw new Error(`Module not found "${url}"`);
+}
+
+function isGone(path: string | URL): boolean {
+  try {
+    Deno.statSync(path);
+    return false;
+  } catch (error) {
+    return error instanceof Deno.errors.NotFound; // the import reports all else
+  }
+}
+
 /**
  * Returns why a module can't be imported. Of a module that another one needs, Deno says only that it was not
  * prepared, because its URL has a version. Imported alone, it fails with the reason.
@@ -89,7 +103,7 @@ function setHooks(): void {
       const { parentURL = "" } = context;
       const versions = known.get(parentURL)?.versions;
       if (versions === undefined) {
-        const found = next(name, context);
+        const found = next(pinnedName(parentURL, name), context);
         noteResolved(name, parentURL, found.url);
         if (/^https?:/.test(parentURL)) noteImport(parentURL, name, found.url);
         return found;
@@ -126,6 +140,12 @@ function forgetRequired(url: string): void {
 }
 
 function checkContent({ url, content }: Known): void {
+  if (content === "") {
+    throw new Error(
+      `Module not found "${url}": the client has no such file; restore it or mend the import, and call ` +
+        "remoteModule(…) again",
+    );
+  }
   const bytes = Deno.readFileSync(new URL(url));
   if (createHash("sha256").update(bytes).digest("hex") === content) return;
   throw new Error(
