@@ -132,6 +132,41 @@ Deno.test("remoteModule: a CommonJS module is there in the version of the job, t
   assertEquals(seen, ["a", "b", "a", "c"]);
 });
 
+Deno.test("remoteModule: a CommonJS module requires JSON, in the version of the job", async () => {
+  await using folder = await makeModules("");
+  const url = new URL("versions.js", folder.url);
+  await Deno.writeTextFile(
+    url,
+    'import data from "./common.cjs";\nexport const version = () => data.version;\n',
+  );
+  await Deno.writeTextFile(new URL("common.cjs", url), 'module.exports = require("./data.json");\n');
+  await using cluster = await startCluster({ nWorkers: 1 });
+  for (const version of ["a", "b"]) {
+    await Deno.writeTextFile(new URL("data.json", url), JSON.stringify({ version }));
+    const module = remoteModule<{ version(): string }>(url.href);
+    assertEquals(await cluster.client.submit(module.version).result(), version);
+  }
+  await Deno.writeTextFile(new URL("data.json", url), '{"version": "c"}');
+  const outdated = remoteModule<{ version(): string }>(url.href);
+  await Deno.writeTextFile(new URL("data.json", url), '{"version": "d"}');
+  await assertRejects(
+    () => cluster.client.submit(outdated.version).result(),
+    TaskError,
+    "has another text here",
+  );
+});
+
+Deno.test("remoteModule: a native addon that is required is not taken for JavaScript", async () => {
+  await using folder = await makeModules("");
+  const url = new URL("addon.js", folder.url);
+  await Deno.writeTextFile(url, 'import load from "./load.cjs";\nexport const run = () => load();\n');
+  await Deno.writeTextFile(new URL("load.cjs", url), 'module.exports = () => require("./a.node");\n');
+  await Deno.writeTextFile(new URL("a.node", url), 'module.exports = "it ran as JavaScript";\n');
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { run } = remoteModule<{ run(): string }>(url.href);
+  await assertRejects(() => cluster.client.submit(run).result(), Error, "a.node");
+});
+
 Deno.test("remoteModule: after a file was deleted, tasks fail and run no earlier version", async () => {
   await using modules = await makeModules("");
   await using cluster = await startCluster({ nWorkers: 1 });

@@ -34,7 +34,10 @@ interface Known {
 
 /** Modules by their URL with the version. */
 const known = new Map<string, Known>();
+/** The last of them for each file, by its URL without the version. */
+const latest = new Map<string, Known>();
 let areHooksSet = false;
+const LOAD_ADDON = "process.dlopen(module, __filename)";
 const UNPREPARED = /^Loading unprepared module: (\S+), imported from: /;
 
 /**
@@ -52,7 +55,9 @@ export async function versionedUrl(url: string, versions: ModuleVersions): Promi
   for (const [file, [, content]] of Object.entries(versions.files)) {
     const name = withVersion(file, versions);
     if (!known.has(name)) forgetRequired(file);
-    known.set(name, { url: file, content, versions });
+    const module = { url: file, content, versions };
+    known.set(name, module);
+    latest.set(file, module);
   }
   return versioned;
 }
@@ -121,6 +126,7 @@ function setHooks(): void {
         isWasmFile(url)
           ? { format: "module" as const, source: wasmModule(url), shortCircuit: true }
           : next(url, context);
+      if (context.conditions.includes("require")) return loadRequired(url, read);
       if (module === undefined) return read();
       const source = module.versions.texts?.[module.url];
       if (source !== undefined) {
@@ -131,6 +137,15 @@ function setHooks(): void {
       return read();
     },
   });
+}
+
+/** Loads a file for `require`, which asks for it without its version. */
+function loadRequired(url: string, read: () => modules.LoadFnOutput): modules.LoadFnOutput {
+  const module = latest.get(url);
+  if (module !== undefined) checkContent(module);
+  // Once there are hooks, Deno takes all that is required for JavaScript, also in packages.
+  if (url.endsWith(".node")) return { format: "commonjs", source: LOAD_ADDON, shortCircuit: true };
+  return url.endsWith(".json") ? { ...read(), format: "json" } : read();
 }
 
 /** A CommonJS module is loaded once by the name of its file, whatever version is imported. */
