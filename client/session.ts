@@ -55,6 +55,7 @@ import type { TopicListener } from "./shared/host.ts";
 import { sharesMemory } from "./submit/isolate.ts";
 import { DaskMessages } from "./submit/dask_graph.ts";
 import { KnownTasks } from "./submit/known_tasks.ts";
+import { LargeArguments } from "./submit/large_arguments.ts";
 import { SubmitSpans } from "./submit/submit_spans.ts";
 import { Wait } from "./wait.ts";
 import { Rounds } from "./fetch/rounds.ts";
@@ -90,8 +91,8 @@ export class Session implements FutureOwner {
   readonly credentials: Credentials;
   /** Whether payloads must be copied, because the cluster is in this program. */
   readonly sharesMemory: boolean;
-  /** Arguments with more bytes are warned about. */
-  readonly largeBytes: number;
+  /** Warns of arguments that are better scattered. */
+  readonly largeArguments: LargeArguments;
   /** Whether workers are asked for results, and given values, without the scheduler. */
   readonly isDirect: boolean;
   /** Configuration. */
@@ -126,7 +127,7 @@ export class Session implements FutureOwner {
     this.#parts = parts;
     this.id = client;
     this.platform = platform;
-    this.largeBytes = parts.largeBytes;
+    this.largeArguments = new LargeArguments(parts.largeBytes);
     this.isDirect = parts.isDirect;
     this.config = parts.config;
     this.pool = new ConnectionPool({ ...links, expect: "worker", scheduler: comm.peerAddress, platform });

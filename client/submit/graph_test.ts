@@ -7,13 +7,14 @@ import { KeyRecord, type KeyState, Want } from "../state/key_state.ts";
 import { type Delayed, delayed } from "./delayed.ts";
 import { GraphSubmission } from "./graph.ts";
 import { KnownTasks } from "./known_tasks.ts";
+import { LargeArguments } from "./large_arguments.ts";
 import type { SubmitHost } from "./submit.ts";
 
 const ADDRESS = "tls://127.0.0.1:8786" as Address;
 
 /** Notes what is submitted, and what is released. */
 class Host implements SubmitHost {
-  readonly largeBytes = Infinity;
+  readonly largeArguments = new LargeArguments(Infinity);
   readonly platform = systemPlatform;
   readonly schedulerAddress = ADDRESS;
   readonly sharesMemory = false;

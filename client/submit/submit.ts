@@ -8,11 +8,10 @@ import { getLogger } from "../../config/logging.ts";
 import { FUNCTION } from "../../internal/kinds.ts";
 import { checkArgument, checkOptions } from "../../internal/options.ts";
 import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
-import { bytesText } from "../../internal/units.ts";
 import type { Platform } from "../../comm/platform.ts";
 import type { GraphAnnotations, TaskRow } from "../../messages/client_scheduler.ts";
 import type { Address, Key } from "../../messages/common.ts";
-import { Pickled, SerializationError, Serialized } from "../../protocol/serialized.ts";
+import { Pickled, SerializationError } from "../../protocol/serialized.ts";
 import { serializeArguments } from "../../protocol/values.ts";
 import { extractFutures, type Refusal } from "./arguments.ts";
 import type { Later } from "../functions/call_sites.ts";
@@ -22,6 +21,7 @@ import { type CancelOptions, type Future, keyOfFuture, whyUnusable } from "../fu
 import { isolated } from "./isolate.ts";
 import type { MessageLimits } from "../../protocol/message_limits.ts";
 import type { KnownTasks } from "./known_tasks.ts";
+import type { LargeArguments } from "./large_arguments.ts";
 import { MapStream } from "./map_stream.ts";
 import { pickleCall, pickleOf, pythonTask, resultAt } from "./python_task.ts";
 import { MAP_STREAM_OPTIONS, type MapStreamOptions, Results, type ResultStream } from "./result_stream.ts";
@@ -36,17 +36,6 @@ import { checkIterables, zip, zipAsync } from "./zip.ts";
 const logger = getLogger("distributed.client");
 
 const NO_ARGUMENTS = new Uint8Array(0);
-const warned = new WeakSet<NamedFunctionBody>();
-
-/** Warns once per function. */
-function warnOfSize(fn: NamedFunctionBody, nbytes: number): void {
-  if (warned.has(fn)) return;
-  warned.add(fn);
-  logger.warning(
-    `Arguments of "${fn.name}" have ${bytesText(nbytes)}, which are sent with every task. Use ` +
-      `client.scatter(value) once, and give the tasks its Future`,
-  );
-}
 
 const warnedOfImpurity = new WeakSet<NamedFunctionBody>();
 
@@ -80,8 +69,8 @@ export interface SubmitHost {
   readonly sharesMemory: boolean;
   /** How large a message to the scheduler may be. */
   readonly limits: MessageLimits;
-  /** Larger arguments of one task are warned about: they are better scattered. */
-  readonly largeBytes: number;
+  /** Warns of arguments that are better scattered. */
+  readonly largeArguments: LargeArguments;
   /** What tasks were submitted with. */
   readonly knownTasks: KnownTasks;
   /** Makes the spans of submitted tasks, if they are wanted. */
@@ -165,6 +154,7 @@ export class TaskSubmitter {
     let count = 0;
     const { args, references, futures } = extractFutures(given, this.#refusal, () => resultAt(count++));
     const call = pickleCall(fn, args);
+    this.#host.largeArguments.note(fn, call.byteLength);
     const token = this.#isPure ? taskToken(fn.hash, call, references) : randomToken(this.#host.platform.ids);
     const key = this.#key === undefined ? keyOf(fn.name, token) : keyOf(this.#key);
     const spec = pythonTask(key, call, futures.map(keyOfFuture));
@@ -234,7 +224,7 @@ export class TaskSubmitter {
     this.#checkOpen();
     const { args, references, futures } = extractFutures(given, this.#refusal);
     const packed = serializeArguments(args);
-    if (packed instanceof Serialized && packed.nbytes > this.#host.largeBytes) warnOfSize(fn, packed.nbytes);
+    this.#host.largeArguments.note(fn, packed instanceof Uint8Array ? packed.byteLength : packed.nbytes);
     if (fn.impurity !== undefined && this.#warnsOfImpurity) warnOfImpurity(fn, fn.impurity);
     const name = this.#key ?? fn.name;
     const key = this.#key !== undefined && !isMapped ? keyOf(this.#key) : keyOf(

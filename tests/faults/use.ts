@@ -12,6 +12,7 @@ export const USE: Faults = {
     tests: [
       ["tests/cluster/failure_log_test.ts", "A program that is done and does not end is told"],
       ["comm/scheduler_search_test.ts", "SchedulerSearch logs after 3 s, then rarely"],
+      ["tests/calls/large_arguments_test.ts", "Arguments that are large only together are warned about once"],
     ],
   },
   U3: {
