@@ -84,7 +84,7 @@ export {
   TaskTimeoutError,
   ThreadEndedError,
 } from "./client/futures/cluster_errors.ts";
-export { CancelledError, SchedulerClosed, TaskError } from "./client/futures/errors.ts";
+export { CancelledError, type RemoteTask, SchedulerClosed, TaskError } from "./client/futures/errors.ts";
 export { FunctionSourceError } from "./client/functions/function_source.ts";
 export { type WaitOptions } from "./internal/wait_options.ts";
 export { type CancelOptions, fireAndForget, Future } from "./client/futures/future.ts";

@@ -13,6 +13,29 @@ import { keyText } from "../../protocol/keys.ts";
 export const OF_TASK = Symbol("error of a task");
 
 /**
+ * The task that raised a {@linkcode TaskError}, whatever fields the error itself has.
+ *
+ * ```ts
+ * import { Client, TaskError } from "jsr:@dask/distributed";
+ *
+ * await using client = await Client.connect();
+ * const future = client.submit(async () => (await import("node:fs")).readFileSync("/no/such/file"));
+ * const error = await future.exception();
+ * if (error instanceof TaskError) console.log(error.remoteTask.key === future.key); // true
+ * ```
+ */
+export interface RemoteTask {
+  /** Its key. Tasks that depend on it fail with the same error. */
+  readonly key: Key;
+  /** Keys from this task to the one that was asked for. A long path lacks its middle. */
+  readonly path: readonly Key[];
+  /** Address of the worker on which the error was raised; absent if the scheduler raised it. */
+  readonly worker?: Address;
+  /** Number of the run that raised it, from 1; absent if unknown. */
+  readonly attempt?: number;
+}
+
+/**
  * A task failed. This error has the name, message, stack, `cause`, `errors` and own fields, such as `code`,
  * of the error in the task. It is also an instance of the remote error's class if this program has that: a
  * global, one of `Deno.errors`, or one given to {@linkcode registerErrorClass}. So `error instanceof
@@ -36,23 +59,19 @@ export const OF_TASK = Symbol("error of a task");
  * ```
  */
 export class TaskError extends DistributedError {
-  /**
-   * Key of the task that raised the error. Tasks that depend on it fail with the same error; `path` leads to
-   * the one that was asked for.
-   */
+  /** Which task raised the error, where, and how that led to the one that was asked for. */
+  declare readonly remoteTask: RemoteTask;
+  /** Same as `remoteTask.key`, unless the error in the task has a `key` of its own. */
   readonly key: Key;
   /** Class of the remote error, such as `"RangeError"` or Python's `"ValueError"`. */
   readonly remoteName: string;
-  /** Keys from the task that raised the error to the one that was asked for. A long path lacks its middle. */
+  /** Same as `remoteTask.path`, unless the error has a `path` of its own, as those of `node:fs` do. */
   declare readonly path: readonly Key[];
-  /** Address of the worker on which it was raised; absent if the scheduler raised it. */
+  /** Same as `remoteTask.worker`, unless the error has a `worker` of its own. */
   declare readonly worker?: Address;
-  /** Number of the run that raised it, from 1; absent if unknown. */
+  /** Same as `remoteTask.attempt`, unless the error has an `attempt` of its own. */
   declare readonly attempt?: number;
-  /**
-   * The own fields of the error in the task, also those whose names mean something else here, such as the
-   * `path` of a file that is missing.
-   */
+  /** The own fields of the error in the task, and no others. */
   declare readonly remoteFields: Readonly<Record<string, unknown>>;
 
   /** Made by the client. */

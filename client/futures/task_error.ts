@@ -5,14 +5,14 @@
  */
 
 import { DISTRIBUTED, DistributedError } from "../../internal/errors.ts";
-import type { Key } from "../../messages/common.ts";
+import { isRecord, type Key } from "../../messages/common.ts";
 import type { Blame } from "../../messages/scheduler_client.ts";
 import { keyText } from "../../protocol/keys.ts";
 import type { RemoteErrorInfo } from "../../protocol/remote_error.ts";
 import { withOwnLines } from "../functions/call_sites.ts";
 import { clusterErrorClass } from "./cluster_errors.ts";
 import { type ErrorClass, errorClassOf } from "./error_classes.ts";
-import { OF_TASK, TaskError } from "./errors.ts";
+import { OF_TASK, type RemoteTask, TaskError } from "./errors.ts";
 
 /** Rebuilds the error of a task that was asked for as `key`. */
 export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error {
@@ -26,18 +26,38 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
     : known === undefined
     ? new TaskError(culprit, info.name, info.message, options)
     : Object.setPrototypeOf(new Error(info.message, options), taskPrototype(known)) as Error;
+  const task: RemoteTask = {
+    key: keyText(culprit) as Key,
+    path: (blame?.path ?? [key]).map(keyText) as Key[],
+    ...typeof blame?.worker === "string" && { worker: blame.worker },
+    ...blame?.attempt !== undefined && { attempt: blame.attempt },
+  };
+  const own = ownFields(info);
+  /** The error's own field counts more than the task's. `dressed` sets those that are errors. */
+  const field = (name: keyof RemoteTask): unknown => {
+    if (info.errorFields?.[name] !== undefined) return undefined;
+    return own[name] === undefined ? task[name] : own[name];
+  };
   const named = dressed(error, info, {
     code: error instanceof DistributedError && ours !== undefined ? error.code : "TASK_ERROR",
     ...info.fields,
-    key: keyText(culprit),
+    key: own["key"] === culprit ? task.key : field("key"), // the scheduler's errors have it as it is sent
     remoteName: info.name,
-    path: (blame?.path ?? [key]).map(keyText),
-    worker: blame?.worker ?? undefined,
-    attempt: blame?.attempt,
+    path: field("path"),
+    worker: field("worker"),
+    attempt: field("attempt"),
   });
   named.stack += `\n    at task "${keyText(culprit)}"`;
-  Object.defineProperty(named, "remoteFields", { value: info.fields ?? {} });
-  return named;
+  return Object.defineProperties(named, {
+    remoteFields: { value: own, enumerable: false },
+    remoteTask: { value: task, enumerable: false },
+  });
+}
+
+/** Returns the fields that an error had at first: one that a task throws again has those of its task, too. */
+function ownFields({ fields = {} }: RemoteErrorInfo): Readonly<Record<string, unknown>> {
+  const first = fields["remoteFields"];
+  return isRecord(first) ? first : fields;
 }
 
 function causeOf({ cause }: RemoteErrorInfo): ErrorOptions | undefined {

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertInstanceOf } from "@std/assert";
 import * as api from "../../mod.ts";
 import type { Address, Key } from "../../messages/common.ts";
-import { KilledWorker as LastWorkerDied, NoWorkerError } from "../../scheduler/state/errors.ts";
+import { ActorLost, KilledWorker as LastWorkerDied, NoWorkerError } from "../../scheduler/state/errors.ts";
 import { canonicalKey } from "../../protocol/keys.ts";
 import { decodeError, encodeError, errorInfo } from "../../protocol/remote_error.ts";
 import { FunctionLoadError } from "../../worker/executor/inside/load_function.ts";
@@ -121,4 +121,19 @@ Deno.test("taskError is of the nearest class that this program has, also inside"
 Deno.test("taskError ends its stack with the task, named as in Python", () => {
   const key = canonicalKey(["x", 0]) as Key;
   assertEquals(taskError(key, { name: "E", message: "m" }).stack, `E: m\n    at task "('x', 0)"`);
+});
+
+Deno.test("taskError does not take what it added to an error that is thrown again for its own fields", () => {
+  const worker = new Error("an error as a field");
+  const thrown = (key: string, error: Error) => taskError(key as Key, decodeError(encodeError(error)));
+  const inner = thrown("inner", Object.assign(new Error("m"), { path: "/file", worker, attempt: undefined }));
+  const outer = thrown("outer", thrown("middle", inner)) as api.TaskError;
+  assertEquals<unknown>([outer.key, outer.path, outer.remoteTask.path], ["outer", "/file", ["outer"]]);
+  assertInstanceOf(outer.worker, Error);
+});
+
+Deno.test("taskError shows the key in an error of the scheduler as Python does", () => {
+  const key = canonicalKey(["x", 0]) as Key;
+  const error = taskError(key, errorInfo(new ActorLost(key))) as api.TaskError;
+  assertEquals<string[]>([error.key, error.remoteTask.key], ["('x', 0)", "('x', 0)"]);
 });

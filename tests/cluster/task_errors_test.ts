@@ -68,7 +68,7 @@ Deno.test("A task's error keeps code, own fields, causes and errors; anything th
     .exception();
   assert(missing instanceof TaskError);
   const { code, path } = missing.remoteFields;
-  assertEquals([missing.code, code, path, missing.path], ["ENOENT", "ENOENT", "/no/such", [missing.key]]);
+  assertEquals<unknown>([missing.code, code, path, missing.path], ["ENOENT", "ENOENT", "/no/such", path]);
   const thrown: readonly (readonly [() => unknown, string])[] = [
     [() => Promise.reject({ code: 5 }), '{"code":5}'],
     [() => Promise.reject("text"), "text"],
@@ -91,6 +91,24 @@ Deno.test("A task's error names the task that raised it, its worker, and the way
   assert(error instanceof TaskError && error instanceof SyntaxError);
   assertEquals([error.key, error.path], [root.key, [root.key, middle.key, last.key]]);
   assertEquals([error.worker, error.attempt], [Object.keys(await client.nthreads())[0] as never, 3]);
+});
+
+Deno.test("A task's error keeps its own key, path, worker and attempt; remoteTask has those of the task", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  const own = { key: "user", path: "/file", worker: null, attempt: 0 };
+  const root = client.submit((fields: object) => Promise.reject(Object.assign(new Error("m"), fields)), own);
+  const last = client.submit((x: unknown) => x, root);
+  const error = await last.exception();
+  assert(error instanceof TaskError);
+  const { key, path, worker, attempt } = error;
+  assertEquals<unknown>({ key, path, worker, attempt }, own);
+  assertEquals<unknown>(error.remoteTask, {
+    key: root.key,
+    path: [root.key, last.key],
+    worker: cluster.workers[0]?.address,
+    attempt: 1,
+  });
 });
 
 Deno.test("A task's stack has the lines of the program's files, and no frame of this package", async () => {
