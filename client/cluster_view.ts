@@ -255,12 +255,19 @@ export abstract class ClusterView {
     futures: Iterable<Future<unknown>> | null = null,
     options?: WaitOptions,
   ): Promise<Readonly<Record<Address, Readonly<Record<Key, readonly string[]>>>>> {
-    const keys = futures === null ? null : futuresOf("Client.callStack", futures).map(keyOfFuture);
-    const stacks = await this.#ask("callStack", SCHEDULER_OPERATIONS.call_stack, { keys }, options);
-    return Object.fromEntries(
-      Object.entries(stacks as Readonly<Record<Address, Record<Key, string[]>>>)
-        .map(([address, own]) => [address, byShownKey(own)]),
-    );
+    checkOptions("Client.callStack", options, WAIT_OPTIONS);
+    const all = futures === null ? null : futuresOf("Client.callStack", futures).map(keyOfFuture);
+    const { call_stack } = SCHEDULER_OPERATIONS;
+    using deadline = this.#session.deadline(options, call_stack.op);
+    const ask = (keys: readonly Key[] | null) =>
+      this.#session.ask(call_stack, { keys }, deadline, call_stack.op);
+    const stacks: Record<string, Record<Key, string[]>> = {};
+    for (const part of all === null ? [await ask(null)] : await inParts(all, ask)) {
+      for (const [address, own] of Object.entries(part as Readonly<Record<Address, Record<Key, string[]>>>)) {
+        stacks[address] = { ...stacks[address], ...byShownKey(own) };
+      }
+    }
+    return stacks;
   }
 
   /**

@@ -12,6 +12,7 @@ import type { Key } from "../messages/common.ts";
 import type { CopyReply } from "../messages/coordination.ts";
 import { PLACES } from "../messages/names.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
+import { inParts } from "../rpc/in_parts.ts";
 import type { Session } from "./session.ts";
 import type { KeyState } from "./state/key_state.ts";
 
@@ -27,6 +28,9 @@ export interface ReplicateOptions extends RebalanceOptions {
   n?: number;
 }
 
+/** Number of keys that an error names. */
+const KEYS_NAMED = 10;
+
 const REBALANCE_OPTIONS: Kinds<RebalanceOptions> = { ...WAIT_OPTIONS, workers: PLACES };
 const REPLICATE_OPTIONS: Kinds<ReplicateOptions> = { ...REBALANCE_OPTIONS, n: whole(1, 2 ** 32) };
 
@@ -40,8 +44,9 @@ export async function replicate(
   using deadline = session.deadline(options, "replicate");
   await finished(session, states, deadline);
   const { n = null, workers = null } = options;
-  const request = { keys: states.map(({ key }) => key), n, workers, delete: true };
-  check(await session.ask(SCHEDULER_OPERATIONS.replicate, request, deadline, "replicate"), "copied");
+  const ask = (keys: readonly Key[]) =>
+    session.ask(SCHEDULER_OPERATIONS.replicate, { keys, n, workers, delete: true }, deadline, "replicate");
+  check(await inParts(states.map(({ key }) => key), ask), "copied");
 }
 
 /** See `Client.rebalance`. */
@@ -53,9 +58,10 @@ export async function rebalance(
   checkOptions("Client.rebalance", options, REBALANCE_OPTIONS);
   using deadline = session.deadline(options, "rebalance");
   await finished(session, states ?? [], deadline);
-  const keys: readonly Key[] | null = states === null ? null : states.map(({ key }) => key);
-  const request = { keys, workers: options.workers ?? null };
-  check(await session.ask(SCHEDULER_OPERATIONS.rebalance, request, deadline, "rebalance"), "moved");
+  const { workers = null } = options;
+  const ask = (keys: readonly Key[] | null) =>
+    session.ask(SCHEDULER_OPERATIONS.rebalance, { keys, workers }, deadline, "rebalance");
+  check(states === null ? [await ask(null)] : await inParts(states.map(({ key }) => key), ask), "moved");
 }
 
 async function finished(
@@ -67,8 +73,10 @@ async function finished(
   for (const state of states) if (state.status !== "finished") throw session.errorOf(state);
 }
 
-function check(reply: CopyReply | null, what: string): void {
-  if (reply?.status !== "partial-fail") return;
-  const keys = reply.keys ?? [];
-  throw new DistributedError("NOT_COPIED", `${keys.length} results could not be ${what}: ${keys.join(", ")}`);
+function check(replies: readonly (CopyReply | null)[], what: string): void {
+  const failures = replies.filter((reply) => reply?.status === "partial-fail");
+  if (failures.length === 0) return;
+  const keys = failures.flatMap((reply) => reply?.keys ?? []);
+  const named = keys.slice(0, KEYS_NAMED).join(", ") + (keys.length > KEYS_NAMED ? ", …" : "");
+  throw new DistributedError("NOT_COPIED", `${keys.length} results could not be ${what}: ${named}`);
 }

@@ -7,7 +7,7 @@
 
 import { isRecord } from "../messages/common.ts";
 import type { Grant } from "../messages/grant.ts";
-import { type MessageLimits, UNLIMITED } from "../protocol/message_limits.ts";
+import { type MessageLimits, OBSERVER, REQUEST_VALUES, UNLIMITED } from "../protocol/message_limits.ts";
 import type { FullLinkLimits } from "./limits/limits.ts";
 
 /** Limits of one end of a link. */
@@ -21,12 +21,8 @@ export interface LinkMessageLimits {
 /** No limits, for peers that sent none and for links within a process. */
 export const NO_MESSAGE_LIMITS: LinkMessageLimits = { request: UNLIMITED, stream: UNLIMITED };
 
-/** For clients that may only observe: their requests are short. */
-const OBSERVER: MessageLimits = { bytes: 2 ** 18, frames: 16, values: 10_000 };
 /** Minimum that every role of this package accepts. */
 const LEAST: MessageLimits = { bytes: 65_536, frames: 16, values: 10_000 };
-/** A request has at most a list of keys, or values with their headers. Tasks come on streams. */
-const REQUEST_VALUES = 250_000;
 
 /**
  * Returns the limits on a peer's messages.

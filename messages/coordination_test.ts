@@ -1,9 +1,9 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { canonicalKey } from "../protocol/keys.ts";
-import { MessageError } from "./common.ts";
+import { MessageError, type RawMessage } from "./common.ts";
 import { SCHEDULER_OPERATIONS } from "./scheduler_operations.ts";
 
-const { variable_get: variable, queue_get: queue } = SCHEDULER_OPERATIONS;
+const { variable_get: variable, queue_get: queue, publish_put: publish } = SCHEDULER_OPERATIONS;
 
 Deno.test("Futures in variables and queues have canonical keys, also those of Dask's collections", () => {
   const future = (value: unknown) => ({ type: "Future", value, state: "memory" });
@@ -14,4 +14,21 @@ Deno.test("Futures in variables and queues have canonical keys, also those of Da
     data,
   ]]);
   assertThrows(() => variable.reply(future(null)), MessageError, "it must be data or a Future");
+});
+
+Deno.test("publish_put needs data and a list of keys for each name", () => {
+  const message = {
+    op: "publish_put",
+    names: ["a", "b"],
+    keys: [["x"], []],
+    data: [1, 2],
+    uid: "u",
+    client: "c",
+  };
+  assertEquals(publish.request(message).names, message.names as never);
+  const wrong: RawMessage[] = [{ names: ["a"] }, { keys: [["x"]] }, { keys: [["x"], "y"] }, { data: [1] }];
+  for (const fields of wrong) {
+    const request = () => publish.request({ ...message, ...fields });
+    assertThrows(request, MessageError, "each name needs its data and a list of keys");
+  }
 });

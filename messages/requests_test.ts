@@ -29,7 +29,7 @@ import {
   WHOLE,
 } from "../testing/fields.ts";
 import { fromBase64 } from "../testing/vectors.ts";
-import { MessageError, type RawMessage } from "./common.ts";
+import { MessageError } from "./common.ts";
 import { NANNY_OPERATIONS } from "./nanny_operations.ts";
 import { isLacking, type OperationTable, type ServedBy } from "./operations.ts";
 import { SCHEDULER_OPERATIONS } from "./scheduler_operations.ts";
@@ -378,6 +378,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
       keys: kind(same([["x"]], [[]]), [ABSENT, 1]),
       data: kind(same([{ a: 1 }]), [ABSENT, 1]),
       override: flag(false),
+      adds: flag(false),
       uid: TOKEN,
       client: NAME,
     },
@@ -575,23 +576,6 @@ Deno.test("Requests say which of many values is wrong", () => {
     [() => S.update_data.request(where), `size of "y" is no number of bytes`],
   ];
   for (const [request, said] of cases) assertThrows(request, MessageError, said);
-});
-
-Deno.test("publish_put needs data and a list of keys for each name", () => {
-  const message = {
-    op: "publish_put",
-    names: ["a", "b"],
-    keys: [["x"], []],
-    data: [1, 2],
-    uid: "u",
-    client: "c",
-  };
-  assertEquals(S.publish_put.request(message).names, message.names as never);
-  const wrong: RawMessage[] = [{ names: ["a"] }, { keys: [["x"]] }, { keys: [["x"], "y"] }, { data: [1] }];
-  for (const fields of wrong) {
-    const request = () => S.publish_put.request({ ...message, ...fields });
-    assertThrows(request, MessageError, "each name needs its data and a list of keys");
-  }
 });
 
 Deno.test("get_data is confirmed when there is data", () => {

@@ -22,6 +22,10 @@ export interface MessageLimits {
 
 /** No limits. */
 export const UNLIMITED: MessageLimits = { bytes: Infinity, frames: Infinity, values: Infinity };
+/** For clients that may only observe: their requests are short. */
+export const OBSERVER: MessageLimits = { bytes: 2 ** 18, frames: 16, values: 10_000 };
+/** A request has at most a list of keys, or values with their headers. Tasks come on streams. */
+export const REQUEST_VALUES = 250_000;
 
 /** A message is larger than the other end takes. Nothing was sent, and the link can still be used. */
 export class MessageTooLarge extends DistributedError {
@@ -29,10 +33,17 @@ export class MessageTooLarge extends DistributedError {
   constructor(what: keyof MessageLimits, has: number, most: number) {
     super(
       "MESSAGE_TOO_LARGE",
-      `Cannot send a message of ${has} ${what}: the other end takes ${most}. Send less at a time, or raise ` +
-        `distributed.comm.limits.message-${what} there, which counts for graphs and results, not for requests`,
+      `Cannot send a message of ${has} ${what}: the other end takes ${most}. ${adviceOn(what, most)}`,
     );
   }
+}
+
+function adviceOn(what: keyof MessageLimits, most: number): string {
+  if (what === "values" && most === REQUEST_VALUES) {
+    return "Send less at a time: no setting lets a request have more";
+  }
+  const unless = most === OBSERVER[what] ? ", unless this client may only observe" : "";
+  return `Send less at a time, or raise distributed.comm.limits.message-${what} there${unless}`;
 }
 
 /** Throws {@linkcode MessageTooLarge} if a message exceeds `limits`. */

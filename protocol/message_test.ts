@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { heapBytes } from "../testing/heap.ts";
 import { decodeLimits, decodeMessage, decodeMessageInSlices, encodeMessage } from "./message.ts";
@@ -203,4 +203,12 @@ Deno.test("checkMessageSize names what is too much, and the setting", () => {
     assert(error.message.includes(`a message of ${most} ${name}: the other end takes ${most - 1}.`));
     assert(error.message.includes(`distributed.comm.limits.message-${name}`));
   }
+});
+
+Deno.test("MessageTooLarge advises to raise a setting only if that helps", () => {
+  const said = (values: number) =>
+    assertThrows(() => checkMessageSize([], 300_000, { ...UNLIMITED, values }), MessageTooLarge).message;
+  assertMatch(said(100_000), /Send less at a time, or raise distributed.comm.limits.message-values there$/);
+  assertMatch(said(250_000), /Send less at a time: no setting lets a request have more$/);
+  assertMatch(said(10_000), /unless this client may only observe$/);
 });

@@ -11,6 +11,7 @@ import type { Platform } from "../../comm/platform.ts";
 import { type DeadlineOptions, orAborted } from "../../internal/deadline.ts";
 import { type Address, isRecord, type Key } from "../../messages/common.ts";
 import { keyFromWire } from "../../messages/keys.ts";
+import { MessageTooLarge } from "../../protocol/message_limits.ts";
 import { type ProgressReport, reportOf, type TaskCounts } from "../futures/progress_report.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { Rounds } from "./rounds.ts";
@@ -69,6 +70,7 @@ export async function* follow(
       }
       break;
     } catch (error) {
+      if (error instanceof MessageTooLarge) break; // as with more than `FOLLOWED_MAX`
       if (!(error instanceof CommClosed) || signal?.aborted === true) throw error;
       host.checkOpen();
       await clock.sleep(rounds.broke(error), signal);

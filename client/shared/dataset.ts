@@ -15,7 +15,8 @@ import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
 import { pythonKey } from "../../protocol/python_values.ts";
 import { Serialized } from "../../protocol/serialized.ts";
 import { deserializeValue, pickledPayload } from "../../protocol/values.ts";
-import type { Future } from "../futures/future.ts";
+import { inParts } from "../../rpc/in_parts.ts";
+import { type Future, keyOfFuture } from "../futures/future.ts";
 import { replaceFutures } from "../submit/structure.ts";
 import { said, type SharedHost, sharedKey } from "./host.ts";
 
@@ -65,20 +66,22 @@ export class Dataset<T> {
    */
   async publish(value: T, options: PublishOptions = {}): Promise<void> {
     checkOptions("Dataset.publish", options, PUBLISH_OPTIONS);
-    const keys: Key[] = [];
+    const futures: Future<unknown>[] = []; // not their keys: they must live until the last part is sent
     const described = replaceFutures(value, (future) => {
-      const key = sharedKey(this.#host, future);
-      keys.push(key);
-      return new PyObject(FUTURE, [pythonKey(key)]);
+      futures.push(future);
+      return new PyObject(FUTURE, [pythonKey(sharedKey(this.#host, future))]);
     });
-    const request = {
-      names: [this.name as Key],
-      keys: [keys],
-      data: [pickledPayload(described)],
-      override: options.override ?? false,
-      ...said(this.#host),
-    };
-    await this.#host.ask(SCHEDULER_OPERATIONS.publish_put, request, options, `dataset "${this.name}"`);
+    const data = pickledPayload(described);
+    const request = { names: [this.name as Key], override: options.override ?? false, ...said(this.#host) };
+    const what = `dataset "${this.name}"`;
+    using deadline = this.#host.deadline(options, what);
+    let isPublished = false;
+    await inParts(futures, async (some) => {
+      const keys = [some.map(keyOfFuture)];
+      const part = isPublished ? { keys, data: [null], adds: true } : { keys, data: [data] };
+      await this.#host.ask(SCHEDULER_OPERATIONS.publish_put, { ...request, ...part }, deadline, what);
+      isPublished = true;
+    });
   }
 
   /**

@@ -8,12 +8,16 @@ import {
   Client,
   Config,
   DistributedError,
+  fireAndForget,
   type Future,
   type LinkLimits,
+  progressOf,
   Scheduler,
   TaskError,
+  wait,
   Worker,
 } from "../../mod.ts";
+import { LogWatch } from "../../testing/logs.ts";
 
 const inc = (x: number) => x + 1;
 const sum = (xs: Uint8Array) => xs.reduce((a, b) => a + b, 0);
@@ -93,6 +97,54 @@ Deno.test("graphs, cancellations and questions with more values than a message c
   assertEquals(new Set(futures.map(({ status }) => status)), new Set(["cancelled"]));
   for (const future of futures) future.release();
   assertEquals(await client.submit(inc, kept).result(), 43);
+});
+
+Deno.test("every call that takes many Futures takes more than fit into a message", async (test) => {
+  await using cluster = await startSmall({ messageBytes: 65_536 }, { nWorkers: 2 });
+  const { client } = cluster;
+  const long = client.with({ key: "k".repeat(500) }); // so that few tasks are enough
+  const numbers = Array.from({ length: 300 }, (_, i) => i);
+  const futures = long.map(inc, numbers);
+  const copies = async () => new Set(Object.values(await client.whoHas(futures)).map(({ length }) => length));
+  await test.step("gather", async () => assertEquals(await client.gather(futures), numbers.map(inc)));
+  await test.step("rebalance", () => client.rebalance(futures));
+  await test.step("replicate and whoHas", async () => {
+    await client.replicate(futures, { n: 2 });
+    assertEquals(await copies(), new Set([2]));
+  });
+  await test.step("callStack", async () => assertEquals(await client.callStack(futures), {}));
+  await test.step("progressOf", async () => {
+    assertEquals((await Array.fromAsync(progressOf(futures))).at(-1)?.status, "finished");
+  });
+  await test.step("retry", async () => {
+    using _log = new LogWatch();
+    const failed = long.map((x: number) => JSON.parse(`{${x}`), numbers);
+    await wait(failed);
+    await client.retry(failed);
+    assertEquals(await client.gather(failed, { errors: "skip" }), []);
+  });
+  await test.step("fireAndForget and cancel", async () => {
+    fireAndForget(futures);
+    await client.cancel(futures, { force: true });
+    assertEquals(await copies(), new Set([0]));
+  });
+});
+
+Deno.test("a dataset keeps more Futures than fit into a request", async () => {
+  await using cluster = await startSmall({ messageValues: 100_000 });
+  const { client, kept } = cluster;
+  const last = client.submit(inc, 1);
+  const dataset = client.dataset("many");
+  await dataset.publish([...Array<Future<number>>(100_000).fill(kept), last]);
+  await wait([last]);
+  for (const future of [kept, last]) future.release();
+  const states = async () => {
+    await client.submit(inc, 2).cancel(); // the scheduler has heard all before it
+    return await Promise.all([kept, last].map(async ({ key }) => (await client.explain(key)).state));
+  };
+  assertEquals(await states(), ["memory", "memory"]);
+  await dataset.unpublish();
+  assertEquals(await states(), [null, null]);
 });
 
 Deno.test("a task that is too large for any message fails alone, with its size, the limit and the cure", async () => {
