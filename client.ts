@@ -16,4 +16,26 @@ export { Client } from "./client/client.ts";
 export type { ClientOptions } from "./client/client_options.ts";
 export { Security } from "./security/security.ts";
 
+export { ActorLostError } from "./client/actors.ts";
+export { FunctionSourceError } from "./client/functions/function_source.ts";
+export {
+  FunctionLoadError,
+  KilledWorker,
+  NoWorkerError,
+  ProcessEndedError,
+  TaskPermissionError,
+  TaskTimeoutError,
+  ThreadEndedError,
+} from "./client/futures/cluster_errors.ts";
+export { CancelledError, SchedulerClosed, TaskError } from "./client/futures/errors.ts";
+export { RunError } from "./client/run.ts";
+export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/errors.ts";
+export { ConfigError } from "./config/errors.ts";
+export { DistributedError, TimeoutError } from "./internal/errors.ts";
+export { MessageError } from "./messages/common.ts";
+export { MessageTooLarge } from "./protocol/message_limits.ts";
+export { SerializationError } from "./protocol/serialized.ts";
+export { RpcError } from "./rpc/errors.ts";
+export { SecurityError } from "./security/material/errors.ts";
+
 if (import.meta.main) await runProgram("client", runClient);

@@ -138,6 +138,8 @@ export type { LinkLimits } from "./comm/limits/limits.ts";
 export type { PeerCertificate, TlsInfo } from "./security/peer.ts";
 export type { ClientAccess, Grant } from "./messages/grant.ts";
 export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/errors.ts";
+export { MessageError } from "./messages/common.ts";
+export { MessageTooLarge } from "./protocol/message_limits.ts";
 export { RpcError } from "./rpc/errors.ts";
 export { DistributedError, TimeoutError } from "./internal/errors.ts";
 export { Config, type ConfigLayer, type UnreadPlace } from "./config/config.ts";

@@ -9,6 +9,8 @@
 import { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "../comm/errors.ts";
 import { ConfigError } from "../config/errors.ts";
 import { DistributedError, keepErrorClasses, TimeoutError } from "../internal/errors.ts";
+import { MessageError } from "../messages/common.ts";
+import { MessageTooLarge } from "../protocol/message_limits.ts";
 import { SerializationError } from "../protocol/serialized.ts";
 import { RpcError } from "../rpc/errors.ts";
 import { SecurityError } from "../security/material/errors.ts";
@@ -29,6 +31,8 @@ keepErrorClasses(
   [ConfigError, "CONFIG"],
   [DistributedError],
   [FunctionSourceError, "FUNCTION_SOURCE"],
+  [MessageError, "BAD_MESSAGE"],
+  [MessageTooLarge, "MESSAGE_TOO_LARGE"],
   [RpcError, "RPC_ERROR"],
   [RunError, "RUN_FAILED"],
   [SchedulerClosed, "SCHEDULER_CLOSED"],

@@ -247,7 +247,7 @@ export class SessionSubmitter implements Submitter {
     checkArgument("Client.python", "fn", fn, PYTHON);
     checkArgument("Client.python", "keywords", keywords, RECORD);
     replaceFutures(keywords, (_, path) => {
-      throw new TypeError(
+      throw wrongArgument(
         `Client.python: ${
           pathText("keywords", path)
         } is a Future, and keywords are the same for all calls. ` +

@@ -8,6 +8,7 @@
  * @module
  */
 
+import { DistributedError } from "../internal/errors.ts";
 import { described } from "../internal/options.ts";
 import { TextSet } from "../internal/text_map.ts";
 import { parseTimedelta } from "../internal/units.ts";
@@ -41,10 +42,27 @@ export type Priority = readonly number[];
 /** A message as it came from the wire: a map whose values are not checked. */
 export type RawMessage = Readonly<Record<string, unknown>>;
 
-/** A message lacks a field, or a field has a wrong type. */
-export class MessageError extends Error {
-  /** Class name. */
-  override readonly name = "MessageError";
+/**
+ * A message lacks a field, or a field has a wrong type. A program gets it if a peer's answer is like that,
+ * which points to another release at the other end.
+ *
+ * ```ts
+ * import { Client, MessageError } from "jsr:@dask/distributed";
+ *
+ * await using client = await Client.connect();
+ * try {
+ *   console.log((await client.schedulerInfo()).type); // Scheduler
+ * } catch (error) {
+ *   if (!(error instanceof MessageError)) throw error;
+ *   console.error(`Check the release of the scheduler: ${error.message}`);
+ * }
+ * ```
+ */
+export class MessageError extends DistributedError {
+  /** Made by the code that reads messages. */
+  constructor(message: string, options?: ErrorOptions) {
+    super("BAD_MESSAGE", message, options);
+  }
 }
 
 /** Throws the {@linkcode MessageError} for a field that is not what it must be. */

@@ -27,15 +27,33 @@ export const OBSERVER: MessageLimits = { bytes: 2 ** 18, frames: 16, values: 10_
 /** A request has at most a list of keys, or values with their headers. Tasks come on streams. */
 export const REQUEST_VALUES = 250_000;
 
-/** A message is larger than the other end takes. Nothing was sent, and the link can still be used. */
+/**
+ * A message is larger than the other end takes, and can't be cut into parts: one task, or one value. Nothing
+ * was sent, and the link can still be used.
+ *
+ * ```ts
+ * import { Client, MessageTooLarge } from "jsr:@dask/distributed";
+ *
+ * await using client = await Client.connect();
+ * try {
+ *   await client.variable<number[]>("numbers").set(Array(300_000).fill(1));
+ * } catch (error) {
+ *   console.log(error instanceof MessageTooLarge); // true
+ * }
+ * ```
+ */
 export class MessageTooLarge extends DistributedError {
   /** Made before a message is sent. */
-  constructor(what: keyof MessageLimits, has: number, most: number) {
-    super(
-      "MESSAGE_TOO_LARGE",
-      `Cannot send a message of ${has} ${what}: the other end takes ${most}. ${adviceOn(what, most)}`,
-    );
+  constructor(message: string) {
+    super("MESSAGE_TOO_LARGE", message);
   }
+}
+
+/** Returns the error of a message that has more of `what` than the other end takes. */
+export function tooLarge(what: keyof MessageLimits, has: number, most: number): MessageTooLarge {
+  return new MessageTooLarge(
+    `Cannot send a message of ${has} ${what}: the other end takes ${most}. ${adviceOn(what, most)}`,
+  );
 }
 
 function adviceOn(what: keyof MessageLimits, most: number): string {
@@ -48,9 +66,9 @@ function adviceOn(what: keyof MessageLimits, most: number): string {
 
 /** Throws {@linkcode MessageTooLarge} if a message exceeds `limits`. */
 export function checkMessageSize(frames: readonly Uint8Array[], values: number, limits: MessageLimits): void {
-  if (values > limits.values) throw new MessageTooLarge("values", values, limits.values);
-  if (frames.length > limits.frames) throw new MessageTooLarge("frames", frames.length, limits.frames);
+  if (values > limits.values) throw tooLarge("values", values, limits.values);
+  if (frames.length > limits.frames) throw tooLarge("frames", frames.length, limits.frames);
   let bytes = 0;
   for (let i = 0; i < frames.length; i++) bytes += (frames[i] as Uint8Array).byteLength; // hot: per frame
-  if (bytes > limits.bytes) throw new MessageTooLarge("bytes", bytes, limits.bytes);
+  if (bytes > limits.bytes) throw tooLarge("bytes", bytes, limits.bytes);
 }

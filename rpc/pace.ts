@@ -19,6 +19,8 @@ const ALLOWED = 7;
 
 /** A peer took a request, and did not answer in time. */
 export class UnansweredError extends CommTimeoutError {
+  /** Programs and peers see this name. */
+  static override readonly name = "CommTimeoutError";
   /**
    * Whether nothing at all came over the link since the request. Then the link may be dead, and its peer
    * well: a peer that is alive says so while it works.

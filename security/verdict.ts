@@ -7,7 +7,7 @@
  * @module
  */
 
-import { codeOf } from "../internal/errors.ts";
+import { codeOf, DistributedError } from "../internal/errors.ts";
 
 /** Which side ended a TLS link. */
 export type RefusingSide = "here" | "peer";
@@ -32,11 +32,7 @@ export type RefusalKind = "handshake" | "revoked" | "unauthorized";
  * console.log(isFinal(new Error("no route to host"))); // false
  * ```
  */
-export class TlsRefusedError extends Error {
-  /** A stable name of the kind of error. */
-  readonly code = "TLS_REFUSED";
-  /** `"TlsRefusedError"`. */
-  override readonly name = "TlsRefusedError";
+export class TlsRefusedError extends DistributedError {
   /** Whether trying again can't help: a certificate was refused, say. */
   readonly final: boolean;
   /** The side that refused. */
@@ -50,7 +46,7 @@ export class TlsRefusedError extends Error {
     verdict: { final: boolean; side: RefusingSide; kind?: RefusalKind },
     options?: ErrorOptions,
   ) {
-    super(message, options);
+    super("TLS_REFUSED", message, options);
     this.kind = verdict.kind ?? "handshake";
     this.final = verdict.final;
     this.side = verdict.side;

@@ -16,7 +16,7 @@ import type { LinkFacts, SecurityFacts, WorkerSelf } from "../messages/facts.ts"
 import { CONFIRMATION } from "../messages/operations.ts";
 import type { GetData, GetDataReply, UpdateWorkerDataReply } from "../messages/results.ts";
 import type { Run, RunReply, WORKER_OPERATIONS } from "../messages/worker_operations.ts";
-import { MessageTooLarge } from "../protocol/message_limits.ts";
+import { tooLarge } from "../protocol/message_limits.ts";
 import { errorReply } from "../protocol/remote_error.ts";
 import type { Serialized } from "../protocol/serialized.ts";
 import { payloadForPython } from "../protocol/values.ts";
@@ -167,7 +167,7 @@ class DataServer {
     const unread = keys.length > 1 ? this.#store.unread?.(keys) ?? 0 : 0;
     if (unread > READ_AT_ONCE && !isPython(comm.peerInfo)) {
       // The peer asks for each half then. Python's would not.
-      await comm.write(errorReply(new MessageTooLarge("bytes", unread, READ_AT_ONCE)));
+      await comm.write(errorReply(tooLarge("bytes", unread, READ_AT_ONCE)));
       return DONT_REPLY;
     }
     const taken = this.#store.take(keys);

@@ -4,17 +4,16 @@
  * @module
  */
 
-import { DistributedError } from "../../internal/errors.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Reference, TaskArguments } from "../../messages/run_spec.ts";
-import type { MessageLimits } from "../../protocol/message_limits.ts";
+import { type MessageLimits, MessageTooLarge } from "../../protocol/message_limits.ts";
 
 /**
  * Checks that a scheduler takes a task. One that is only a little too large, with its key and options, is
  * cancelled when it is sent.
  *
  * @param bytes Size of the function's body.
- * @throws {DistributedError} With the size, the limit, and what to do instead.
+ * @throws {MessageTooLarge} With the size, the limit, and what to do instead.
  */
 export function checkTaskSize(
   key: Key,
@@ -35,9 +34,8 @@ export function checkTaskSize(
   if (values > limits.values / 2) throw tooLarge(key, "values", 2 * values, limits.values);
 }
 
-function tooLarge(key: Key, what: keyof MessageLimits, has: number, most: number): DistributedError {
-  return new DistributedError(
-    "MESSAGE_TOO_LARGE",
+function tooLarge(key: Key, what: keyof MessageLimits, has: number, most: number): MessageTooLarge {
+  return new MessageTooLarge(
     `Cannot submit "${key}": it has ${has} ${what}, and the scheduler takes ${most} in one message. Scatter ` +
       `large arguments and pass their Futures, let the task read a file, or pass smaller pieces`,
   );

@@ -7,10 +7,10 @@ import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "
 import {
   Client,
   Config,
-  DistributedError,
   fireAndForget,
   type Future,
   type LinkLimits,
+  MessageTooLarge,
   progressOf,
   Scheduler,
   TaskError,
@@ -153,7 +153,7 @@ Deno.test("a task that is too large for any message fails alone, with its size, 
   const many = Array.from({ length: 200 }, () => new Uint8Array(1500));
   const count = (xs: unknown[]) => xs.length;
   const refused = (call: () => unknown, text: RegExp) => {
-    const error = assertThrows(call, DistributedError);
+    const error = assertThrows(call, MessageTooLarge);
     assertEquals(error.code, "MESSAGE_TOO_LARGE");
     assertMatch(error.message, text);
     assertMatch(error.message, /Scatter large arguments/);
@@ -168,7 +168,7 @@ Deno.test("a task that is too large for any message fails alone, with its size, 
     () => client.submit(new Function(`return ${JSON.stringify("y".repeat(600_000))}.length`) as () => number),
     / bytes, and the scheduler takes 500000/,
   );
-  const error = await assertRejects(() => client.scatter(many), DistributedError, "takes 100");
+  const error = await assertRejects(() => client.scatter(many), MessageTooLarge, "takes 100");
   assertEquals(error.code, "MESSAGE_TOO_LARGE");
   assertEquals(await client.submit(inc, kept).result(), 43);
 });

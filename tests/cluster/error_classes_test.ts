@@ -1,0 +1,97 @@
+/** Every class of errors in the published source is either one that programs can import, or stays inside. */
+
+import { assert, assertEquals } from "@std/assert";
+import * as client from "../../client.ts";
+import manifest from "../../deno.json" with { type: "json" };
+import * as api from "../../mod.ts";
+import * as security from "../../security/mod.ts";
+import * as testing from "../../testing.ts";
+
+const ROOT = new URL("../../", import.meta.url);
+const EXPORTED: Readonly<Record<string, unknown>> = { ...api, ...security, ...testing };
+
+/** Classes that no call of a program throws, as `file` or `file class`, by the reason. */
+const INSIDE: Readonly<Record<string, readonly string[]>> = {
+  "is caught, and at most the cause of an exported one": [
+    "client/comeback.ts Unanswered",
+    "comm/handshake.ts HandshakeError",
+    "comm/handshake.ts SpeaksTlsError",
+    "comm/handshake.ts ClosedBeforeHandshake",
+    "comm/knock.ts NotAskedError",
+    "comm/retry.ts NoAnswer",
+    "comm/scheduler_search.ts Moved",
+    "config/literal.ts NoLiteral",
+    "protocol/frames.ts FrameError",
+    "protocol/msgpack_encode.ts MsgpackError",
+    "security/x509/strict_der.ts Fault",
+    "worker/shell.ts Restarted",
+  ],
+  "becomes an exit code or a status of HTTP": ["cli/flags.ts UsageError", "http/http1.ts BadRequest"],
+  "is sent, and arrives as a TaskError or an RpcError": [
+    "scheduler/state/errors.ts",
+    "scheduler/state/requests.ts RequestError",
+    "worker/executor/inside/load_function.ts FunctionLoadError",
+    "worker/executor/processes/process_executor.ts",
+    "worker/executor/threads/thread_executor.ts ThreadEndedError",
+  ],
+  "tells of a bug in this package": [
+    "internal/assert.ts AssertionError",
+    "internal/story.ts InvalidTransition",
+    "simulation/world/world.ts SimulationFailure",
+  ],
+};
+
+async function* sourcesIn(folder: string): AsyncGenerator<string> {
+  for await (const { name, isDirectory } of Deno.readDir(new URL(folder, ROOT))) {
+    if (isDirectory) yield* sourcesIn(`${folder}${name}/`);
+    else if (/(?<!_test|_bench)\.ts$/.test(name)) yield folder + name;
+  }
+}
+
+/** Returns the classes of the published folders that descend from an error. */
+async function errorClasses(): Promise<{ file: string; name: string }[]> {
+  const classes: { file: string; name: string; base: string }[] = [];
+  for (
+    const folder of manifest.publish.include.flatMap((glob) => /^(\w+\/)\*\*\/\*\.ts$/.exec(glob)?.[1] ?? [])
+  ) {
+    for await (const file of sourcesIn(folder)) {
+      const text = await Deno.readTextFile(new URL(file, ROOT));
+      for (const [, name = "", base = ""] of text.matchAll(/^[\w ]*class (\w+)(?:<.*>)?\s+extends (\w+)/gm)) {
+        classes.push({ file, name, base });
+      }
+    }
+  }
+  const isError = (wanted: string): boolean =>
+    /Error$|^DOMException$/.test(wanted) ||
+    classes.some(({ name, base }) => name === wanted && isError(base));
+  return classes.filter(({ base }) => isError(base));
+}
+
+Deno.test("DistributedError is the base of every class of errors that reaches programs, and all are exported", async () => {
+  const inside = new Set(Object.values(INSIDE).flat());
+  const unused = new Set(inside);
+  const wrong: string[] = [];
+  for (const { file, name } of await errorClasses()) {
+    const entry = [file, `${file} ${name}`].find((one) => inside.has(one));
+    if (entry !== undefined) {
+      unused.delete(entry);
+      continue;
+    }
+    const found = (await import(new URL(file, ROOT).href))[name];
+    const shown = EXPORTED[found?.name]; // a subclass may go by the name of its base
+    if (typeof shown !== "function" || !(found === shown || found.prototype instanceof shown)) {
+      wrong.push(`${name} of ${file} is not exported`);
+    } else if (found !== api.DistributedError && !(found.prototype instanceof api.DistributedError)) {
+      wrong.push(`${name} of ${file} is no DistributedError`);
+    }
+  }
+  assertEquals(wrong, []);
+  assertEquals([...unused], [], "these are gone, or were not found");
+});
+
+Deno.test("client.ts exports the errors that a client throws", () => {
+  for (const [name, value] of Object.entries(api)) {
+    const isError = typeof value === "function" && value.prototype instanceof Error;
+    if (isError && value !== api.Reschedule) assert(Reflect.get(client, name) === value, name);
+  }
+});
