@@ -45,6 +45,8 @@ export class ClientState {
   awayUntil: number | null = null;
   /** Functions of which it was told that a key of theirs has another one. */
   readonly redefined: Set<FunctionHash> = new Set();
+  /** Functions of which it was told that its options have no effect; null stands for those of Python. */
+  readonly overruled: Set<FunctionHash | null> = new Set();
   /** Whether it has left. */
   hasLeft = false;
   /** Messages to be sent. Owned by `Outbox`. */

@@ -15,6 +15,7 @@ import type { RunSpec } from "../../messages/run_spec.ts";
 import { keyText } from "../../protocol/keys.ts";
 import { Pickled } from "../../protocol/serialized.ts";
 import type { ClientState } from "./client_state.ts";
+import { tellIgnoredOptions } from "./ignored_options.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { GraphRow, orderRows } from "./order.ts";
 import { joinSpans } from "./spans.ts";
@@ -55,7 +56,10 @@ export function wantTask(cs: ClientState, ts: TaskState): void {
 export function addTasks(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
   m.extensions.graphArrived(m, cs, message);
   const tasks = takesResults(message) ? addLinked(m, cs, message) : addAlone(m, cs, message);
-  if (tasks.known.length > 0) beginGeneration(m, message.fifo_timeout);
+  if (tasks.known.length > 0) {
+    beginGeneration(m, message.fifo_timeout);
+    tellIgnoredOptions(m, cs, message.annotations, tasks.known);
+  }
   for (const ts of tasks.known) if (ts.hasLostDependencies) linkAgain(m, ts);
   return tasks;
 }

@@ -1,4 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
+import type { GraphAnnotations } from "../../messages/client_scheduler.ts";
 import type { ClientId, FunctionHash, Key } from "../../messages/common.ts";
 import { A, ALICE, BOB, keys, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../testing/scheduler_simulation.ts";
@@ -90,6 +91,41 @@ Deno.test("SchedulerState tells a client whose task has a key that another clien
     /^bob event Task "z" is known with another function or other arguments, which count/,
   );
   assertEquals(submit(ALICE, "x", [], "another"), [], "its client knows that");
+});
+
+Deno.test("SchedulerState tells a client once whose restrictions have no effect, as another one came first", () => {
+  const told = (first: GraphAnnotations, second: GraphAnnotations, client = BOB) => {
+    const fixture = new SchedulerFixture();
+    fixture.addWorker(A);
+    fixture.client(ALICE, updateGraph([["x"], ["y"], ["z"]], first));
+    return [updateGraph([["x"], ["y"]], second), updateGraph([["z"]], second)]
+      .flatMap((graph) => fixture.client(client, graph)).filter((line) => line.includes(" event "));
+  };
+  const different: readonly (readonly [GraphAnnotations, GraphAnnotations])[] = [
+    [{ workers: ["nobody"] }, {}],
+    [{}, { workers: [A] }],
+    [{ workers: ["a", "b"] }, { workers: ["a", "c"] }],
+    [{ workers: ["a"] }, { workers: ["a"], allow_other_workers: true }],
+    [{ resources: { GPU: 1 } }, {}],
+    [{ resources: { GPU: 1 } }, { resources: { GPU: 2 } }],
+  ];
+  for (const [first, second] of different) {
+    const [line = "", ...more] = told(first, second);
+    assertMatch(line, /^bob event Task "x" is known with other workers or resources, .* pure: false/);
+    assertEquals(more, []);
+    assertEquals(told(first, second, ALICE), [], "its client knows that");
+  }
+  assertEquals(told({ workers: ["a", "b"] }, { workers: ["b", "a"], priority: 1 }), []);
+  assertEquals(told({ resources: { a: 1, b: 2 } }, { resources: { b: 2, a: 1 } }), []);
+  assertEquals(told({ workers: [], resources: {}, allow_other_workers: true }, {}), []);
+});
+
+Deno.test("SchedulerState does not tell of restrictions to a client that has none, if the result is there", () => {
+  const fixture = new SchedulerFixture();
+  fixture.addWorker(A);
+  fixture.client(ALICE, updateGraph([["x"]], { workers: [A] }));
+  fixture.finish("x");
+  assertEquals(fixture.client(BOB, updateGraph([["x"]])), ["bob key-in-memory x"]);
 });
 
 Deno.test("SchedulerState runs tasks as submitted, and uses results before it computes more", () => {

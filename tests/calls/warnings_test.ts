@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { type Client, LocalCluster } from "../../mod.ts";
-import { captureLog } from "../../testing/logs.ts";
+import { captureLog, LogWatch } from "../../testing/logs.ts";
 
 const inc = (x: number) => x + 1;
 
@@ -116,4 +116,20 @@ Deno.test("Client.with warns once of options, functions and arguments that a kno
     }),
     [],
   );
+});
+
+Deno.test("Client.submit warns of restrictions and retries that the task of another client ignores", async () => {
+  await using cluster = await LocalCluster.start({ nWorkers: 1, protocol: "inproc" });
+  await using first = await cluster.connectClient();
+  await using second = await cluster.connectClient();
+  using log = new LogWatch();
+  const fail = () => JSON.parse("{");
+  const held = [first.with({ workers: ["nobody"] }).submit(inc, 1), first.submit(fail)];
+  await held[1]?.exception();
+  second.submit(inc, 1);
+  await second.with({ retries: 5 }).submit(fail).exception();
+  const [one = "", two = ""] = log.lines.filter((line) => line.includes("distributed.client - WARNING"));
+  assertMatch(one, /Task "inc-\w+" is known with other workers or resources/);
+  assertMatch(two, /Task "fail-\w+" has failed before, and other retries don't change that: .*retry\(\)/);
+  await first.cancel(held);
 });
