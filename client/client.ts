@@ -92,6 +92,10 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
     onceClosed = (client, callback) => {
       client.#onClosed = callback;
     };
+    showAs(this.prototype, (client) => {
+      const { status, id, schedulerAddress } = client.#session;
+      return { status, id, scheduler: schedulerAddress };
+    });
   }
 
   private constructor(session: Session) {
@@ -543,5 +547,3 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
     });
   }
 }
-
-showAs(Client.prototype, ({ id, schedulerAddress }) => ({ id, scheduler: schedulerAddress }));

@@ -192,16 +192,16 @@ export class Session implements FutureOwner {
     return [this.#link.comm, ...this.pool.openComms];
   }
 
-  get #isOpen(): boolean {
-    return this.#closing === undefined && this.#lost === undefined;
+  /** Whether it works, looks for its scheduler, or has ended; in Dask's words. */
+  get status(): "running" | "connecting" | "closed" {
+    if (this.#closing !== undefined || this.#lost !== undefined) return "closed";
+    return this.#return === undefined ? "running" : "connecting";
   }
 
   /** @throws {SchedulerClosed} If the session has ended. */
   checkOpen(): void {
     if (this.#lost !== undefined) throw this.#lost;
-    if (this.#closing !== undefined) {
-      throw new SchedulerClosed(this.schedulerAddress, "This client is closed");
-    }
+    if (this.#closing) throw new SchedulerClosed(this.schedulerAddress, "This client is closed");
   }
 
   /** Whether the scheduler is Dask's own. */
@@ -347,7 +347,8 @@ export class Session implements FutureOwner {
     const { listeners } = this.#performer;
     if (listeners.add(topic, listener)) this.say({ op: "subscribe-topic", topic });
     return () => {
-      if (listeners.remove(topic, listener) && this.#isOpen) this.say({ op: "unsubscribe-topic", topic });
+      const wasLast = listeners.remove(topic, listener);
+      if (wasLast && this.status !== "closed") this.say({ op: "unsubscribe-topic", topic });
     };
   }
 
@@ -408,11 +409,12 @@ export class Session implements FutureOwner {
     const { retrying } = this.#performer.handle([{ op: "retry", wants: states }]);
     if (retrying.length === 0) return;
     const running: Key[] = [];
-    const { retry: operation } = SCHEDULER_OPERATIONS;
     using deadline = this.deadline(options, "retry");
     try {
       const ask = async (keys: readonly Key[]) => {
-        running.push(...await this.ask(operation, { keys, client: this.id }, deadline, "retry"));
+        running.push(
+          ...await this.ask(SCHEDULER_OPERATIONS.retry, { keys, client: this.id }, deadline, "retry"),
+        );
       };
       await inParts(retrying.map((state) => state.key), ask);
     } finally {
@@ -520,9 +522,8 @@ export class Session implements FutureOwner {
   #onEnd(link: SchedulerLink, cause: unknown): void {
     link.abort();
     if (link !== this.#link || this.#return !== undefined) return;
-    if (this.#isOpen && this.#mayReturn(link, cause)) {
-      this.#return = this.#comeBack(link, cause);
-    } else this.#end(cause);
+    if (this.status === "running" && this.#mayReturn(link, cause)) this.#return = this.#comeBack(link, cause);
+    else this.#end(cause);
   }
 
   /** Whether another link can take the place of one that ended. */
@@ -564,7 +565,7 @@ export class Session implements FutureOwner {
 
   /** The scheduler is lost for good, unless this client closes. `failure`: why it was not found again. */
   #end(cause: unknown, failure?: unknown): void {
-    if (this.#isOpen) {
+    if (this.status !== "closed") {
       const reason = cause === undefined ? "it said goodbye" : messageOf(cause);
       const why = failure === undefined ? "" : `. ${messageOf(failure)}`;
       this.#lost = new SchedulerClosed(

@@ -47,6 +47,14 @@ export abstract class Cluster implements AsyncDisposable {
   readonly #clients = new Set<Client>();
   #closing: Promise<void> | undefined;
 
+  static {
+    showAs(this.prototype, (cluster) => ({
+      status: cluster.#closing === undefined ? "running" : "closed",
+      scheduler: cluster.schedulerAddress,
+      workers: cluster.workers.size,
+    }));
+  }
+
   /** Made by `start` of each kind of cluster. */
   protected constructor(roles: ClusterRoles) {
     this.security = roles.security;
@@ -143,8 +151,3 @@ export abstract class Cluster implements AsyncDisposable {
     await this.#roles.close();
   }
 }
-
-showAs(Cluster.prototype, ({ schedulerAddress, workers }) => ({
-  scheduler: schedulerAddress,
-  workers: workers.size,
-}));

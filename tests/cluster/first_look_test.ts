@@ -23,12 +23,24 @@ Deno.test("Deno.inspect shows what a Future, a Client, a LocalCluster and the ro
   const future = client.submit((x) => x + 1, 1);
   await future.result();
   assertEquals(Deno.inspect(future), `Future { status: finished, key: ${future.key} }`);
-  assertEquals(Deno.inspect(client), `Client { id: ${client.id}, scheduler: ${cluster.schedulerAddress} }`);
+  const address = `scheduler: ${cluster.schedulerAddress}`;
+  assertEquals(Deno.inspect(client), `Client { status: running, id: ${client.id}, ${address} }`);
   await using scheduler = await Scheduler.start({ protocol: "inproc" });
   assertEquals(Deno.inspect(scheduler), `Scheduler { id: ${scheduler.id}, address: ${scheduler.address} }`);
   await using worker = await Worker.start(scheduler.address, { name: "w", nthreads: 1 });
   assertEquals(Deno.inspect(worker), `Worker { name: w, address: ${worker.address} }`);
-  assertEquals(Deno.inspect(cluster), `LocalCluster { scheduler: ${cluster.schedulerAddress}, workers: 1 }`);
+  assertEquals(Deno.inspect(cluster), `LocalCluster { status: running, ${address}, workers: 1 }`);
+  await cluster.close();
+  for (const closed of [client, cluster]) assertMatch(Deno.inspect(closed), /^\w+ \{ status: closed, /);
+});
+
+Deno.test("Deno.inspect shows a Client that has lost its scheduler as closed", async () => {
+  await using scheduler = await Scheduler.start({ protocol: "inproc" });
+  await using client = await Client.connect(scheduler.address);
+  using log = new LogWatch();
+  await scheduler.close();
+  await log.line(/Lost the scheduler/);
+  assertMatch(Deno.inspect(client), /^Client \{ status: closed, /);
 });
 
 Deno.test("LocalCluster says nothing of its life, unless asked to", async () => {
