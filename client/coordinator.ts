@@ -55,7 +55,7 @@ export abstract class Coordinator extends ClusterView {
   /** Returns a lock, which one program has at a time: a {@linkcode Semaphore} with one lease. */
   lock(name: string): Semaphore {
     checkArgument("Client.lock", "name", name, NAME);
-    return this.semaphore(name, 1);
+    return new Semaphore(this.#host, name, 1, "Lock");
   }
 
   /** Returns a semaphore: `maxLeases` programs have it at a time. */

@@ -54,10 +54,13 @@ export class Semaphore {
   /** Number of leases at a time. */
   readonly maxLeases: number;
   readonly #host: SharedHost;
+  /** What the program asked for, which errors name. */
+  readonly #kind: "Semaphore" | "Lock";
 
   /** Use `Client.semaphore` or `Client.lock`. */
-  constructor(host: SharedHost, name: string, maxLeases: number) {
+  constructor(host: SharedHost, name: string, maxLeases: number, kind: "Semaphore" | "Lock" = "Semaphore") {
     this.#host = host;
+    this.#kind = kind;
     this.name = name;
     this.maxLeases = maxLeases;
   }
@@ -69,13 +72,14 @@ export class Semaphore {
    * @throws {RpcError} If the semaphore exists with another number of leases.
    */
   async acquire(options?: WaitOptions): Promise<Lease> {
-    checkOptions("Semaphore.acquire", options, WAIT_OPTIONS);
+    checkOptions(`${this.#kind}.acquire`, options, WAIT_OPTIONS);
     const { semaphore_acquire: acquire, semaphore_release: release, semaphore_register: register } =
       SCHEDULER_OPERATIONS;
     const name = this.name as Key;
     const lease_id = this.#host.platform.ids.uuid();
     const limits = { name, max_leases: this.maxLeases, lease_timeout: leaseSeconds(this.#host.config) };
-    await this.#host.ask(register, limits, options, `semaphore "${this.name}"`);
+    const what = `${this.#kind.toLowerCase()} "${this.name}"`;
+    await this.#host.ask(register, limits, options, what);
     const milliseconds = timeoutMs(options?.timeout);
     const timeout = milliseconds === Infinity ? null : milliseconds / 1000;
     const signal = options?.signal === undefined ? undefined : { signal: options.signal };
@@ -84,12 +88,12 @@ export class Semaphore {
       (options) => this.#host.ask(release, { name, lease_id }, options, "release"),
     );
     if (hasLease) return this.#leaseOf(lease_id);
-    throw new TimeoutError(`Gave up waiting for semaphore "${this.name}" after ${milliseconds} ms`);
+    throw new TimeoutError(`Gave up waiting for ${what} after ${milliseconds} ms`);
   }
 
   /** Returns the number of leases that are taken. */
   async count(options?: WaitOptions): Promise<number> {
-    checkOptions("Semaphore.count", options, WAIT_OPTIONS);
+    checkOptions(`${this.#kind}.count`, options, WAIT_OPTIONS);
     return await this.#host.ask(
       SCHEDULER_OPERATIONS.semaphore_value,
       { name: this.name as Key },

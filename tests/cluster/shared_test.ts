@@ -179,3 +179,15 @@ Deno.test("Client.replicate, rebalance, nbytes and story", async () => {
   });
   await assertRejects(() => client.replicate([failed]), TaskError, "no");
 });
+
+Deno.test("Client.lock has errors that speak of a lock, and Client.semaphore of a semaphore", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const { client } = cluster;
+  for (const [one, kind] of [[client.lock("a"), "Lock"], [client.semaphore("b", 1), "Semaphore"]] as const) {
+    await assertRejects(() => one.acquire({ timout: 1 } as never), TypeError, `${kind}.acquire`);
+    await assertRejects(() => one.count({ timout: 1 } as never), TypeError, `${kind}.count`);
+    await using _lease = await one.acquire();
+    const text = `waiting for ${kind.toLowerCase()} "${one.name}"`;
+    await assertRejects(() => one.acquire({ timeout: 20 }), TimeoutError, text);
+  }
+});
