@@ -59,7 +59,8 @@ export interface LocalClusterOptions extends WaitOptions, ExecutorChoice {
   protocol?: "tls" | "tcp" | "inproc";
   /**
    * Lowest level of log lines that this program prints while the cluster lives; `false` for no change. Levels
-   * in the configuration count more. @default {"warning"}
+   * in the configuration count more. A task that fails is a warning. What tasks write by `console` is
+   * printed at every level, as in Dask. @default {"warning"}
    */
   silenceLogs?: LogLevel | false;
   /**
