@@ -84,7 +84,7 @@ export {
   TaskTimeoutError,
   ThreadEndedError,
 } from "./client/futures/cluster_errors.ts";
-export { CancelledError, SchedulerClosed, TaskError } from "./client/futures/errors.ts";
+export { CancelledError, type RemoteTask, SchedulerClosed, TaskError } from "./client/futures/errors.ts";
 export { FunctionSourceError } from "./client/functions/function_source.ts";
 export { type WaitOptions } from "./internal/wait_options.ts";
 export { type CancelOptions, fireAndForget, Future } from "./client/futures/future.ts";
@@ -138,6 +138,8 @@ export type { LinkLimits } from "./comm/limits/limits.ts";
 export type { PeerCertificate, TlsInfo } from "./security/peer.ts";
 export type { ClientAccess, Grant } from "./messages/grant.ts";
 export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/errors.ts";
+export { MessageError } from "./messages/common.ts";
+export { MessageTooLarge } from "./protocol/message_limits.ts";
 export { RpcError } from "./rpc/errors.ts";
 export { DistributedError, TimeoutError } from "./internal/errors.ts";
 export { Config, type ConfigLayer, type UnreadPlace } from "./config/config.ts";

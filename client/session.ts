@@ -55,6 +55,7 @@ import type { TopicListener } from "./shared/host.ts";
 import { sharesMemory } from "./submit/isolate.ts";
 import { DaskMessages } from "./submit/dask_graph.ts";
 import { KnownTasks } from "./submit/known_tasks.ts";
+import { LargeArguments } from "./submit/large_arguments.ts";
 import { SubmitSpans } from "./submit/submit_spans.ts";
 import { Wait } from "./wait.ts";
 import { Rounds } from "./fetch/rounds.ts";
@@ -88,8 +89,8 @@ export class Session implements FutureOwner {
   readonly credentials: Credentials;
   /** Whether payloads must be copied, because the cluster is in this program. */
   readonly sharesMemory: boolean;
-  /** Arguments with more bytes are warned about. */
-  readonly largeBytes: number;
+  /** Warns of arguments that are better scattered. */
+  readonly largeArguments: LargeArguments;
   /** Whether workers are asked for results, and given values, without the scheduler. */
   readonly isDirect: boolean;
   /** Configuration. */
@@ -124,7 +125,7 @@ export class Session implements FutureOwner {
     this.#parts = parts;
     this.id = client;
     this.platform = platform;
-    this.largeBytes = parts.largeBytes;
+    this.largeArguments = new LargeArguments(parts.largeBytes);
     this.isDirect = parts.isDirect;
     this.config = parts.config;
     this.pool = new ConnectionPool({ ...links, expect: "worker", scheduler: comm.peerAddress, platform });
@@ -189,16 +190,16 @@ export class Session implements FutureOwner {
     return [this.#link.comm, ...this.pool.openComms];
   }
 
-  get #isOpen(): boolean {
-    return this.#closing === undefined && this.#lost === undefined;
+  /** Whether it works, looks for its scheduler, or has ended; in Dask's words. */
+  get status(): "running" | "connecting" | "closed" {
+    if (this.#closing !== undefined || this.#lost !== undefined) return "closed";
+    return this.#return === undefined ? "running" : "connecting";
   }
 
   /** @throws {SchedulerClosed} If the session has ended. */
   checkOpen(): void {
     if (this.#lost !== undefined) throw this.#lost;
-    if (this.#closing !== undefined) {
-      throw new SchedulerClosed(this.schedulerAddress, "This client is closed");
-    }
+    if (this.#closing) throw new SchedulerClosed(this.schedulerAddress, "This client is closed");
   }
 
   /** Whether the scheduler is Dask's own. */
@@ -333,7 +334,8 @@ export class Session implements FutureOwner {
     const { listeners } = this.#performer;
     if (listeners.add(topic, listener)) this.say({ op: "subscribe-topic", topic });
     return () => {
-      if (listeners.remove(topic, listener) && this.#isOpen) this.say({ op: "unsubscribe-topic", topic });
+      const wasLast = listeners.remove(topic, listener);
+      if (wasLast && this.status !== "closed") this.say({ op: "unsubscribe-topic", topic });
     };
   }
 
@@ -394,11 +396,12 @@ export class Session implements FutureOwner {
     const { retrying } = this.#performer.handle([{ op: "retry", wants: states }]);
     if (retrying.length === 0) return;
     const running: Key[] = [];
-    const { retry: operation } = SCHEDULER_OPERATIONS;
     using deadline = this.deadline(options, "retry");
     try {
       const ask = async (keys: readonly Key[]) => {
-        running.push(...await this.ask(operation, { keys, client: this.id }, deadline, "retry"));
+        running.push(
+          ...await this.ask(SCHEDULER_OPERATIONS.retry, { keys, client: this.id }, deadline, "retry"),
+        );
       };
       await inParts(retrying.map((state) => state.key), ask);
     } finally {
@@ -506,9 +509,8 @@ export class Session implements FutureOwner {
   #onEnd(link: SchedulerLink, cause: unknown): void {
     link.abort();
     if (link !== this.#link || this.#return !== undefined) return;
-    if (this.#isOpen && this.#mayReturn(link, cause)) {
-      this.#return = this.#comeBack(link, cause);
-    } else this.#end(cause);
+    if (this.status === "running" && this.#mayReturn(link, cause)) this.#return = this.#comeBack(link, cause);
+    else this.#end(cause);
   }
 
   /** Whether another link can take the place of one that ended. */
@@ -550,7 +552,7 @@ export class Session implements FutureOwner {
 
   /** The scheduler is lost for good, unless this client closes. `failure`: why it was not found again. */
   #end(cause: unknown, failure?: unknown): void {
-    if (this.#isOpen) {
+    if (this.status !== "closed") {
       const reason = cause === undefined ? "it said goodbye" : messageOf(cause);
       const why = failure === undefined ? "" : `. ${messageOf(failure)}`;
       this.#lost = new SchedulerClosed(
