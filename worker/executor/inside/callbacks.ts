@@ -13,11 +13,8 @@ type Callback = (this: unknown, ...args: unknown[]) => unknown;
 // The thread's own timers go through this module, and tasks may replace what is global.
 const { apply, defineProperty } = Reflect;
 
-/** Global functions that call another one later. */
-const TIMERS = ["setTimeout", "setInterval", "setImmediate"] as const;
-
 /**
- * Replaces the global timers of this thread.
+ * Watches the callbacks of all timers of this thread.
  *
  * @param origin Returns whose code calls it.
  * @returns A function that returns whose callback threw `error`; undefined if that is not known.
@@ -41,20 +38,6 @@ export function noteThrowers<Who extends object>(
   };
   wrapNodeTimers(noting);
   keepContextOfTimeouts();
-  for (const name of TIMERS) {
-    const timer: unknown = Reflect.get(globalThis, name);
-    if (typeof timer !== "function") continue;
-    const noted = function (this: unknown, callback: unknown, ...rest: unknown[]): unknown {
-      return apply(timer, this, [noting(callback), ...rest]);
-    };
-    Object.defineProperties(noted, Object.getOwnPropertyDescriptors(timer)); // its name, and what `promisify` wants
-    defineProperty(globalThis, name, {
-      value: noted,
-      writable: true,
-      configurable: true,
-      enumerable: true,
-    });
-  }
   return (error) => {
     const found = last !== undefined && last.error === error ? last.who : origin();
     last = undefined;
@@ -63,8 +46,9 @@ export function noteThrowers<Who extends object>(
 }
 
 /**
- * Has `wrap` replace the callbacks of the timers of `node:timers`, which sockets and HTTP use, too. What that
- * module exports can't be replaced, but its timers keep their callback in a property.
+ * Has `wrap` replace the callbacks of the timers of `node:timers`. The global timers are these, and sockets
+ * and HTTP use them, too. What that module exports can't be replaced, but its timers keep their callback in a
+ * property.
  */
 function wrapNodeTimers(wrap: (callback: unknown) => unknown): void {
   const timer = setTimeout(() => {}, 1);

@@ -165,6 +165,13 @@ Deno.test("ThreadExecutor fails a task with what it throws outside of its promis
   await using harness = await Harness.start();
   const failing: Readonly<Record<string, AnyFunction>> = {
     timer: () => new Promise(() => setTimeout(() => JSON.parse("{"), 1)),
+    interval: () =>
+      new Promise(() => {
+        const timer: ReturnType<typeof setInterval> = setInterval(
+          () => JSON.parse(`{${clearInterval(timer)}`),
+          1,
+        );
+      }),
     immediate: () => new Promise(() => setImmediate(() => JSON.parse("{"))),
     microtask: () => new Promise(() => queueMicrotask(() => JSON.parse("{"))),
     "listener of a time-out": () =>
