@@ -4,7 +4,7 @@
  * @module
  */
 
-import { startAsProgram } from "../scheduler/scheduler.ts";
+import { startAlone } from "../scheduler/scheduler.ts";
 import {
   durationMs,
   type Flags,
@@ -89,7 +89,7 @@ export async function startScheduler(args: readonly string[]): Promise<RunningRo
   const { port, protocol, record, "idle-timeout": idleTimeout, "scheduler-file": schedulerFile } = flags.text;
   const contactAddress = flags.text["contact-address"];
   writePidFile(flags);
-  return await startAsProgram({
+  return await startAlone({
     ...host !== undefined && { host },
     ...port !== undefined && { port: wholeNumber("port", port, 0, 65535) },
     ...protocol !== undefined && { protocol: protocolFrom(protocol) },

@@ -132,7 +132,7 @@ export class Scheduler implements AsyncDisposable {
 showAs(Scheduler.prototype, ({ id, address }) => ({ id, address }));
 
 /** Same as {@linkcode Scheduler.start}, for a program that runs nothing else. */
-export async function startAsProgram(options: SchedulerOptions): Promise<SchedulerShell> {
+export async function startAlone(options: SchedulerOptions): Promise<SchedulerShell> {
   checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
-  return await SchedulerShell.start(options, { isWholeProgram: true });
+  return await SchedulerShell.start(options, { isAlone: true });
 }

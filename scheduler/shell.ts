@@ -81,7 +81,7 @@ const GOODBYE_MS = 2000;
 /** Surroundings of a shell, replaced in tests and simulations. */
 export interface SchedulerParts {
   /** Whether the scheduler is all that its program runs. Default: false. */
-  readonly isWholeProgram?: boolean;
+  readonly isAlone?: boolean;
   /** Time, ids and links. Default: the real ones. */
   readonly platform?: Platform;
   /** Creates the machine. */
@@ -235,7 +235,7 @@ export class SchedulerShell {
     });
     shell.#journal = journal;
     try {
-      const isAlone = parts.isWholeProgram === true && preloads.length === 0;
+      const isAlone = parts.isAlone === true && preloads.length === 0;
       const { address } = settings.place;
       const listener = shell.#listener = await shell.#server.listen(address, { ...links, isAlone });
       if (settings.contactAddress !== undefined) {
