@@ -156,6 +156,70 @@ Deno.test("remoteModule: a CommonJS module requires JSON, in the version of the 
   );
 });
 
+/** Makes modules whose `get` requires a file only when it is called. */
+async function makeRequiring(data: string) {
+  const folder = await makeModules("");
+  const write = (name: string, text: string) => Deno.writeTextFileSync(new URL(name, folder.url), text);
+  const exported = "export const get = () => load().version, nothing = () => 0;";
+  write("load.cjs", `module.exports = () => require("./${data}");`);
+  write("common.js", `import load from "./load.cjs";\n${exported}`);
+  write(
+    "created.js",
+    `import { createRequire } from "node:module";
+const require = createRequire(import.meta.url), load = () => require("./${data}");\n${exported}`,
+  );
+  const start = data.endsWith(".mjs") ? "export const " : "exports.";
+  return {
+    path: fileURLToPath(new URL(data, folder.url)),
+    write: (version: string) => write(data, `${start}version = "${version}";`),
+    job: (name = "common.js") =>
+      remoteModule<{ get(): string; nothing(): number }>(new URL(name, folder.url).href),
+    [Symbol.asyncDispose]: () => folder[Symbol.asyncDispose](),
+  };
+}
+
+Deno.test("remoteModule: a file that is required late is of the job that requires it", async (t) => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const run = (fn: () => unknown) => cluster.client.with({ pure: false }).submit(fn).result();
+  for (const name of ["common.js", "created.js"]) {
+    await t.step(`${name}: after a change was undone`, async () => {
+      await using files = await makeRequiring("data.cjs");
+      for (const version of ["a", "b", "a"]) {
+        files.write(version);
+        await run(files.job(name).nothing);
+      }
+      assertEquals(await run(files.job(name).get), "a");
+    });
+    await t.step(`${name}: after a later job was loaded`, async () => {
+      await using files = await makeRequiring("data.cjs");
+      const [a, b, c] = ["a", "b", "c"].map((version) => (files.write(version), files.job(name)));
+      assert(a !== undefined && b !== undefined && c !== undefined);
+      files.write("a");
+      assertEquals(await run(a.get), "a");
+      files.write("b");
+      await run(b.nothing);
+      files.write("c");
+      assertEquals([await run(c.get), await run(a.get)], ["c", "a"]);
+      await assertRejects(() => run(b.get), TaskError, "has another text here");
+    });
+  }
+  await t.step("a task without a version is not checked", async () => {
+    await using files = await makeRequiring("data.cjs");
+    files.write("a");
+    await run(files.job().nothing);
+    files.write("b");
+    const plain = async (path: string) => (await import("node:module")).createRequire(path)(path).version;
+    assertEquals(await cluster.client.submit(plain, files.path).result(), "b");
+  });
+  await t.step("a second version of an ES module is refused", async () => {
+    await using files = await makeRequiring("data.mjs");
+    files.write("a");
+    assertEquals(await run(files.job().get), "a");
+    files.write("b");
+    await assertRejects(() => run(files.job().get), TaskError, "restart the worker");
+  });
+});
+
 Deno.test("remoteModule: a native addon that is required is not taken for JavaScript", async () => {
   await using folder = await makeModules("");
   const url = new URL("addon.js", folder.url);

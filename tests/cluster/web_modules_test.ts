@@ -18,6 +18,13 @@ const ask = (url) => print(() => client.submit(remoteModule(url).version).result
 
 const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
 
+const packageOf = (name: string, version: string, text: string) => ({
+  name: `@web-modules/${name}`,
+  version,
+  exports: { ".": "./mod.ts" },
+  files: new Map([["mod.ts", new TextEncoder().encode(text)]]),
+});
+
 /**
  * Runs a program, and returns its lines.
  *
@@ -31,15 +38,17 @@ async function linesOf(
 ): Promise<string[]> {
   const folder = await Deno.makeTempDir({ prefix: "web-modules-" });
   await using _ = { [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
-  await using registry = await startRegistry(["1.0.0", "1.1.0", "1.2.0"].map((version) => ({
-    name: "@web-modules/lib",
-    version,
-    exports: { ".": "./mod.ts" },
-    files: new Map([["mod.ts", new TextEncoder().encode(`export const version = () => "${version}";`)]]),
-  })));
+  await using registry = await startRegistry([
+    ...["1.0.0", "1.1.0", "1.2.0"].map((v) => packageOf("lib", v, `export const version = () => "${v}";`)),
+    ...["web", "local"].flatMap((name) => [
+      packageOf(`${name}-reader`, "1.0.0", `export const seen = globalThis.${name}Setting;`),
+      packageOf(`${name}-unused`, "1.0.0", `globalThis.${name}Unused = "ran";`),
+    ]),
+  ]);
   await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, (request) => {
-    const headers = { "content-type": "text/javascript" };
-    return new Response(served[new URL(request.url).pathname], { headers });
+    const text = served[request.url.slice(new URL(request.url).origin.length)];
+    const headers = { "content-type": text?.startsWith("\0asm") ? "application/wasm" : "text/javascript" };
+    return new Response(text, { headers });
   });
   const site = `http://127.0.0.1:${server.addr.port}`;
   const texts = Object.entries({ ...served, ...locked });
@@ -100,5 +109,69 @@ await ask(site + "/early.js");`,
   assertMatch(
     lines[2] ?? "",
     /early\.js" imports "jsr:@web-modules\/lib@\^1".*lib@1\.0\.0.*restart the worker/,
+  );
+});
+
+Deno.test("remoteModule: a package runs when its import is reached, and not before", async () => {
+  const texts = (name: string) => ({
+    setup: `globalThis.${name}Setting = "set";`,
+    main: `import "./setup.js";
+import { seen } from "jsr:@web-modules/${name}-reader@^1";
+export const version = () => seen + " " + globalThis.${name}Unused;
+export const never = () => import("jsr:@web-modules/${name}-unused@^1");`,
+  });
+  const [web, local] = [texts("web"), texts("local")];
+  const names = ["web-reader", "web-unused", "local-reader", "local-unused"];
+  const lines = await linesOf(
+    `lock(${
+      JSON.stringify(Object.fromEntries(names.map((name) => [`jsr:@web-modules/${name}@1`, "1.0.0"])))
+    });
+await ask(site + "/main.js");
+Deno.writeTextFileSync(new URL("setup.js", import.meta.url), ${JSON.stringify(local.setup)});
+Deno.writeTextFileSync(new URL("local.js", import.meta.url), ${JSON.stringify(local.main)});
+await ask(import.meta.resolve("./local.js"));`,
+    { "/main.js": web.main, "/setup.js": web.setup },
+  );
+  assertEquals(lines, ["set undefined", "set undefined"]);
+});
+
+Deno.test("remoteModule: only WebAssembly by name and by content is exempt from the lock file", async () => {
+  const empty = "\0asm\x01\0\0\0";
+  const importing = (name: string) => `import "./${name}";\nexport const version = () => "ran";`;
+  const [real, ...others] = await linesOf(
+    `lock({});\nfor (const name of ["a", "b", "c"]) await ask(site + "/" + name + ".js");`,
+    {
+      "/a.js": importing("real.wasm?v=1"),
+      "/real.wasm?v=1": empty,
+      "/b.js": importing("script.wasm"),
+      "/script.wasm": "export {};",
+      "/c.js": importing("binary.js"),
+      "/binary.js": empty,
+    },
+    { "/real.wasm?v=1": "bytes that are no text", "/script.wasm": "other", "/binary.js": "other" },
+  );
+  assertEquals([real, others.length], ["ran", 2]);
+  for (const line of others) assertMatch(line, /has another text here than the deno\.lock/);
+});
+
+Deno.test("remoteModule: a module from the Web with another text fails only what imports it", async () => {
+  const changed = 'globalThis.changed = "ran"; export const version = () => "new";';
+  const lines = await linesOf(
+    `lock({});
+for (const name of ["unused", "used", "changed", "unused"]) await ask(site + "/" + name + ".js");
+await print(() => client.submit(() => String(globalThis.changed)).result());
+remote[site + "/changed.js"] = "${sha256(changed)}";
+lock({});
+await ask(site + "/used.js");`,
+    {
+      "/unused.js": 'export const version = () => "fine", never = () => import("./changed.js");',
+      "/used.js": 'export { version } from "./changed.js";',
+      "/changed.js": changed,
+    },
+    { "/changed.js": "export {};" },
+  );
+  assertEquals(
+    lines.map((line) => /changed\.js" has another text here/.test(line) ? "refused" : line),
+    ["fine", "refused", "refused", "fine", "undefined", "new"],
   );
 });

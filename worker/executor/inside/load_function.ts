@@ -25,7 +25,7 @@ import {
 import { noteInsertions, PREFIX } from "./positions.ts";
 import { ReadArguments } from "./read_arguments.ts";
 import { CHECKS, type CheckTexts, withChecks } from "./stop_checks.ts";
-import { importsCheck, isWebPins, prepareWebModules } from "./web_texts.ts";
+import { checkImport, importsCheck, isWebPins, prepareWebModules } from "./web_texts.ts";
 
 /** A function that tasks call. */
 export type TaskFunction = (...args: unknown[]) => unknown;
@@ -135,8 +135,16 @@ function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
   if (typeof url !== "string" || typeof name !== "string") {
     throw new FunctionLoadError(`Cannot load a function: "url" and "export" of its body must be texts`);
   }
-  const versions = isRecord(files) && isRecord(imports)
-    ? { files, imports, ...isRecord(texts) && { texts }, ...isWebPins(web) && { web } } as ModuleVersions
+  const hasVersions = isRecord(files) && isRecord(imports);
+  if (web !== undefined && !(hasVersions && isWebPins(web))) {
+    throw new FunctionLoadError(
+      `Cannot load "${name}" of "${url}": "web" of its body must have the maps "remote", "redirects" and ` +
+        `"specifiers" and the list "roots", and come with "files" and "imports"; client and worker should be of ` +
+        "one version",
+    );
+  }
+  const versions = hasVersions
+    ? { files, imports, ...isRecord(texts) && { texts }, ...web !== undefined && { web } } as ModuleVersions
     : undefined;
   const reads = new ReadArguments();
   let fn: TaskFunction | undefined;
@@ -174,10 +182,13 @@ async function importFunction(
   let check: Imported["check"];
   try {
     if (versions === undefined) checkPresent(url);
+    const web = versions?.web;
+    // First, as a module from the Web gets its packages when it is fetched, which `versionedUrl` may do.
+    if (web !== undefined) await prepareWebModules(web);
     const versioned = versions === undefined ? url : await versionedUrl(url, versions);
-    if (versions?.web !== undefined) {
-      await prepareWebModules(versions.web);
-      check = importsCheck(versioned, versions.web);
+    if (web !== undefined) {
+      checkImport(import.meta.url, versioned, web);
+      check = importsCheck(versioned, web);
     }
     exports = await importModule(versioned);
     await check?.();

@@ -36,6 +36,10 @@ Deno.test("loadFunction refuses damaged and unknown bodies", async (t) => {
     [[1], "its body is no map"],
     [{ kind: "pickle" }, `Cannot load a function of kind "pickle"`],
     [{ kind: "module", url: "data:," }, `"url" and "export" of its body must be texts`],
+    [
+      { kind: "module", url: "data:,", export: "f", files: {}, imports: {}, web: {} },
+      `"web" of its body must`,
+    ],
     [{ kind: "source", name: 1, source: "x" }, `"name" and "source" of its body must be texts`],
     [{ kind: "source", name: "f", source: "nope(" }, `Cannot load function "f": SyntaxError`],
     [{ kind: "source", name: "f", source: "missing" }, `Cannot load function "f": ReferenceError`],

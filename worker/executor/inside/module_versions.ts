@@ -7,11 +7,14 @@
 
 import { createHash } from "node:crypto";
 import * as modules from "node:module"; // Bun has no hooks, and loads this module though it runs no tasks
-import { fileURLToPath } from "node:url";
 import { messageOf } from "../../../internal/errors.ts";
 import { importModule } from "../../../internal/import_module.ts";
+import { fetchModule } from "./fetch_module.ts";
 import { noteResolved } from "./missing_import.ts";
-import { noteImport, pinnedName, type WebPins } from "./web_texts.ts";
+import { loadRequired } from "./require_formats.ts";
+import { requireByVersion, type VersionedFile } from "./require_versions.ts";
+import { pinnedName } from "./web_packages.ts";
+import { checkImport, noteImport, type WebPins } from "./web_texts.ts";
 import { isWasmFile, wasmModule } from "./wasm_module.ts";
 
 /** The local modules that a function needs; see `client/functions/module_graph.ts`. */
@@ -34,10 +37,9 @@ interface Known {
 
 /** Modules by their URL with the version. */
 const known = new Map<string, Known>();
-/** The last of them for each file, by its URL without the version. */
-const latest = new Map<string, Known>();
+/** Their URLs without it. */
+const versionedFiles = new Set<string>();
 let areHooksSet = false;
-const LOAD_ADDON = "process.dlopen(module, __filename)";
 const UNPREPARED = /^Loading unprepared module: (\S+), imported from: /;
 
 /**
@@ -50,14 +52,14 @@ export async function versionedUrl(url: string, versions: ModuleVersions): Promi
   if (!areHooksSet) setHooks(); // they also note which modules from the Web are imported
   // Hooks can't fetch packages, so they are here before.
   for (const target of Object.values(versions.imports)) {
-    if (!target.startsWith("file:")) await import(target);
+    if (target.startsWith("file:")) continue;
+    await fetchModule(target).catch((failure) => {
+      if (!/^https?:/.test(target)) throw failure; // one from the Web is refused when it is imported
+    });
   }
   for (const [file, [, content]] of Object.entries(versions.files)) {
-    const name = withVersion(file, versions);
-    if (!known.has(name)) forgetRequired(file);
-    const module = { url: file, content, versions };
-    known.set(name, module);
-    latest.set(file, module);
+    known.set(withVersion(file, versions), { url: file, content, versions });
+    versionedFiles.add(file);
   }
   return versioned;
 }
@@ -103,6 +105,7 @@ export function withoutVersions(text: string): string {
 
 function setHooks(): void {
   areHooksSet = true;
+  requireByVersion((url) => versionedFiles.has(url), requiredFile);
   modules.registerHooks({
     resolve: (name, context, next) => {
       const { parentURL = "" } = context;
@@ -110,13 +113,17 @@ function setHooks(): void {
       if (versions === undefined) {
         const found = next(pinnedName(parentURL, name), context);
         noteResolved(name, parentURL, found.url);
-        if (/^https?:/.test(parentURL)) noteImport(parentURL, name, found.url);
+        if (/^https?:/.test(parentURL)) {
+          checkImport(parentURL, found.url);
+          noteImport(parentURL, name, found.url);
+        }
         return found;
       }
       const wanted = Object.hasOwn(versions.imports, name) ? versions.imports[name] ?? name : name;
       const found = next(wanted, context);
       noteResolved(wanted, parentURL, found.url);
       const url = withVersion(found.url, versions);
+      checkImport(parentURL, url, versions.web);
       noteImport(parentURL, wanted, url);
       return { ...found, url };
     },
@@ -139,19 +146,11 @@ function setHooks(): void {
   });
 }
 
-/** Loads a file for `require`, which asks for it without its version. */
-function loadRequired(url: string, read: () => modules.LoadFnOutput): modules.LoadFnOutput {
-  const module = latest.get(url);
-  if (module !== undefined) checkContent(module);
-  // Once there are hooks, Deno takes all that is required for JavaScript, also in packages.
-  if (url.endsWith(".node")) return { format: "commonjs", source: LOAD_ADDON, shortCircuit: true };
-  return url.endsWith(".json") ? { ...read(), format: "json" } : read();
-}
-
-/** A CommonJS module is loaded once by the name of its file, whatever version is imported. */
-function forgetRequired(url: string): void {
-  const path = fileURLToPath(url);
-  delete modules.createRequire(path).cache[path];
+function requiredFile(url: string, asker: string): VersionedFile | undefined {
+  const versions = known.get(asker)?.versions;
+  const name = versions === undefined ? url : withVersion(url, versions);
+  const module = known.get(name);
+  return module && { name, check: () => checkContent(module) };
 }
 
 function checkContent({ url, content }: Known): void {

@@ -1,6 +1,6 @@
 /**
- * Checks that modules from the Web have the texts that the client's `deno.lock` has of them, and gives them
- * the packages that it has. The cache of a worker may be older or newer.
+ * Checks that modules from the Web have the texts that the client's `deno.lock` has of them. The cache of a
+ * worker may be older or newer.
  *
  * @module
  */
@@ -9,6 +9,7 @@ import { createHash } from "node:crypto";
 import { importModule } from "../../../internal/import_module.ts";
 import { lockedPackage } from "../../../internal/package_versions.ts";
 import { isRecord } from "../../../messages/common.ts";
+import { checkPackage, pinPackage } from "./web_packages.ts";
 
 /** What the client's lock file has; see `client/functions/web_modules.ts`. */
 export interface WebPins {
@@ -25,7 +26,8 @@ export interface WebPins {
 /** Whether a field of a function's body is what it should be. */
 export function isWebPins(value: unknown): value is WebPins {
   return isRecord(value) && isRecord(value["remote"]) && isRecord(value["redirects"]) &&
-    isRecord(value["specifiers"]) && Array.isArray(value["roots"]);
+    isRecord(value["specifiers"]) && Array.isArray(value["roots"]) &&
+    value["roots"].every((root) => typeof root === "string");
 }
 
 /** What looks like an import of a URL or a package. */
@@ -33,13 +35,12 @@ const IMPORT = /\b(?:from|import)\s*\(?\s*["'`]((?:\.{0,2}\/|https?:|npm:|jsr:)[
 /** Lines whose imports never happen: examples in comments, and types. */
 const NO_CODE = /^[ \t]*(?:\/\/.*|\* (?!as\b|\/).*|(?:im|ex)port type \{[^}]*\}\s*from)/gm;
 
-/** JSR looks for calls of `import.meta.resolve` with a name that it knows, and warns of others. */
-const here = import.meta;
-
 /** What is kept of the text of a module. */
 interface Text {
   /** Its SHA-256. */
   readonly content: string;
+  /** Whether it begins as WebAssembly does. */
+  readonly isBinary: boolean;
   /** URLs and packages that it may import. */
   readonly targets: readonly string[];
 }
@@ -49,8 +50,8 @@ const imported = new Map<string, Map<string, string>>();
 /** Number of changes of {@linkcode imported}. */
 let changes = 0;
 const texts = new Map<string, Text>();
-/** Packages with exact versions, by the URL of a module and the range that it names. */
-const packages = new Map<string, string>();
+/** By the URL of a module: the pins of the last job that can reach it. Hooks know of no jobs. */
+const lastPins = new Map<string, WebPins>();
 
 /** Notes that the module at `importer` imports `name`, which led to `found`. */
 export function noteImport(importer: string, name: string, found: string): void {
@@ -66,34 +67,43 @@ function targetOf(name: string, importer: string): string {
   return /^(?:npm|jsr):/.test(name) ? name : URL.parse(name, importer)?.href ?? name;
 }
 
-/** Returns what the module at `importer` gets for `name`: for a range, the version of the lock file. */
-export function pinnedName(importer: string, name: string): string {
-  return packages.get(`${importer} ${name}`) ?? name;
-}
-
 /**
- * Checks the texts of all modules that can be reached by the names in them, before any runs, and fetches
- * their packages. Hooks can do neither, as they can't wait, and learn of an `import()` only when it runs.
- *
- * @throws {Error} If one has another text here than the client's lock file says.
+ * Fetches the texts of all modules that can be reached by the names in them, and their packages, before any
+ * runs. Hooks can't, as they can't wait. Nothing is refused yet: a name in a text may never be imported.
  */
-export async function prepareWebModules({ remote, redirects, specifiers, roots }: WebPins): Promise<void> {
+export async function prepareWebModules(pins: WebPins): Promise<void> {
+  const { remote, redirects, specifiers, roots } = pins;
   const reached = new Set<string>();
   const visit = async (named: string): Promise<void> => {
     const at = redirects[named] ?? named;
-    if (reached.has(at) || !isPinned(at, remote)) return;
+    if (reached.has(at) || !Object.hasOwn(remote, at)) return;
     reached.add(at);
     // What can't be fetched may never be imported; if it is, that fails with the reason.
     const text = await textOf(at).catch(() => undefined);
-    if (text === undefined) return;
-    checkText(at, text, remote);
-    await Promise.all(text.targets.map(async (target) => {
+    if (text === undefined || !isAsLocked(at, text, remote)) return;
+    lastPins.set(at, pins);
+    await Promise.all(text.targets.map((target) => {
       const exact = lockedPackage(target, specifiers);
-      if (exact === undefined) return await visit(target);
-      await importModule(exact).then(() => packages.set(`${at} ${target}`, exact), () => {});
+      return exact === undefined ? visit(target) : pinPackage(at, target, exact);
     }));
   };
   await Promise.all(roots.map(visit));
+}
+
+/**
+ * Refuses an import of `url`, before that runs, if {@linkcode prepareWebModules} found another text.
+ *
+ * @param pins Those of the importer's job. Default: of the last job that can reach the importer.
+ */
+export function checkImport(
+  importer: string,
+  url: string,
+  pins: WebPins | undefined = lastPins.get(importer),
+): void {
+  if (pins === undefined) return;
+  const at = pins.redirects[url] ?? url;
+  const text = texts.get(at);
+  if (text !== undefined && Object.hasOwn(pins.remote, at)) checkText(at, text, pins.remote);
 }
 
 /**
@@ -112,9 +122,10 @@ export function importsCheck(url: string, pins: WebPins): () => Promise<void> | 
 async function checkImports(url: string, { remote, redirects, specifiers }: WebPins): Promise<void> {
   const reached = new Set([url]);
   for (const at of reached) {
-    if (isPinned(at, remote)) checkText(at, await textOf(at), remote);
+    const isPinned = Object.hasOwn(remote, at);
+    if (isPinned) checkText(at, await textOf(at), remote);
     for (const [named, found] of imported.get(at) ?? []) {
-      const exact = isPinned(at, remote) ? lockedPackage(named, specifiers) : undefined;
+      const exact = isPinned ? lockedPackage(named, specifiers) : undefined;
       if (exact !== undefined) await checkPackage(at, named, found, exact);
       const wanted = redirects[named] ?? (Object.hasOwn(remote, named) ? named : found);
       if (wanted !== found) {
@@ -128,26 +139,19 @@ async function checkImports(url: string, { remote, redirects, specifiers }: WebP
   }
 }
 
-/** Deno gives only texts, and the hash of a binary can't be found from one. */
-function isPinned(url: string, remote: WebPins["remote"]): boolean {
-  return Object.hasOwn(remote, url) && !url.endsWith(".wasm");
+/**
+ * Deno gives only texts, and the hash of a binary can't be found from one. Both name and text must say that
+ * it is WebAssembly: Deno goes by the content type, so a server can put either kind in the other's place.
+ */
+function isAsLocked(url: string, { content, isBinary }: Text, remote: WebPins["remote"]): boolean {
+  return content === remote[url] || (isBinary && new URL(url).pathname.endsWith(".wasm"));
 }
 
-function checkText(url: string, { content }: Text, remote: WebPins["remote"]): void {
-  if (content === remote[url]) return;
+function checkText(url: string, text: Text, remote: WebPins["remote"]): void {
+  if (isAsLocked(url, text, remote)) return;
   throw new Error(
     `"${url}" has another text here than the deno.lock of the client's program says: start the worker with ` +
       `"deno run --reload=${url}", or run "deno cache --reload" for the program; a version in the URL avoids this`,
-  );
-}
-
-/** A module from the Web is loaded once per thread, and keeps the packages that it got then. */
-async function checkPackage(importer: string, range: string, found: string, exact: string): Promise<void> {
-  await importModule(exact); // only then Deno knows its URL
-  if (here.resolve(exact) === found) return;
-  throw new Error(
-    `"${importer}" imports "${range}", which is "${found}" here, and "${exact}" in the deno.lock of the client's ` +
-      "program: restart the worker if an earlier job had another version, or write the exact one in that module",
   );
 }
 
@@ -159,7 +163,8 @@ async function textOf(url: string): Promise<Text> {
       text.replace(NO_CODE, "").matchAll(IMPORT),
       ([, name = ""]) => targetOf(name, url),
     );
-    texts.set(url, known = { content: createHash("sha256").update(text).digest("hex"), targets });
+    const content = createHash("sha256").update(text).digest("hex");
+    texts.set(url, known = { content, isBinary: text.startsWith("\0asm"), targets });
   }
   return known;
 }
