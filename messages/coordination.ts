@@ -166,8 +166,6 @@ function publication(message: RawMessage) {
     keys: keys as readonly (readonly Key[])[],
     data,
     override: message["override"] === true,
-    // Callers leave it out unless it is true: Dask's scheduler refuses fields that it does not know.
-    ...{ adds: message["adds"] === true } as { readonly adds?: boolean },
     ...flushed(message),
   };
 }

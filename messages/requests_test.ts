@@ -378,7 +378,6 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
       keys: kind(same([["x"]], [[]]), [ABSENT, 1]),
       data: kind(same([{ a: 1 }]), [ABSENT, 1]),
       override: flag(false),
-      adds: flag(false),
       uid: TOKEN,
       client: NAME,
     },

@@ -44,8 +44,8 @@ export const REQUEST_VALUES = 250_000;
  */
 export class MessageTooLarge extends DistributedError {
   /** Made before a message is sent. */
-  constructor(message: string) {
-    super("MESSAGE_TOO_LARGE", message);
+  constructor(message: string, options?: ErrorOptions) {
+    super("MESSAGE_TOO_LARGE", message, options);
   }
 }
 

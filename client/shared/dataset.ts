@@ -7,16 +7,17 @@
 import { DistributedError } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../../internal/options.ts";
+import { TextMap } from "../../internal/text_map.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import type { Key } from "../../messages/common.ts";
 import { keyFromWire } from "../../messages/keys.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
+import { MessageTooLarge } from "../../protocol/message_limits.ts";
 import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
 import { pythonKey } from "../../protocol/python_values.ts";
 import { Serialized } from "../../protocol/serialized.ts";
 import { deserializeValue, pickledPayload } from "../../protocol/values.ts";
-import { inParts } from "../../rpc/in_parts.ts";
-import { type Future, keyOfFuture } from "../futures/future.ts";
+import type { Future } from "../futures/future.ts";
 import { replaceFutures } from "../submit/structure.ts";
 import { said, type SharedHost, sharedKey } from "./host.ts";
 
@@ -63,25 +64,36 @@ export class Dataset<T> {
    *
    * @throws {RpcError} If there is a dataset of this name, and `override` is not set.
    * @throws {SerializationError} If Python has no equivalent of a part; the message has its path.
+   * @throws {MessageTooLarge} If it does not fit into one request, which holds just under 250,000 different
+   * Futures. Nothing has changed then.
    */
   async publish(value: T, options: PublishOptions = {}): Promise<void> {
     checkOptions("Dataset.publish", options, PUBLISH_OPTIONS);
-    const futures: Future<unknown>[] = []; // not their keys: they must live until the last part is sent
+    const futures = new TextMap<Key, Future<unknown>>(); // they must live until the scheduler holds them
     const described = replaceFutures(value, (future) => {
-      futures.push(future);
-      return new PyObject(FUTURE, [pythonKey(sharedKey(this.#host, future))]);
+      const key = sharedKey(this.#host, future);
+      futures.set(key, future);
+      return new PyObject(FUTURE, [pythonKey(key)]);
     });
-    const data = pickledPayload(described);
-    const request = { names: [this.name as Key], override: options.override ?? false, ...said(this.#host) };
+    // One request, so that others see the whole dataset or nothing of it.
+    const request = {
+      names: [this.name as Key],
+      keys: [[...futures.keys()]],
+      data: [pickledPayload(described)],
+      override: options.override ?? false,
+      ...said(this.#host),
+    };
     const what = `dataset "${this.name}"`;
-    using deadline = this.#host.deadline(options, what);
-    let isPublished = false;
-    await inParts(futures, async (some) => {
-      const keys = [some.map(keyOfFuture)];
-      const part = isPublished ? { keys, data: [null], adds: true } : { keys, data: [data] };
-      await this.#host.ask(SCHEDULER_OPERATIONS.publish_put, { ...request, ...part }, deadline, what);
-      isPublished = true;
-    });
+    try {
+      await this.#host.ask(SCHEDULER_OPERATIONS.publish_put, request, options, what);
+    } catch (error) {
+      if (!(error instanceof MessageTooLarge)) throw error;
+      throw new MessageTooLarge(
+        `Cannot publish ${what} with ${futures.size} Futures in one request: cut it into several datasets. ` +
+          error.message,
+        { cause: error },
+      );
+    }
   }
 
   /**

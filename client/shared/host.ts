@@ -6,7 +6,7 @@
 
 import type { Platform } from "../../comm/platform.ts";
 import type { Config } from "../../config/config.ts";
-import { type Deadline, type DeadlineOptions, timeoutMs } from "../../internal/deadline.ts";
+import { type DeadlineOptions, timeoutMs } from "../../internal/deadline.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import type { CoordinationMessage, TopicEvent } from "../../messages/coordination.ts";
@@ -40,8 +40,6 @@ export interface SharedHost {
     options: DeadlineOptions | undefined,
     what: string,
   ): Promise<Reply>;
-  /** Begins a wait of several requests; `what` names it in errors. */
-  deadline(options: DeadlineOptions | undefined, what: string): Deadline;
   /** Sends a message on the client's stream, after all that was said before. */
   say(message: CoordinationMessage): void;
   /** Registers a Future of a key that is on the cluster. */

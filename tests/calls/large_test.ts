@@ -130,21 +130,24 @@ Deno.test("every call that takes many Futures takes more than fit into a message
   });
 });
 
-Deno.test("a dataset keeps more Futures than fit into a request", async () => {
+Deno.test("Dataset.publish refuses what does not fit into a request, and changes nothing", async () => {
+  await using cluster = await startSmall({ messageBytes: 65_536 });
+  const { client, kept } = cluster;
+  const long = client.with({ key: "k".repeat(500) }); // so that few tasks are enough
+  const futures = long.map(inc, Array.from({ length: 80 }, (_, i) => i)); // their data alone would fit
+  const dataset = client.dataset<Future<number>[]>("many");
+  await dataset.publish([kept]);
+  const error = await assertRejects(() => dataset.publish(futures, { override: true }), MessageTooLarge);
+  assertMatch(error.message, /dataset "many" with 80 Futures.* several datasets.* \d+ bytes.* takes 65536/);
+  assertEquals(await client.gather(await dataset.get()), [42]);
+});
+
+Deno.test("Dataset.get reads a dataset that has one Future more often than a message has values", async () => {
   await using cluster = await startSmall({ messageValues: 100_000 });
   const { client, kept } = cluster;
-  const last = client.submit(inc, 1);
-  const dataset = client.dataset("many");
-  await dataset.publish([...Array<Future<number>>(100_000).fill(kept), last]);
-  await wait([last]);
-  for (const future of [kept, last]) future.release();
-  const states = async () => {
-    await client.submit(inc, 2).cancel(); // the scheduler has heard all before it
-    return await Promise.all([kept, last].map(async ({ key }) => (await client.explain(key)).state));
-  };
-  assertEquals(await states(), ["memory", "memory"]);
-  await dataset.unpublish();
-  assertEquals(await states(), [null, null]);
+  const dataset = client.dataset<Future<number>[]>("many");
+  await dataset.publish(Array<Future<number>>(100_001).fill(kept));
+  assertEquals((await dataset.get()).length, 100_001);
 });
 
 Deno.test("a task that is too large for any message fails alone, with its size, the limit and the cure", async () => {

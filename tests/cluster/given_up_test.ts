@@ -26,7 +26,6 @@ async function impatient(op: string) {
       if (operation.op === op) throw new DOMException("Given up just now", "AbortError");
       return reply;
     },
-    deadline: (options, what) => session.deadline(options, what),
     say: (message) => session.say(message),
     desire: (key) => session.desire(key),
     future: (state) => session.future(state),

@@ -40,15 +40,11 @@ export class Datasets implements Extension {
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
-    publish_put: (m, { names, keys, data, override, adds, client, uid }, ask) =>
+    publish_put: (m, { names, keys, data, override, client, uid }, ask) =>
       this.#after(m, uid, {
         client,
         ask,
         go: () => {
-          if (adds === true) {
-            for (const [i, name] of names.entries()) this.#add(m, name, keys[i] ?? []);
-            return null;
-          }
           for (const name of names) {
             if (this.#byName.has(name) && !override) {
               throw new RequestError("KeyError", `Dataset ${shown(name)} already exists`);
@@ -132,13 +128,5 @@ export class Datasets implements Extension {
     hold(m, "published", name, dataset.keys);
     const staying = new TextSet(dataset.keys);
     letGo(m, "published", name, old?.keys.filter((key) => !staying.has(key)) ?? []);
-  }
-
-  /** Adds keys that did not fit into the request that published a dataset, unless that is gone again. */
-  #add(m: SchedulerMachine, name: Key, keys: readonly Key[]): void {
-    const dataset = this.#byName.get(name);
-    if (dataset === undefined) return;
-    this.#byName.set(name, { ...dataset, keys: dataset.keys.concat(keys) });
-    hold(m, "published", name, keys);
   }
 }
