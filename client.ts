@@ -27,7 +27,7 @@ export {
   TaskTimeoutError,
   ThreadEndedError,
 } from "./client/futures/cluster_errors.ts";
-export { CancelledError, SchedulerClosed, TaskError } from "./client/futures/errors.ts";
+export { CancelledError, type RemoteTask, SchedulerClosed, TaskError } from "./client/futures/errors.ts";
 export { RunError } from "./client/run.ts";
 export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/errors.ts";
 export { ConfigError } from "./config/errors.ts";

@@ -61,16 +61,16 @@ export interface RemoteTask {
 export class TaskError extends DistributedError {
   /** Which task raised the error, where, and how that led to the one that was asked for. */
   declare readonly remoteTask: RemoteTask;
-  /** Same as `remoteTask.key`, unless the error in the task has a `key` of its own. */
-  readonly key: Key;
+  /** Same as `remoteTask.key`, unless the error in the task has a `key` of its own, of any type. */
+  readonly key: unknown;
   /** Class of the remote error, such as `"RangeError"` or Python's `"ValueError"`. */
   readonly remoteName: string;
   /** Same as `remoteTask.path`, unless the error has a `path` of its own, as those of `node:fs` do. */
-  declare readonly path: readonly Key[];
+  declare readonly path: unknown;
   /** Same as `remoteTask.worker`, unless the error has a `worker` of its own. */
-  declare readonly worker?: Address;
+  declare readonly worker?: unknown;
   /** Same as `remoteTask.attempt`, unless the error has an `attempt` of its own. */
-  declare readonly attempt?: number;
+  declare readonly attempt?: unknown;
   /** The own fields of the error in the task, and no others. */
   declare readonly remoteFields: Readonly<Record<string, unknown>>;
 
@@ -78,7 +78,7 @@ export class TaskError extends DistributedError {
   constructor(key: Key, remoteName: string, message: string, options?: ErrorOptions) {
     super("TASK_ERROR", message, options);
     this.message = message; // exactly what the task said
-    this.key = keyText(key) as Key;
+    this.key = keyText(key);
     this.remoteName = remoteName;
   }
 

@@ -54,10 +54,21 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
   });
 }
 
-/** Returns the fields that an error had at first: one that a task throws again has those of its task, too. */
+/** Returns an error's own fields: one that a task throws again also has those that `taskError` added. */
 function ownFields({ fields = {} }: RemoteErrorInfo): Readonly<Record<string, unknown>> {
-  const first = fields["remoteFields"];
-  return isRecord(first) ? first : fields;
+  const { remoteTask: task, remoteFields: first, remoteName: _, ...rest } = fields;
+  if (!isRecord(task) || !isRecord(first)) return fields;
+  const { key, path, worker, attempt } = task;
+  const added = new Map(Object.entries({ code: "TASK_ERROR", key, path, worker, attempt }));
+  const isAdded = (name: string, value: unknown): boolean =>
+    added.has(name) && first[name] === undefined && isSame(value, added.get(name));
+  return Object.fromEntries(Object.entries(rest).filter(([name, value]) => !isAdded(name, value)));
+}
+
+/** Compares plain values, and lists of them. */
+function isSame(left: unknown, right: unknown): boolean {
+  if (!Array.isArray(left) || !Array.isArray(right)) return left === right;
+  return left.length === right.length && left.every((item, i) => item === right[i]);
 }
 
 function causeOf({ cause }: RemoteErrorInfo): ErrorOptions | undefined {

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertInstanceOf } from "@std/assert";
+import type { RemoteTask } from "../../client.ts";
 import * as api from "../../mod.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import { ActorLost, KilledWorker as LastWorkerDied, NoWorkerError } from "../../scheduler/state/errors.ts";
@@ -132,8 +133,32 @@ Deno.test("taskError does not take what it added to an error that is thrown agai
   assertInstanceOf(outer.worker, Error);
 });
 
+Deno.test("taskError keeps the fields that a task sets on an error before it throws it again", () => {
+  const blame = { path: ["inner" as Key, "asked" as Key], worker: ADDRESS, attempt: 2 };
+  const again = (fields: object) => {
+    const inner = taskError("asked" as Key, errorInfo(Object.assign(new Error("m"), { first: 0 })), blame);
+    return taskError(KEY, decodeError(encodeError(Object.assign(inner, fields)))) as api.TaskError;
+  };
+  assertEquals(again({}).remoteFields, { first: 0 });
+  for (const path of ["/mine", ["inner"], ["inner", "other"]]) {
+    const fields = { path, attempt: 7, code: "MINE", first: 1, extra: 1 };
+    const error = again(fields);
+    assertEquals(error.remoteFields, fields);
+    assertEquals<unknown>([error.key, error.path, error.worker, error.attempt], [KEY, path, undefined, 7]);
+  }
+});
+
+Deno.test("TaskError promises no type for the fields that an error can have of its own", () => {
+  const own = { key: 1, path: "/file", worker: 2, attempt: "last" };
+  const error = taskError(KEY, errorInfo(Object.assign(new Error("m"), own))) as api.TaskError;
+  const { key, path, worker, attempt } = error;
+  assertEquals<Pick<api.TaskError, keyof RemoteTask>>({ key, path, worker, attempt }, own);
+  const task: RemoteTask = { key: KEY, path: [KEY] };
+  assertEquals(error.remoteTask, task);
+});
+
 Deno.test("taskError shows the key in an error of the scheduler as Python does", () => {
   const key = canonicalKey(["x", 0]) as Key;
   const error = taskError(key, errorInfo(new ActorLost(key))) as api.TaskError;
-  assertEquals<string[]>([error.key, error.remoteTask.key], ["('x', 0)", "('x', 0)"]);
+  assertEquals<unknown>([error.key, error.remoteTask.key], ["('x', 0)", "('x', 0)"]);
 });

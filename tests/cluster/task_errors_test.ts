@@ -89,8 +89,9 @@ Deno.test("A task's error names the task that raised it, its worker, and the way
   const last = client.submit((x: unknown, y: number) => [x, y], middle, 1);
   const error = await last.exception();
   assert(error instanceof TaskError && error instanceof SyntaxError);
+  assertEquals(error.remoteTask.path, [root.key, middle.key, last.key]);
   assertEquals([error.key, error.path], [root.key, [root.key, middle.key, last.key]]);
-  assertEquals([error.worker, error.attempt], [Object.keys(await client.nthreads())[0] as never, 3]);
+  assertEquals([error.worker, error.attempt], [Object.keys(await client.nthreads())[0], 3]);
 });
 
 Deno.test("A task's error keeps its own key, path, worker and attempt; remoteTask has those of the task", async () => {
