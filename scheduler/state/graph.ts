@@ -12,10 +12,9 @@ import { TextMap } from "../../internal/text_map.ts";
 import type { GraphAnnotations, TaskRow, UpdateGraph } from "../../messages/client_scheduler.ts";
 import { EMPTY, type FunctionHash, type Key } from "../../messages/common.ts";
 import type { RunSpec } from "../../messages/run_spec.ts";
-import { keyText } from "../../protocol/keys.ts";
 import { Pickled } from "../../protocol/serialized.ts";
 import type { ClientState } from "./client_state.ts";
-import { tellIgnoredOptions } from "./ignored_options.ts";
+import { tellIgnoredOptions, tellRedefined } from "./known_tasks.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { GraphRow, orderRows } from "./order.ts";
 import { joinSpans } from "./spans.ts";
@@ -24,8 +23,6 @@ import { NO_DETAILS, TaskDetails } from "./task_details.ts";
 import { State, type TaskState, withDependents } from "./task_state.ts";
 import type { Place } from "./turns.ts";
 
-/** Maximum number of functions of a client whose tasks are told to be known differently. */
-const WARNINGS_MAX = 100;
 /** Maximum number of worker names in the annotations that are sent with a task. */
 const NAMES_SENT = 100;
 
@@ -120,35 +117,6 @@ function collectRows(m: SchedulerMachine, message: UpdateGraph, known: TaskState
     }
   }
   return rows;
-}
-
-/** Tells of tasks that are known with another function or other arguments, once per client and function. */
-function tellRedefined(
-  m: SchedulerMachine,
-  cs: ClientState,
-  { groups }: UpdateGraph,
-  known: readonly TaskState[],
-): void {
-  if (known.length === 0) return;
-  for (const { function: hash, tasks } of groups) {
-    for (const row of tasks) {
-      const [key] = row;
-      const ts = m.tasks.get(key);
-      if (ts === undefined || ts.isDefinedAs(hash, row)) continue;
-      if (cs.redefined.size === WARNINGS_MAX) return;
-      if (cs.redefined.has(hash)) break;
-      cs.redefined.add(hash);
-      m.tell({ event: "task-redefined", client: cs.id, key });
-      if (!cs.wantsWhat.has(ts)) warnOfOther(m, cs, key); // else it knows that itself
-      return;
-    }
-  }
-}
-
-function warnOfOther(m: SchedulerMachine, cs: ClientState, key: Key): void {
-  const text = `Task "${keyText(key)}" is known with another function or other arguments, which count as ` +
-    `long as somebody needs that task: use another key`;
-  m.outbox.tellClient(cs, { op: "event", topic: "warn", event: [m.now, text] });
 }
 
 /** Links rows to the rows that they refer to. Returns whether rows have to be ordered or refused. */

@@ -120,6 +120,22 @@ Deno.test("SchedulerState tells a client once whose restrictions have no effect,
   assertEquals(told({ workers: [], resources: {}, allow_other_workers: true }, {}), []);
 });
 
+Deno.test("SchedulerState tells a client whose retries have no effect on a task that has not ended", () => {
+  const told = (first: GraphAnnotations, second: GraphAnnotations, isFinished = false) => {
+    const fixture = new SchedulerFixture();
+    fixture.addWorker(A);
+    fixture.client(ALICE, updateGraph([["x"]], first));
+    if (isFinished) fixture.finish("x");
+    return fixture.client(BOB, updateGraph([["x"]], second)).filter((line) => line.includes(" event "));
+  };
+  for (const first of [{}, { retries: 1 }]) {
+    assertMatch(told(first, { retries: 5 }).join(), /^bob event Task "x" is known with other retries, /);
+  }
+  assertEquals(told({ retries: 5 }, { retries: 5 }), []);
+  assertEquals(told({ retries: 5 }, {}), []);
+  assertEquals(told({}, { retries: 5 }, true), []);
+});
+
 Deno.test("SchedulerState does not tell of restrictions to a client that has none, if the result is there", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);

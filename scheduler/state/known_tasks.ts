@@ -1,22 +1,49 @@
 /**
- * Tells a client of options that have no effect, because their task is known with others. A client compares
- * the tasks of which it holds Futures itself (`client/submit/known_tasks.ts`); only the scheduler knows the
- * rest. Dask says nothing.
+ * Tells a client that its function, arguments or options have no effect, because their task is known with
+ * others. A client compares the tasks of which it holds Futures itself (`client/submit/known_tasks.ts`); only
+ * the scheduler knows the rest. Dask says nothing of options.
  *
  * @module
  */
 
-import type { GraphAnnotations } from "../../messages/client_scheduler.ts";
+import type { GraphAnnotations, UpdateGraph } from "../../messages/client_scheduler.ts";
+import type { Key } from "../../messages/common.ts";
 import { keyText } from "../../protocol/keys.ts";
 import type { ClientState } from "./client_state.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { State, type TaskState } from "./task_state.ts";
 
-/** Maximum number of functions of which a client is told. */
+/** Maximum number of functions of which a client is told: for definitions, and again for options. */
 const WARNINGS_MAX = 100;
+
+const REDEFINED = "is known with another function or other arguments, which count as long as somebody " +
+  "needs that task: use another key";
 
 type Workers = readonly string[] | null | undefined;
 type Resources = Readonly<Record<string, number>> | null | undefined;
+
+/** Tells of tasks that are known with another function or other arguments, once per client and function. */
+export function tellRedefined(
+  m: SchedulerMachine,
+  cs: ClientState,
+  { groups }: UpdateGraph,
+  known: readonly TaskState[],
+): void {
+  if (known.length === 0) return;
+  for (const { function: hash, tasks } of groups) {
+    for (const row of tasks) {
+      const [key] = row;
+      const ts = m.tasks.get(key);
+      if (ts === undefined || ts.isDefinedAs(hash, row)) continue;
+      if (cs.redefined.size === WARNINGS_MAX) return;
+      if (cs.redefined.has(hash)) break;
+      cs.redefined.add(hash);
+      m.tell({ event: "task-redefined", client: cs.id, key });
+      if (!cs.wantsWhat.has(ts)) warn(m, cs, key, REDEFINED); // else it knows that itself
+      return;
+    }
+  }
+}
 
 /** Compares the known tasks of a graph with its options. Tells once per client and function. */
 export function tellIgnoredOptions(
@@ -32,19 +59,24 @@ export function tellIgnoredOptions(
     const text = ignored(ts, asked, place);
     if (text === undefined) continue;
     cs.overruled.add(ts.group.function);
-    const event = [m.now, `Task "${keyText(ts.key)}" ${text}`] as const;
-    m.outbox.tellClient(cs, { op: "event", topic: "warn", event });
+    warn(m, cs, ts.key, text);
   }
 }
 
+function warn(m: SchedulerMachine, cs: ClientState, key: Key, text: string): void {
+  m.outbox.tellClient(cs, { op: "event", topic: "warn", event: [m.now, `Task "${keyText(key)}" ${text}`] });
+}
+
 function ignored(ts: TaskState, { retries = 0 }: GraphAnnotations, place: AskedPlace): string | undefined {
-  if (ts.state === State.ERRED && retries > 0 && retries !== ts.annotations["retries"]) {
+  const hasOtherRetries = retries > 0 && retries !== ts.annotations["retries"] && ts.state !== State.MEMORY;
+  if (hasOtherRetries && ts.state === State.ERRED) {
     return "has failed before, and other retries don't change that: run it again by retry(), or use " +
       "client.with({ pure: false }) for a task of its own";
   }
-  if (place.fits(ts)) return undefined;
-  return "is known with other workers or resources, which count as long as somebody needs that task: use " +
-    "another key, or client.with({ pure: false }), for a task of its own";
+  const fits = place.fits(ts);
+  if (fits && !hasOtherRetries) return undefined;
+  return `is known with other ${fits ? "retries" : "workers or resources"}, which count as long as ` +
+    "somebody needs that task: use another key, or client.with({ pure: false }), for a task of its own";
 }
 
 /** Where the tasks of a graph are to run. */
