@@ -49,7 +49,7 @@ export abstract class Cluster implements AsyncDisposable {
 
   static {
     showAs(this.prototype, (cluster) => ({
-      status: cluster.#closing === undefined ? "running" : "closed",
+      status: cluster.#closing === undefined && cluster.#roles.isOpen ? "running" : "closed",
       scheduler: cluster.schedulerAddress,
       workers: cluster.workers.size,
     }));

@@ -12,6 +12,7 @@
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { encodePickle } from "./pickle_encode.ts";
 import { joinFrames } from "./payload.ts";
+import { PYTHON_CLASS } from "./python_error_classes.ts";
 import { tracebackIn } from "./python_traceback.ts";
 import { pythonNameOf } from "./python_values.ts";
 import { Pickled, SerializationError, Serialized } from "./serialized.ts";
@@ -67,30 +68,10 @@ const FIELD_BYTES_TOTAL = 400_000;
 const ERRORS_MAX = 20;
 const FIELDS_MAX = 50;
 const FIELD_BYTES_MAX = 100_000;
+/** Characters that remain of a text in a field that is too large. */
+const FIELD_TEXT = 500;
 /** Properties that are told apart from the fields, or that can't be one. */
 const NO_FIELDS = new Set(["name", "message", "stack", "cause", "errors", "__proto__"]);
-
-/** Dask's class for a link that ended. Programs catch it, or Python's `OSError`, of which it is one. */
-const COMM_CLOSED = new PyGlobal("distributed.comm.core", "CommClosedError");
-
-/** Python's class for each JavaScript class; others become `RuntimeError`. */
-const PYTHON_CLASS: Readonly<Record<string, string | PyGlobal>> = {
-  CommAuthError: COMM_CLOSED,
-  CommClosed: COMM_CLOSED,
-  CommTimeoutError: "TimeoutError",
-  KeyError: "KeyError",
-  MemoryError: "MemoryError",
-  NotImplementedError: "NotImplementedError",
-  OSError: "OSError",
-  PermissionError: "PermissionError",
-  RangeError: "ValueError",
-  ReferenceError: "NameError",
-  SyntaxError: "SyntaxError",
-  TaskTimeoutError: "TimeoutError",
-  TimeoutError: "TimeoutError",
-  TypeError: "TypeError",
-  ValueError: "ValueError",
-};
 
 /**
  * Sets how many characters of an error's message this thread sends and reads. Stacks can have twice as many.
@@ -126,6 +107,7 @@ class Describer {
   /** Characters of messages and stacks; they may take three bytes each. */
   #text = Math.max(pickleMax / 8, messageMax + stackMax + 2 * CUT_TEXT);
   #bytes = FIELD_BYTES_TOTAL;
+  #shortFields = FIELDS_MAX;
 
   /** @param cleaned Returns the part of a stack that is told. */
   constructor(cleaned: (stack: string) => string) {
@@ -194,8 +176,9 @@ class Describer {
   }
 
   /**
-   * Returns the fields that a program gave an error, except those that can't be sent. Those that a class of
-   * the platform has, such as the `code` of `DOMException`, count as well.
+   * Returns the fields that a program gave an error, except those that can't be sent; one that is too
+   * large becomes a text that says so. Those that a class of the platform has, such as the `code` of
+   * `DOMException`, count as well.
    */
   #fields(error: object, depth: number): Pick<RemoteErrorInfo, "fields" | "errorFields"> {
     const fields: Record<string, unknown> = {};
@@ -218,6 +201,12 @@ class Describer {
         if (bytes + size <= most) {
           fields[name] = value;
           bytes += size;
+        } else if (size < Infinity && this.#shortFields-- > 0) {
+          const short = typeof value === "string"
+            ? this.#cut(value, FIELD_TEXT)
+            : `(${size} bytes are left out)`;
+          fields[name] = short;
+          bytes += short.length;
         }
       }
     } catch {

@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { decodeMessage, encodeMessage } from "./message.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { encodePickle } from "./pickle_encode.ts";
@@ -129,7 +129,12 @@ Deno.test("encodeError writes no more than decodeError reads, whatever is inside
   const large = () => Object.assign(new Error("é".repeat(20_000)), { body: new Uint8Array(90_000) });
   const { errors = [] } = decodeError(encodeError(new AggregateError(Array.from({ length: 20 }, large))));
   assertEquals(errors.length, 20);
-  assertEquals(errors.filter(({ fields }) => fields !== undefined).length, 4);
+  assertEquals(errors.filter(({ fields }) => fields?.["body"] instanceof Uint8Array).length, 4);
+  const text = "€".repeat(40_000);
+  const fields = Object.fromEntries(Array.from({ length: 50 }, (_, i) => [`field${i}`, text]));
+  const wordy = Array.from({ length: 20 }, () => Object.assign(new Error("m"), fields));
+  const sent = decodeError(encodeError(new AggregateError([...wordy, new AggregateError(wordy)].reverse())));
+  assertEquals(sent.errors?.length, 20);
 });
 
 Deno.test("encodeError takes whatever may be thrown", () => {
@@ -230,7 +235,10 @@ Deno.test("errorInfo keeps some fields and some errors of many", () => {
   const names = Array.from({ length: 60 }, (_, i) => `field${i}`);
   assertEquals(fieldsOf(Object.fromEntries(names.map((name) => [name, 1]))), names.slice(0, 50));
   const half = new Uint8Array(60_000);
-  assertEquals(fieldsOf({ a: half, b: half.slice(), c: 1 }), ["a", "c"]);
+  const large = { a: half, b: half.slice(), c: 1, text: "x".repeat(100_000), fn: () => {} };
+  const { a, b, ...rest } = errorInfo(Object.assign(new Error("m"), large)).fields ?? {};
+  assertEquals([a, rest], [half, { c: 1, text: `${"x".repeat(500)}… (99500 characters more)` }]);
+  assertMatch(String(b), /^\(600\d\d bytes are left out\)$/);
   assertEquals(fieldsOf({ name: "E", cause: 1, stack: "s", errors: [], message: "m", own: 1 }), ["own"]);
   assertEquals(errorInfo(JSON.parse('{"message": "m", "__proto__": 1}')), { name: "Error", message: "m" });
   const { errors = [] } = errorInfo(new AggregateError(names));

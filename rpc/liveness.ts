@@ -193,7 +193,8 @@ export class LivenessMonitor {
     const { reached } = watched;
     if (reached === Reached.process && this.#isRegular(watched.link)) {
       // After an outage TCP is silent for as long again as it lasted, at the most.
-      if (watched.steps < 2 * watched.answeredAt + BEAT_STEPS) return;
+      const wasOutage = watched.answeredAt > ASK_AFTER;
+      if (wasOutage && watched.steps < 2 * watched.answeredAt + BEAT_STEPS) return;
       return this.#giveUp(watched, ", though it answers on new links", false);
     }
     watched.endRound();

@@ -238,7 +238,7 @@ Deno.test("LivenessMonitor takes a link for dead if its peer answers on a new on
   fixture.watch(new FakeComm(undefined)); // Python gives none
   await fixture.pass(50);
   assertEquals(fixture.gone, [
-    `No sign of life from "${PEER}" for 10 s, though it answers on new links (distributed.comm.timeouts.tcp)`,
+    `No sign of life from "${PEER}" for 9 s, though it answers on new links (distributed.comm.timeouts.tcp)`,
   ]);
 });
 
@@ -250,7 +250,21 @@ Deno.test("LivenessMonitor gives a peer that has just become free the time for a
   fixture.watch(new FakeComm(OTHER_LOOP));
   await fixture.pass(8);
   free.resolve();
-  await fixture.pass(10);
+  await fixture.pass(9);
+  assertEquals(fixture.gone, []);
+  await fixture.pass(1);
+  assertEquals(fixture.gone.length, 1);
+});
+
+Deno.test("LivenessMonitor gives a link as long again as an outage lasted", async () => {
+  const fixture = new Fixture();
+  fixture.reach = "process";
+  const back = Promise.withResolvers<void>();
+  fixture.answer = back.promise;
+  fixture.watch(new FakeComm(OTHER_LOOP));
+  await fixture.pass(5);
+  back.resolve(); // heard of after the next step
+  await fixture.pass(8);
   assertEquals(fixture.gone, []);
   await fixture.pass(1);
   assertEquals(fixture.gone.length, 1);

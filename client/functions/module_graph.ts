@@ -16,6 +16,7 @@ import { runtime } from "../../internal/runtime.ts";
 import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/node.ts";
 import { adviceFor, exactPackage } from "./exact_packages.ts";
 import { readBytes, readText, textFrom, type Unread } from "./local_text.ts";
+import { guessRequired, requiredIn } from "./required_names.ts";
 import { isFromWeb, type WebPins, webPins } from "./web_modules.ts";
 
 const logger = getLogger("distributed.client");
@@ -43,8 +44,18 @@ export interface ModuleGraph {
   readonly web?: WebPins;
 }
 
-/** Local files that are required, also by what `createRequire` gives. */
-const REQUIRED = /require\b[^"'`\n]{0,100}\(\s*["'](\.{1,2}\/[^"'\n]+)["']/gi;
+/** Names of local files in `require`; others are packages. */
+const PATH = /^\.{0,2}\//;
+
+/** What a file loads. */
+interface Imports {
+  /** Names that it imports. */
+  readonly names: Set<string>;
+  /** Names that it requires. */
+  readonly required: readonly string[];
+  /** Whether the file could be parsed; else these are guesses. */
+  readonly areSure: boolean;
+}
 
 interface File {
   readonly text: string;
@@ -97,8 +108,8 @@ export function readModuleGraph(
     const content = sha256(bytes);
     const file: File = { text, content, imported: new Set(), needs: content };
     files.set(at, file);
-    const { names, areSure } = at.endsWith(".wasm") ? importsOfWasm(bytes) : importsOf(text, at);
-    for (const target of requiredBy(text, at)) {
+    const { names, required, areSure } = at.endsWith(".wasm") ? importsOfWasm(bytes) : importsOf(text, at);
+    for (const target of requiredFiles(required, at)) {
       names.delete(target.name);
       file.imported.add(target.url);
       stack.push(target.url);
@@ -181,31 +192,36 @@ function withSource(code: string, url: string): string {
  * Returns the names that a module imports. If it can't be parsed, they are not sure: some may only look like
  * imports.
  */
-function importsOf(text: string, url: string): { names: Set<string>; areSure: boolean } {
+function importsOf(text: string, url: string): Imports {
   const names = new Set<string>();
-  if (url.endsWith(".json")) return { names, areSure: true };
+  if (url.endsWith(".json")) return { names, required: [], areSure: true };
   try {
     const isTypeScript = /\.[cm]?ts$/.test(new URL(url).pathname);
     const code = (isTypeScript ? runtime.compile?.(text) : undefined) ?? text;
     const program = asNode(parse(code, { ecmaVersion: "latest", sourceType: "module" }));
-    const stack = program === undefined ? [] : [program];
-    for (let node = stack.pop(); node !== undefined; node = stack.pop()) {
+    const nodes = program === undefined ? [] : [program];
+    for (const node of nodes) {
       const name = textOf(asNode(node["source"]));
       if (name !== undefined) names.add(name);
       else if (node.type === "ImportExpression") warnOfComputed(url);
-      for (const child of childrenOf(node)) stack.push(child);
+      for (const child of childrenOf(node)) nodes.push(child);
     }
-    return { names, areSure: true };
+    const required = requiredIn(nodes).map(textOf);
+    if (required.includes(undefined)) warnOfComputed(url);
+    return { names, required: required.filter((name) => name !== undefined), areSure: true };
   } catch {
     // Such as JSX; or a mistake, which the worker will report.
     for (const [, name] of text.matchAll(ANY_IMPORT)) if (name !== undefined) names.add(name);
-    return { names, areSure: false };
+    return { names, required: guessRequired(text), areSure: false };
   }
 }
 
 /** Yields the local files that a CommonJS module needs. Their names may lack an extension. */
-function* requiredBy(text: string, at: string): Generator<{ readonly name: string; readonly url: string }> {
-  for (const [, name = ""] of text.matchAll(REQUIRED)) {
+function* requiredFiles(
+  names: readonly string[],
+  at: string,
+): Generator<{ readonly name: string; readonly url: string }> {
+  for (const name of names.filter((name) => PATH.test(name))) {
     try {
       yield { name, url: pathToFileURL(createRequire(at).resolve(name)).href };
     } catch {
@@ -215,12 +231,13 @@ function* requiredBy(text: string, at: string): Generator<{ readonly name: strin
 }
 
 /** Returns the names that a WebAssembly module imports. */
-function importsOfWasm(bytes: Uint8Array): { names: Set<string>; areSure: boolean } {
+function importsOfWasm(bytes: Uint8Array): Imports {
   try {
     const module = new WebAssembly.Module(new Uint8Array(bytes));
-    return { names: new Set(WebAssembly.Module.imports(module).map((one) => one.module)), areSure: true };
+    const names = new Set(WebAssembly.Module.imports(module).map((one) => one.module));
+    return { names, required: [], areSure: true };
   } catch {
-    return { names: new Set(), areSure: false }; // a mistake, which the worker will report
+    return { names: new Set(), required: [], areSure: false }; // a mistake, which the worker will report
   }
 }
 
@@ -244,7 +261,7 @@ function warnOfComputed(url: string): void {
   computing.add(url);
   logger.warning(
     `"${url}" computes the name of a module that it imports. Workers that imported that module before it changed ` +
-      "keep its old version: write the names as texts, such as one import() for each",
+      "keep its old version: write the names as texts, such as one import() or require() for each",
   );
 }
 

@@ -155,6 +155,35 @@ Deno.test("readModuleGraph warns once of a module that computes the name of anot
   assertStringIncludes(lines[0] ?? "", `"${files.url("a.ts")}" computes the name of a module`);
 });
 
+Deno.test("readModuleGraph follows what is required, whatever the function is called", async () => {
+  await using files = await write({ "data.json": "1", "read.json": "1" });
+  const path = new URL(files.url("data.json")).pathname;
+  const head = 'import * as all from "node:module";\nimport { createRequire as make } from "node:module";\n';
+  const modules = {
+    "a.ts": `${head}const load = make(import.meta.url);\nload("./data.json");`,
+    "b.ts":
+      `${head}let load;\nexport const f = () => load("./data.json");\nload = all.createRequire(import.meta.url);`,
+    "c.ts": `${head}make(import.meta.url)("./data");`,
+    "d.cjs": "require(`./data.json`); // require(name)",
+    "e.cjs": `module.require("${path}"); require("node:fs").readFileSync("./read.json");`,
+    "f.cjs": 'with (Math) require("./data.json"); return;',
+  };
+  const lines = await captureLog(() => {
+    for (const [name, text] of Object.entries(modules)) {
+      files.put(name, text);
+      const found = Object.keys(readModuleGraph(files.url(name))?.files ?? {});
+      assertEquals(found.sort(), [files.url(name), files.url("data.json")].sort(), name);
+    }
+  });
+  assertEquals(lines, []);
+});
+
+Deno.test("readModuleGraph warns of a module that computes the name of what it requires", async () => {
+  await using files = await write({ "a.cjs": 'require(__dirname + "/b.json");' });
+  const [line = ""] = await captureLog(() => void readModuleGraph(files.url("a.cjs")));
+  assertStringIncludes(line, `"${files.url("a.cjs")}" computes the name of a module`);
+});
+
 Deno.test("readModuleGraph leaves what it can't read to the workers, and warns of a file", () => {
   const warnings = (url: string) => captureLog(() => assertEquals(readModuleGraph(url), undefined));
   assertStringIncludes(warnings("file:///no/such/module.ts")[0] ?? "", "there is no such file");

@@ -2,7 +2,14 @@ import { assert, assertEquals, assertInstanceOf } from "@std/assert";
 import type { RemoteTask } from "../../client.ts";
 import * as api from "../../mod.ts";
 import type { Address, Key } from "../../messages/common.ts";
-import { ActorLost, KilledWorker as LastWorkerDied, NoWorkerError } from "../../scheduler/state/errors.ts";
+import {
+  ActorLost,
+  InputsTooLarge,
+  InputUnreachable,
+  KilledWorker as LastWorkerDied,
+  NoWorkerError,
+  TaskTooLarge,
+} from "../../scheduler/state/errors.ts";
 import { canonicalKey } from "../../protocol/keys.ts";
 import { decodeError, encodeError, errorInfo } from "../../protocol/remote_error.ts";
 import { FunctionLoadError } from "../../worker/executor/inside/load_function.ts";
@@ -74,6 +81,19 @@ Deno.test("taskError has the classes of this package for what its workers and sc
     [api.FunctionLoadError, "FUNCTION_LOAD"],
     [api.TaskPermissionError, "TASK_PERMISSION"],
   ]);
+});
+
+Deno.test("taskError has a code for each error that a scheduler raises", () => {
+  const thrown = [
+    new InputUnreachable(KEY, KEY, ADDRESS, "no"),
+    new InputsTooLarge(KEY, 2, ADDRESS, 1),
+    new TaskTooLarge(KEY, ADDRESS, "no"),
+    new ActorLost(KEY),
+  ];
+  assertEquals(
+    thrown.map((error) => Reflect.get(taskError(KEY, decodeError(encodeError(error))), "code")),
+    ["INPUT_UNREACHABLE", "INPUTS_TOO_LARGE", "MESSAGE_TOO_LARGE", "ACTOR_LOST"],
+  );
 });
 
 Deno.test("KilledWorker and NoWorkerError are also what Dask's scheduler says in its own words", () => {

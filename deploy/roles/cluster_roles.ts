@@ -148,9 +148,14 @@ export class ClusterRoles {
     return this.#closing ??= this.#close();
   }
 
+  /** Whether the cluster is neither closed nor closing. It closes with its scheduler, too. */
+  get isOpen(): boolean {
+    return !this.#closed.signal.aborted;
+  }
+
   /** @throws {DistributedError} If the cluster is closed or closing. `what` names the refused action. */
   checkOpen(what: string): void {
-    if (this.#closed.signal.aborted) throw this.#closedError(what);
+    if (!this.isOpen) throw this.#closedError(what);
   }
 
   #closedError(what: string): DistributedError {

@@ -12,7 +12,9 @@ let fetched = NaN;
 /**
  * Numbers that change all the time: name, value, text of a value, and what stands beside it.
  *
- * @type {readonly [string, (moment: Moment) => number, (value: number) => string, (moment: Moment) => string][]}
+ * @type {readonly [
+ *   string, (moment: Moment) => number, (value: number) => string, (moment: Moment) => string
+ * ][]}
  */
 const FIGURES = [
   [

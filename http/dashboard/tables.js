@@ -27,7 +27,11 @@ function table(heads, rows) {
   );
 }
 
-/** @type {readonly [string, keyof Present["workers"], (value: never, workers: Present["workers"], i: number) => string][]} */
+/**
+ * @type {readonly [
+ *   string, keyof Present["workers"], (value: never, workers: Present["workers"], i: number) => string
+ * ][]}
+ */
 const COLUMNS = [
   ["Name", "name", (/** @type {string} */ name) => name],
   ["Status", "status", (/** @type {string} */ status) => status],

@@ -115,6 +115,8 @@ export class NoWorkerError extends Error {
 export class ActorLost extends Error {
   /** Class name; Python's name for it. */
   override readonly name = "RuntimeError";
+  /** What programs know it by. */
+  readonly code = "ACTOR_LOST";
   /** Task that made the actor. */
   readonly key: Key;
 
@@ -130,6 +132,8 @@ export class ActorLost extends Error {
 export class InputsTooLarge extends Error {
   /** Class name; Python's name for it. */
   override readonly name = "MemoryError";
+  /** What programs know it by. */
+  readonly code = "INPUTS_TOO_LARGE";
   /** The task. */
   readonly key: Key;
 
@@ -154,6 +158,8 @@ export class InputsTooLarge extends Error {
 export class InputUnreachable extends Error {
   /** Class name. */
   override readonly name = "InputUnreachable";
+  /** What programs know it by. */
+  readonly code = "INPUT_UNREACHABLE";
   /** The task. */
   readonly key: Key;
 
@@ -174,6 +180,8 @@ export class InputUnreachable extends Error {
 export class TaskTooLarge extends Error {
   /** Class name. */
   override readonly name = "RangeError";
+  /** What programs know it by. */
+  readonly code = "MESSAGE_TOO_LARGE";
   /** The task. */
   readonly key: Key;
 

@@ -50,6 +50,17 @@ Deno.test("Deno.inspect shows a Client that has lost its scheduler as closed", a
   assertMatch(Deno.inspect(client), /^Client \{ status: closed, /);
 });
 
+Deno.test("Deno.inspect shows a cluster that was shut down as closed", async () => {
+  await using cluster = await LocalCluster.start({ nWorkers: 0 });
+  await using client = await cluster.connectClient();
+  await client.shutdown();
+  // The cluster hears of that a moment later.
+  while (await cluster.scale(0).then(() => true, () => false)) {
+    await new Promise((resolve) => setTimeout(resolve, 10));
+  }
+  assertMatch(Deno.inspect(cluster), /^LocalCluster \{ status: closed, /);
+});
+
 Deno.test("LocalCluster says nothing of its life, unless asked to", async () => {
   using log = new LogWatch();
   await (await LocalCluster.start({ nWorkers: 1 })).close();
