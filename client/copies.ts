@@ -78,5 +78,7 @@ function check(replies: readonly (CopyReply | null)[], what: string): void {
   if (failures.length === 0) return;
   const keys = failures.flatMap((reply) => reply?.keys ?? []);
   const named = keys.slice(0, KEYS_NAMED).join(", ") + (keys.length > KEYS_NAMED ? ", …" : "");
-  throw new DistributedError("NOT_COPIED", `${keys.length} results could not be ${what}: ${named}`);
+  const reason = failures.map((reply) => reply?.reason).find((text) => typeof text === "string");
+  const why = reason === undefined ? "" : `; ${reason}`;
+  throw new DistributedError("NOT_COPIED", `${keys.length} results could not be ${what}: ${named}${why}`);
 }

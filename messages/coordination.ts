@@ -194,6 +194,8 @@ export interface CopyReply {
   readonly status: "OK" | "partial-fail";
   /** Their keys. */
   readonly keys?: readonly Key[];
+  /** Ours: why the first of them was not copied. */
+  readonly reason?: string;
 }
 
 function restrictionsOf(message: RawMessage) {

@@ -60,6 +60,8 @@ export interface Extension {
   copiesChanged?(m: SchedulerMachine): void;
   /** Whether a worker was told to fetch a result, so that it is believed to have it. */
   isToFetch?(ts: TaskState, ws: WorkerState): boolean;
+  /** A worker tried to fetch a result, and has no holder left that gives it. */
+  notFetched?(ts: TaskState, ws: WorkerState): void;
   /** Keys became known that {@linkcode SchedulerMachine.awaitedKeys} has. */
   keysAppeared?(m: SchedulerMachine, keys: readonly Key[]): void;
   /** Time at which `tick` is due, in seconds since the epoch; `Infinity` if it is not. */
@@ -169,6 +171,11 @@ export class Extensions {
   /** Whether one of them says so; see {@linkcode Extension.isToFetch}. */
   isToFetch(ts: TaskState, ws: WorkerState): boolean {
     return this.#all.some((extension) => extension.isToFetch?.(ts, ws) === true);
+  }
+
+  /** See {@linkcode Extension.notFetched}. */
+  notFetched(ts: TaskState, ws: WorkerState): void {
+    for (const extension of this.#all) extension.notFetched?.(ts, ws);
   }
 
   /** See {@linkcode Extension.keysAppeared}. */

@@ -318,6 +318,7 @@ function refreshWhoHas(m: SchedulerMachine, ws: WorkerState, keys: readonly Key[
 function moveDependents(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   for (const dts of ts.waiters) if (dts.processingOn === ws) m.recommendations.add(dts, State.RELEASED);
   m.outbox.freeKey(ws, ts.key, m.stimulusId);
+  m.extensions.notFetched(ts, ws);
   const isLeaving = [...ts.whoHas].every((holder) => m.retirements.has(holder));
   if (!isLeaving || [...ws.pool.running].some((other) => m.reach.canHave(other, ts))) return;
   if (canComputeAgain(m, ts, ws)) computeAgain(m, ts);

@@ -7,6 +7,7 @@ import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "
 import {
   Client,
   Config,
+  DistributedError,
   fireAndForget,
   type Future,
   type LinkLimits,
@@ -196,4 +197,18 @@ Deno.test("an error that is too large for a message arrives shortened", async ()
   assert(error instanceof RangeError);
   assertMatch(error.message, /^\u{1f600}+… \(the error was too large to be sent\)$/u);
   assertEquals(await client.submit(inc, kept).result(), 43);
+});
+
+Deno.test("Client.replicate of a result that no other worker takes fails soon, with the reason", async () => {
+  await using cluster = await startSmall({ messageBytes: 500_000 }, { nWorkers: 2 });
+  const { client, workers } = cluster;
+  const first = client.with({ workers: workers.slice(0, 1).map(({ address }) => address) });
+  const large = first.submit(() => new Uint8Array(600_000));
+  const options = { timeout: "20s" } as const; // less than the scheduler waits for copies
+  for (let i = 0; i < 2; i++) { // the second time, the scheduler knows of the failure
+    const error = await assertRejects(() => client.replicate([large], options), DistributedError);
+    assertEquals(error.code, "NOT_COPIED");
+    assertMatch(error.message, /can't fetch from worker .* takes 500000.*raise .*message-bytes/);
+  }
+  await client.replicate([first.submit(inc, 1)], options);
 });

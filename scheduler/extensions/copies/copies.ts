@@ -22,6 +22,7 @@ import { planMoves, type RebalanceLimits } from "./rebalance.ts";
 const RENEW = 2;
 /** Seconds after which copies that did not come are given up. */
 const PATIENCE = 30;
+const LATE = `no copy came within ${PATIENCE} s. See the logs of the workers, or try again`;
 
 /** Copies that are being made for one request. */
 interface Order {
@@ -30,9 +31,14 @@ interface Order {
   readonly receivers: Map<TaskState, Set<WorkerState>>;
   /** Workers that drop each result when it is elsewhere. */
   readonly senders: Map<TaskState, Set<WorkerState>>;
+  /** Receivers that tried to fetch each result, in vain. */
+  readonly refused: Map<TaskState, Set<WorkerState>>;
+  /** Results that were given up, and why. */
+  readonly failed: Map<TaskState, string>;
   until: number;
   renewAt: number;
-  readonly answer: (failed: readonly Key[]) => unknown;
+  /** The answer if all copies are made. */
+  readonly success: CopyReply | null;
 }
 
 /** Makes copies of results. */
@@ -69,9 +75,7 @@ export class Copies implements Extension {
         for (const ws of chosen) planned.set(ws, (planned.get(ws) ?? 0) + ts.size);
         if (chosen.length > 0) receivers.set(ts, new Set(chosen));
       }
-      return this.#order(m, ask, { receivers, senders: new Map() }, (failed) => {
-        return failed.length > 0 ? failure(failed) : null;
-      });
+      return this.#order(m, ask, { receivers, senders: new Map() }, null);
     },
     rebalance: (m, { keys, workers: names }, ask) => {
       const lost = (keys ?? []).filter((key) => m.tasks.get(key)?.state !== State.MEMORY);
@@ -83,9 +87,7 @@ export class Copies implements Extension {
         receivers.set(task, (receivers.get(task) ?? new Set()).add(to));
         senders.set(task, (senders.get(task) ?? new Set()).add(from));
       }
-      return this.#order(m, ask, { receivers, senders }, (failed) => {
-        return failed.length > 0 ? failure(failed) : { status: "OK" };
-      });
+      return this.#order(m, ask, { receivers, senders }, { status: "OK" });
     },
   };
 
@@ -103,7 +105,7 @@ export class Copies implements Extension {
       order.renewAt = m.now + RENEW;
       this.#look(m, order); // a worker may have left since the last one
       if (!this.#orders.has(order.ask)) continue;
-      if (m.now >= order.until) this.#end(m, order, Array.from(order.receivers.keys(), ({ key }) => key));
+      if (m.now >= order.until) this.#end(m, order);
       else request(m, order);
     }
   }
@@ -121,6 +123,13 @@ export class Copies implements Extension {
     return this.#orders.values().some(({ receivers }) => receivers.get(ts)?.has(ws) === true);
   }
 
+  /** See {@linkcode Extension.notFetched}. */
+  notFetched(ts: TaskState, ws: WorkerState): void {
+    for (const { receivers, refused } of this.#orders.values()) {
+      if (receivers.get(ts)?.has(ws) === true) refused.set(ts, (refused.get(ts) ?? new Set()).add(ws));
+    }
+  }
+
   /** Ends orders whose copies are there. */
   copiesChanged(m: SchedulerMachine): void {
     for (const order of this.#orders.values()) this.#look(m, order);
@@ -130,10 +139,19 @@ export class Copies implements Extension {
     m: SchedulerMachine,
     ask: number,
     { receivers, senders }: Pick<Order, "receivers" | "senders">,
-    answer: Order["answer"],
+    success: Order["success"],
   ): unknown {
-    if (receivers.size === 0) return answer([]);
-    const order: Order = { ask, receivers, senders, until: m.now + PATIENCE, renewAt: m.now + RENEW, answer };
+    if (receivers.size === 0) return success;
+    const order: Order = {
+      ask,
+      receivers,
+      senders,
+      refused: new Map(),
+      failed: new Map(),
+      until: m.now + PATIENCE,
+      renewAt: m.now + RENEW,
+      success,
+    };
     this.#orders.set(ask, order);
     m.extensions.logEvent(m, ["all"], {
       "action": senders.size > 0 ? "rebalance" : "replicate",
@@ -151,15 +169,35 @@ export class Copies implements Extension {
       }
       const isThere = receivers.size === 0;
       if (isThere) drop(m, ts, [...order.senders.get(ts) ?? []].filter((ws) => ts.whoHas.has(ws)));
-      if (isThere || ts.state !== State.MEMORY) order.receivers.delete(ts);
+      const reason = whyStuck(m, ts, receivers, order.refused.get(ts));
+      if (reason !== undefined) order.failed.set(ts, reason);
+      if (isThere || reason !== undefined || ts.state !== State.MEMORY) order.receivers.delete(ts);
     }
-    if (order.receivers.size === 0) this.#end(m, order, []);
+    if (order.receivers.size === 0) this.#end(m, order);
   }
 
-  #end(m: SchedulerMachine, { ask, answer }: Order, failed: readonly Key[]): void {
+  #end(m: SchedulerMachine, { ask, receivers, failed, success }: Order): void {
     this.#orders.delete(ask);
-    m.reply(ask, answer(failed));
+    const keys = [...failed.keys(), ...receivers.keys()].map(({ key }) => key);
+    const [reason = LATE] = failed.values();
+    m.reply(ask, keys.length === 0 ? success : { ...failure(keys), reason });
   }
+}
+
+/**
+ * Returns why none of the receivers that still lack a result can fetch it; undefined while there is hope.
+ * Each must have tried: what failed between two workers before may have been the fault of another result.
+ */
+function whyStuck(
+  m: SchedulerMachine,
+  ts: TaskState,
+  receivers: ReadonlySet<WorkerState>,
+  refused: ReadonlySet<WorkerState> | undefined,
+): string | undefined {
+  if (refused === undefined) return undefined;
+  for (const ws of receivers) if (!refused.has(ws) || m.reach.canHave(ws, ts)) return undefined;
+  const [[receiver], [holder]] = [receivers, ts.whoHas];
+  return receiver === undefined || holder === undefined ? undefined : m.reach.failure(receiver, holder);
 }
 
 function failure(keys: readonly Key[]): CopyReply {

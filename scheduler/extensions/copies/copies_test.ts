@@ -6,6 +6,7 @@ import { A, ALICE, B, METRICS } from "../../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../../testing/scheduler_simulation.ts";
 
 const LIMITS = { rebalance: { senderMin: 0, recipientMax: 1, gap: 0, measure: "optimistic" } } as const;
+const LATE = "no copy came within 30 s. See the logs of the workers, or try again";
 
 function holders(fixture: ExtensionFixture, key: string): string[] {
   return Array.from(fixture.machine.tasks.get(key as Key)?.whoHas ?? [], ({ address }) => address);
@@ -56,7 +57,7 @@ Deno.test("Copies gives up what nobody fetches", () => {
   fixture.compute("x");
   const ask = fixture.ask("replicate", { keys: ["x"] });
   for (let i = 0; i < 15; i++) fixture.pass(2);
-  assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys: ["x"] });
+  assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys: ["x"], reason: LATE });
   assertEquals(fixture.machine.requests.size, 0);
 });
 
@@ -69,6 +70,19 @@ Deno.test("Copies moves results from workers that hold much to those that hold l
   assertEquals(fixture.answers.get(ask), { status: "OK" });
   assertEquals(["a", "b", "c", "d"].map((key) => holders(fixture, key)), [[B], [B], [A], [A]]);
   assertEquals(fixture.answer("rebalance"), { status: "OK" });
+});
+
+Deno.test("Copies leaves a result that can't be fetched where it is, moves the others, and says why", () => {
+  const fixture = new ExtensionFixture(LIMITS);
+  fixture.compute("a", "b", "c", "d");
+  const ask = fixture.ask("rebalance");
+  const [keys, reason] = [["a" as Key], "too large"];
+  const message = { op: "fetch-failed", worker: A, keys, reason, stimulus_id: "s" } as const;
+  fixture.handle({ op: "worker-messages", worker: B, messages: [message] });
+  assertEquals(fixture.answers.has(ask), false);
+  fetched(fixture, "b");
+  assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys, reason });
+  assertEquals([holders(fixture, "a"), holders(fixture, "b")], [[A], [B]]);
 });
 
 /** Has workers report the memory of their processes. */
@@ -182,5 +196,5 @@ Deno.test("Copies gives up in time although the clock was set back", () => {
   const ask = fixture.ask("replicate", { keys: ["x"] });
   fixture.pass(-500);
   for (let i = 0; i < 16; i++) fixture.pass(2);
-  assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys: ["x"] });
+  assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys: ["x"], reason: LATE });
 });
