@@ -1,6 +1,6 @@
 /** The demo as a user runs it: to its end, and interrupted. */
 
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { inflateSync } from "node:zlib";
 import { fileURLToPath } from "node:url";
 import { fractal, SEAHORSES } from "../examples/demo/fractal.ts";
@@ -68,8 +68,11 @@ Deno.test("demo ends with 0 after words, a picture, places, links and a refused 
   for (const prefix of ["countWords", "mergeStatistics", "fractal", "joinRows"]) {
     assertMatch(stdout, new RegExp(`^${prefix} +█{30} (\\d+)/\\1$`, "m"));
   }
+  // How the workers share the bands depends on the machine: one may draw all before the other's thread runs.
+  assertMatch(stdout, /^task +(worker-1 +worker-2|worker-2 +worker-1)$/m);
   const [, first, second] = /^draw a band of the picture +(\d+) +(\d+)$/m.exec(stdout) ?? [];
-  assert(Number(first) > 0 && Number(second) > 0, "A worker did nothing");
+  const [, bands] = /^fractal +█{30} (\d+)\/\1$/m.exec(stdout) ?? [];
+  assertEquals(Number(first) + Number(second), Number(bands), stdout);
   assertMatch(stdout, /^client +scheduler +TLSv1\.3 +TLS_/m);
   assertMatch(stdout, /intruder: +(ERR_\w+: |the link was closed)/);
   assertMatch(stdout, /scheduler: .*Refused a connection/);
