@@ -41,7 +41,7 @@ function graphOf(name: string, count: number, chain: number): UpdateGraph {
   return {
     op: "update-graph",
     groups: [{ function: "f" as FunctionHash, tasks }],
-    functions: { ["f" as FunctionHash]: BYTES },
+    functions: [["f" as FunctionHash, BYTES]],
     annotations: {},
     fifo_timeout: 0.1,
   };

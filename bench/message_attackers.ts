@@ -139,7 +139,7 @@ async function graphs(): Promise<void> {
     await peer.write([{
       op: "update-graph",
       groups,
-      functions: { [hash]: bytes },
+      functions: [[hash, bytes]],
       annotations,
       fifo_timeout: 0,
     }]);

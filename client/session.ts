@@ -441,6 +441,7 @@ export class Session implements FutureOwner {
     for (;;) {
       await this.waitFor(states, deadline);
       for (const state of states) if (!this.#isAvailable(state, fetched)) throw this.errorOf(state);
+      if (areHere(states, fetched)) return valuesOf(states, fetched); // small ones came with their reports
       const missing = await this.#bring(states, fetched, rounds, deadline.signal);
       const [first] = missing;
       if (first === undefined) {

@@ -50,6 +50,8 @@ import { parsePickledGraph, type PickledGraph } from "./python_graph.ts";
 import { PERMISSIONS, type Permissions } from "./permissions.ts";
 import { isRetryPolicy, type RetryPolicy } from "./retry_policy.ts";
 import {
+  checkBodies,
+  type HashedBody,
   isReferenceList,
   isTaskArguments,
   type OpaqueSpec,
@@ -105,7 +107,7 @@ export interface UpdateGraph extends Numbered {
    */
   readonly groups: readonly TaskGroupRows[];
   /** Function bodies that this client has not sent yet, or has released since. */
-  readonly functions: Readonly<Record<FunctionHash, Uint8Array>>;
+  readonly functions: readonly HashedBody[];
   /** Options of all tasks. */
   readonly annotations: GraphAnnotations;
   /** Seconds within which graphs share a generation. */
@@ -282,12 +284,7 @@ function parseUpdateGraph(message: RawMessage): UpdateGraph | PickledGraph {
       ) throw new MessageError(`Cannot handle "update-graph": a task is not [key, args, references]`);
     }
   }
-  const functions = checkRecord(message, "functions");
-  for (const hash in functions) {
-    if (!(functions[hash] instanceof Uint8Array)) {
-      throw new MessageError(`Cannot handle "update-graph": body of function ${hash} must be bytes`);
-    }
-  }
+  checkBodies(message);
   checkAnnotations(checkRecord(message, "annotations"));
   checkNumber(message, "fifo_timeout");
   numberOf(message);

@@ -46,7 +46,15 @@ const STEPS = kind(same([{ action: "compute", start: 1, stop: 2 }], []), [
   [{ stop: 2 }, { start: 1, stop: 2 }],
 ]);
 const TOPIC = kind([["t", ["t"]], ...same(["t", "u"])], [ABSENT, [1]]);
-const BODIES = kind(same({ f: ARGS }, {}), [ABSENT, 1]);
+const BODIES = kind(same([["f", ARGS]], []), [
+  ABSENT,
+  1,
+  { f: ARGS },
+  [["f"]],
+  [[1, ARGS]],
+  [["f", ARGS, 1]],
+  [null],
+]);
 const ABOUT_KEYS = { keys: KEYS, stimulus_id: TEXT };
 
 /** Fields of each message in one direction of a stream. The compiler reports those that are missing. */
@@ -182,7 +190,7 @@ for (const [from, to, rows, parse] of DIRECTIONS) {
 }
 
 Deno.test("parse functions return the message itself where nothing has to be changed", () => {
-  const graph = { op: "update-graph", groups: [GROUP], functions: {}, annotations: {}, fifo_timeout: 0 };
+  const graph = { op: "update-graph", groups: [GROUP], functions: [], annotations: {}, fifo_timeout: 0 };
   const compute = {
     op: "compute-task",
     key: "a",
@@ -225,7 +233,7 @@ Deno.test("checkNumber shows what it refuses", () => {
 
 /** A graph with one part that is wrong. */
 function graphWith(more: RawMessage): RawMessage {
-  return { op: "update-graph", groups: [GROUP], functions: {}, annotations: {}, fifo_timeout: 0, ...more };
+  return { op: "update-graph", groups: [GROUP], functions: [], annotations: {}, fifo_timeout: 0, ...more };
 }
 
 Deno.test("update-graph: each task is a key, arguments and references", () => {
@@ -261,7 +269,7 @@ Deno.test("update-graph: each group has a function, and each function a body", (
       `Cannot handle "update-graph": field "function" must be a name`,
     ],
     [{ groups: [{ function: "f" }] }, `Cannot handle "update-graph": field "tasks" must be an array`],
-    [{ functions: { f: ARGS, g: "text" } }, "body of function g must be bytes"],
+    [{ functions: [["f", ARGS], ["g", "text"]] }, "must be an array of [hash, bytes]"],
   ];
   for (const [wrong, said] of cases) {
     assertThrows(() => parseClientStreamMessage(graphWith(wrong)), MessageError, said);

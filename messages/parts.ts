@@ -50,9 +50,6 @@ export const valueParts: Cut = recordParts("who_has", "nbytes");
 /** Cuts a message with holders of many values. */
 export const holderParts: Cut = recordParts("who_has");
 
-/** Cuts a message with many bodies of functions. */
-export const bodyParts: Cut = recordParts("functions");
-
 function listParts(field: string): Cut {
   return (message, size = PART_SIZE) => {
     const items = message[field];
@@ -122,27 +119,23 @@ type RawRow = readonly unknown[];
  */
 export function graphParts(message: RawMessage, size: number = PART_SIZE): Parts | undefined {
   const { groups, functions } = message;
-  if (!Array.isArray(groups) || !isRecord(functions)) return undefined;
+  if (!Array.isArray(groups) || !Array.isArray(functions)) return undefined;
   let count = 0;
   for (const group of groups) {
     if (!isRecord(group) || !Array.isArray(group["tasks"])) return undefined;
     count += group["tasks"].length;
   }
-  const names = Object.keys(functions);
-  if (count + names.length <= size) return undefined;
-  return withMore(cutGraph(message, groups as readonly RawMessage[], functions, names, size), message);
+  if (count + functions.length <= size) return undefined;
+  return withMore(cutGraph(message, groups as readonly RawMessage[], functions, size), message);
 }
 
 function* cutGraph(
   message: RawMessage,
   groups: readonly RawMessage[],
-  functions: RawMessage,
-  names: readonly string[],
+  functions: readonly unknown[],
   size: number,
 ): Parts {
-  for (let i = 0; i < names.length; i += size) {
-    yield { ...message, groups: [], functions: pick(functions, names.slice(i, i + size)) };
-  }
+  yield* cutList({ ...message, groups: [] }, "functions", functions, size);
   const rows: RawRow[] = [];
   const hashes: unknown[] = [];
   let isLinked = false;
@@ -174,7 +167,7 @@ function* cutGraph(
       }
       tasks.push(rows[index] as RawRow);
     }
-    yield { ...message, groups: part, functions: {} };
+    yield { ...message, groups: part, functions: [] };
   }
 }
 

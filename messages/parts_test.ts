@@ -24,7 +24,7 @@ function names(count: number, prefix = "k"): string[] {
   return Array.from({ length: count }, (_, i) => `${prefix}${i}`);
 }
 
-function graph(groups: readonly unknown[], functions: Record<string, Uint8Array> = {}): RawMessage {
+function graph(groups: readonly unknown[], functions: readonly unknown[] = []): RawMessage {
   return { op: "update-graph", groups, functions, annotations: { retries: 1 }, fifo_timeout: 0.1 };
 }
 
@@ -55,7 +55,7 @@ const CUT: readonly (readonly [cut: CutOf, op: string, fields: readonly string[]
   [workerCommandParts, "free-functions", ["functions"], false],
   [workerCommandParts, "acquire-replicas", ["who_has", "nbytes"], true],
   [workerCommandParts, "refresh-who-has", ["who_has"], true],
-  [workerCommandParts, "register-functions", ["functions"], true],
+  [workerCommandParts, "register-functions", ["functions"], false],
 ];
 
 /** Returns a message whose fields have `count` entries each. */
@@ -119,7 +119,7 @@ Deno.test("clientStreamParts cuts announcements of values with any name, and wit
 Deno.test("clientStreamParts cuts graphs with more than PART_SIZE tasks and functions together", () => {
   const cut = (tasks: number, functions: number) => {
     const rows = names(tasks).map((key) => [key, ARGS, []]);
-    const bodies = Object.fromEntries(names(functions, "f").map((name) => [name, ARGS]));
+    const bodies = names(functions, "f").map((name) => [name, ARGS]);
     return clientStreamParts(graph([{ function: "f0", tasks: rows }], bodies));
   };
   assertEquals([cut(PART_SIZE - 1, 1), cut(0, PART_SIZE), cut(PART_SIZE, 0)], [
@@ -128,9 +128,7 @@ Deno.test("clientStreamParts cuts graphs with more than PART_SIZE tasks and func
     undefined,
   ]);
   assertEquals([all(cut(PART_SIZE, 1)).length, all(cut(1, PART_SIZE)).length], [2, 2]);
-  const bodies = all(cut(0, 2 * PART_SIZE + 1)).map(({ functions }) =>
-    Object.keys(functions as object).length
-  );
+  const bodies = all(cut(0, 2 * PART_SIZE + 1)).map(({ functions }) => (functions as unknown[]).length);
   assertEquals(bodies, [PART_SIZE, PART_SIZE, 1]);
 });
 
@@ -169,13 +167,11 @@ Deno.test("clientStreamParts cuts graphs in the order in which tasks run, functi
   const count = 2 * PART_SIZE;
   const load = names(count, "load").map((key) => [key, ARGS, []]);
   const use = names(count, "use").map((key, i) => [key, ARGS, [[`load${i}`, 0]]]);
-  const message = graph([{ function: "f", tasks: load }, { function: "g", tasks: use }], {
-    f: ARGS,
-    g: ARGS,
-  });
+  const bodies = [["f", ARGS], ["g", ARGS]];
+  const message = graph([{ function: "f", tasks: load }, { function: "g", tasks: use }], bodies);
   const parts = all(clientStreamParts(message));
   assertEquals(parts.length, 5);
-  assertEquals(parts.map((part) => Object.keys(part["functions"] as object)), [["f", "g"], [], [], [], []]);
+  assertEquals(parts.map((part) => part["functions"]), [bodies, [], [], [], []]);
   assert(parts.every((part) => JSON.stringify(part["annotations"]) === '{"retries":1}'));
   const [, first, second] = parts;
   assertEquals(

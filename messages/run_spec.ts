@@ -6,7 +6,16 @@
  */
 
 import { Pickled, type Serialized } from "../protocol/serialized.ts";
-import { type FunctionHash, isRecord, isText, type Key, MessageError } from "./common.ts";
+import {
+  checkArray,
+  type FunctionHash,
+  isRecord,
+  isText,
+  type Key,
+  MessageError,
+  type RawMessage,
+  refuse,
+} from "./common.ts";
 import { keyFromWire } from "./keys.ts";
 
 /**
@@ -21,6 +30,24 @@ export type TaskArguments = Uint8Array | Serialized;
  * begins with the index of the argument. In a `Map`, a step is the index of the entry.
  */
 export type Reference = readonly [key: Key, ...path: readonly (string | number)[]];
+
+/**
+ * The body of a function, with its hash. Messages have lists of these: for a map with a new hash as a key, V8
+ * makes a hidden class at each step of the way.
+ */
+export type HashedBody = readonly [hash: FunctionHash, body: Uint8Array];
+
+/** Returns the bodies in the field `functions`. Throws {@linkcode MessageError} if it has something else. */
+export function checkBodies(message: RawMessage): readonly HashedBody[] {
+  const bodies = checkArray(message, "functions");
+  for (let i = 0; i < bodies.length; i++) {
+    const pair = bodies[i];
+    if (!Array.isArray(pair) || pair.length !== 2 || !isText(pair[0]) || !(pair[1] instanceof Uint8Array)) {
+      refuse(message, "functions", "an array of [hash, bytes]");
+    }
+  }
+  return bodies as readonly HashedBody[];
+}
 
 /** A task of this package's clients: function, arguments, and the places of other tasks' results. */
 export type NativeSpec = readonly [

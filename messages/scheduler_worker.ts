@@ -40,8 +40,8 @@ import {
   THE_SCHEDULER,
   unchecked,
 } from "./operations.ts";
-import { bodyParts, functionParts, holderParts, keyParts, type Parts, valueParts } from "./parts.ts";
-import { parseRunSpec, type RunSpec } from "./run_spec.ts";
+import { functionParts, holderParts, keyParts, type Parts, valueParts } from "./parts.ts";
+import { checkBodies, type HashedBody, parseRunSpec, type RunSpec } from "./run_spec.ts";
 import { type AboutKeys, aboutKeys, parseStatusChange } from "./worker_scheduler.ts";
 
 /** A result that a task takes. */
@@ -162,8 +162,8 @@ export const RESTART = "scheduler-restart";
 export interface RegisterFunctions {
   /** Operation. */
   readonly op: "register-functions";
-  /** Bodies by hash. */
-  readonly functions: Readonly<Record<FunctionHash, Uint8Array>>;
+  /** The bodies. */
+  readonly functions: readonly HashedBody[];
 }
 
 /**
@@ -316,7 +316,7 @@ function parseClose(message: RawMessage): CloseWorker {
 }
 
 function parseRegisterFunctions(message: RawMessage): RegisterFunctions {
-  checkRecord(message, "functions");
+  checkBodies(message);
   return message as unknown as RegisterFunctions;
 }
 
@@ -345,7 +345,7 @@ export const WORKER_COMMANDS = named({
   "register-functions": {
     access: THE_SCHEDULER,
     parse: parseRegisterFunctions,
-    parts: bodyParts,
+    parts: functionParts,
   },
   "free-functions": {
     access: THE_SCHEDULER,

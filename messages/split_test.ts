@@ -26,7 +26,7 @@ Deno.test("splitMessage keeps the tasks of a graph in order, behind its function
       { function: hash("g"), tasks: ["d"].map(row) },
       { function: hash("f"), tasks: ["e"].map(row) },
     ],
-    functions: { f: new Uint8Array(1), g: new Uint8Array(2) },
+    functions: [["f", new Uint8Array(1)], ["g", new Uint8Array(2)]],
     annotations: { priority: 1 },
     fifo_timeout: 0.1,
   } as unknown as UpdateGraph;
@@ -34,7 +34,7 @@ Deno.test("splitMessage keeps the tasks of a graph in order, behind its function
   for (const part of smallest(CLIENT_STREAM, graph)) {
     assertEquals(part.annotations, graph.annotations);
     seen.push(
-      ...Object.keys(part.functions),
+      ...part.functions.map(([hash]) => hash),
       ...part.groups.flatMap(({ tasks }) => tasks.map(([key]) => key)),
     );
   }
@@ -72,7 +72,7 @@ Deno.test("splitMessage makes parts as large as they can be", () => {
 
 Deno.test("splitMessage leaves out the pauses between parts of a large graph", () => {
   const tasks = Array.from({ length: 10_001 }, (_, i) => row(`k${i}`));
-  const graph = { op: "update-graph", groups: [{ function: hash("f"), tasks }], functions: {} };
+  const graph = { op: "update-graph", groups: [{ function: hash("f"), tasks }], functions: [] };
   assertEquals(splitMessage(CLIENT_STREAM, graph).map(({ groups }) => groups[0]?.tasks.length), [10_000, 1]);
 });
 

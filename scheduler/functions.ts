@@ -17,7 +17,7 @@ import { MessageError } from "../messages/common.ts";
 export function checkFunctions(messages: readonly ClientStreamMessage[]): void {
   for (const message of messages) { // hot: per message
     if (message.op !== "update-graph") continue;
-    for (const [hash, body] of Object.entries(message.functions)) {
+    for (const [hash, body] of message.functions) {
       if (createHash("sha256").update(body).digest("hex") === hash) continue;
       throw new MessageError(`Cannot handle "update-graph": the body of function ${hash} has another hash`);
     }

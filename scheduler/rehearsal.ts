@@ -46,7 +46,7 @@ export function practise(): void {
   clientSays({
     op: "update-graph",
     groups: [{ function: hash, tasks: [[KEY, BODY, []]] }],
-    functions: { [hash]: BODY },
+    functions: [[hash, BODY]],
     annotations: {},
     fifo_timeout: 0.1,
   });

@@ -64,7 +64,7 @@ Deno.test("A graph that can't be handled has its tasks cancelled, and the client
   const graph = {
     op: "update-graph",
     groups: [{ function: "f", tasks }],
-    functions: {},
+    functions: [],
     annotations: { colour: "red" },
     fifo_timeout: 0.1,
   };

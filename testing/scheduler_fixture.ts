@@ -129,9 +129,8 @@ function about(message: object): string {
   if ("event" in message) return String((message.event as readonly unknown[])[1]);
   if ("keys" in message) return `${(message.keys as string[]).join(" ")}${reason(message)}`;
   if ("functions" in message) {
-    return Array.isArray(message.functions)
-      ? message.functions.join(" ")
-      : Object.keys(message.functions as object).join(" ");
+    const functions = message.functions as readonly (string | readonly [hash: string])[];
+    return functions.map((item) => typeof item === "string" ? item : item[0]).join(" ");
   }
   return "worker" in message ? String(message.worker) : "";
 }

@@ -36,7 +36,9 @@ export function updateGraph(
   return {
     op: "update-graph",
     groups: [...groups].map(([name, tasks]) => ({ function: name as FunctionHash, tasks })),
-    functions: functions ?? Object.fromEntries([...groups.keys()].map((name) => [name, new Uint8Array([1])])),
+    functions: functions === undefined
+      ? Array.from(groups.keys(), (name) => [name as FunctionHash, new Uint8Array([1])])
+      : Object.entries(functions) as [FunctionHash, Uint8Array][],
     annotations,
     fifo_timeout: 0,
   };
@@ -183,7 +185,7 @@ export class SimulatedWorker {
   read(command: WorkerCommand): void {
     switch (command.op) {
       case "register-functions":
-        for (const hash in command.functions) this.functions.add(hash);
+        for (const [hash] of command.functions) this.functions.add(hash);
         return;
       case "free-functions":
         for (const hash of command.functions) this.functions.delete(hash);

@@ -124,6 +124,8 @@ class TcpStream implements ByteStream {
   readonly #conn: TcpConn;
   #buffer = new Uint8Array(READ_BYTES_MIN);
   #reading: Promise<number | null> | undefined = undefined;
+  /** Whether the last read took all that the socket had. */
+  #wasEmptied = false;
   /** Ends when everything written so far is handed to the system. */
   #tail: Promise<void> = Promise.resolve();
   #pendingWrites = 0;
@@ -144,6 +146,8 @@ class TcpStream implements ByteStream {
   }
 
   async read(room?: Uint8Array): Promise<Uint8Array | null> {
+    // This read will most likely find nothing. So answers that wait in a microtask are written first.
+    if (this.#wasEmptied && room === undefined) await Promise.resolve();
     if (this.#ended !== undefined) throw this.#ended;
     const buffer = room?.subarray(0, READ_BYTES_MAX) ?? this.#buffer;
     let count: number | null;
@@ -156,6 +160,7 @@ class TcpStream implements ByteStream {
       this.#reading = undefined;
     }
     if (count === null) return null;
+    this.#wasEmptied = count < buffer.length;
     if (buffer === this.#buffer && count === buffer.length && count < READ_BYTES_MAX) {
       this.#buffer = new Uint8Array(count * 4);
     }

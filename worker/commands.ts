@@ -6,7 +6,7 @@
  */
 
 import { unreachable } from "../internal/assert.ts";
-import type { Address, FunctionHash, RawMessage, WorkerStatus } from "../messages/common.ts";
+import type { Address, RawMessage, WorkerStatus } from "../messages/common.ts";
 import { parseWorkerCommand } from "../messages/scheduler_worker.ts";
 import type { Executor } from "./executor/executor.ts";
 import type { Stimulus } from "./state/stimulus.ts";
@@ -74,10 +74,7 @@ export class Commands {
           this.#effects.onPeerGone(command.worker);
           break;
         case "register-functions":
-          for (const hash of Object.keys(command.functions) as FunctionHash[]) {
-            const body = command.functions[hash];
-            if (body !== undefined) this.#performer.executor.addFunction(hash, body);
-          }
+          for (const [hash, body] of command.functions) this.#performer.executor.addFunction(hash, body);
           break;
         case "free-functions":
           flush(); // tasks before it may still name them

@@ -7,6 +7,7 @@
 import { createHash } from "node:crypto";
 import { DISTRIBUTED } from "../../internal/errors.ts";
 import { shortName } from "../../internal/short_names.ts";
+import type { SyntaxNode } from "../../internal/syntax/node.ts";
 import { type ParsedFunction, parseFunction } from "../../internal/syntax/parse_function.ts";
 import { findReadParameters } from "../../internal/syntax/read_parameters.ts";
 import type { FunctionHash } from "../../messages/common.ts";
@@ -147,14 +148,14 @@ export function makerOf(make: (...args: never[]) => unknown): (...args: never[])
 
 function makeBody(name: string, text: string): NamedFunctionBody {
   const { source, stops, reads, isHarmless, isImmediate, impurity } = standaloneSource(name, text);
-  const body = encodeMsgpack({
+  const body = encodeMsgpack({ // what is undefined is left out
     kind: "source",
     name,
     source,
-    ...stops.length > 0 && { stops },
-    ...reads.length > 0 && { reads },
-    ...isHarmless && { harmless: true },
-    ...isImmediate && { immediate: true },
+    stops: stops.length > 0 ? stops : undefined,
+    reads: reads.length > 0 ? reads : undefined,
+    harmless: isHarmless || undefined,
+    immediate: isImmediate || undefined,
   });
   const hash = createHash("sha256").update(body).digest("hex") as FunctionHash;
   return { hash, body, name, impurity };
@@ -219,20 +220,26 @@ function standaloneSource(name: string, source: string): Standalone {
   const unknown = free.filter((use) => !THREAD_GLOBALS.has(use.name) && !TASK_NAMES.has(use.name));
   if (unknown.length > 0) throw refuseFree(name, unknown.map(placeOf));
   const globals = new Set(free.map((use) => use.name));
-  const facts = {
+  const [sent, shift] = node.type === "ArrowFunctionExpression" || offset === 1
+    ? [source, offset]
+    : asExpression(source, node, offset);
+  return {
+    source: sent,
+    stops: findStopPoints(node, shift),
     reads: findReadParameters(node, globals),
     isHarmless: isHarmless(node),
     isImmediate: isImmediate(source, globals),
     impurity: findImpurity(node, globals),
   };
-  if (node.type === "ArrowFunctionExpression" || offset === 1) {
-    return { source, stops: findStopPoints(node, offset), ...facts };
-  }
-  // A method: from the parameters on, its text is that of a function expression. It gets no name, because a
-  // method can't refer to its own name.
-  const begin = `${node["async"] === true ? "async " : ""}function`;
-  const text = begin + source.slice(node.start - offset);
-  return { source: text, stops: findStopPoints(node, node.start - begin.length), ...facts };
+}
+
+/**
+ * Returns a method as a function expression, and the offset in the parsed text at which that would begin. It
+ * gets no name, because a method can't refer to its own name.
+ */
+function asExpression(source: string, method: SyntaxNode, offset: number): [text: string, shift: number] {
+  const begin = `${method["async"] === true ? "async " : ""}function`;
+  return [begin + source.slice(method.start - offset), method.start - begin.length];
 }
 
 /** Parses a function that can be sent, and refuses others. */

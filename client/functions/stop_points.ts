@@ -7,7 +7,7 @@
  */
 
 import { StopPoint, type StopPoints } from "../../messages/stop_points.ts";
-import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/node.ts";
+import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../internal/syntax/node.ts";
 
 const LOOPS: ReadonlySet<string> = new Set([
   "DoWhileStatement",
@@ -32,8 +32,15 @@ export function findStopPoints(fn: SyntaxNode, shift: number): StopPoints {
   const found: (readonly [offset: number, kind: StopPoint])[] = [];
   // The function itself is called once per task, unless it can call itself.
   if (callsItself(fn)) visit(fn, found);
-  else childrenOf(fn).forEach((child) => visit(child, found));
+  else if (nodesIn(fn).some(hasStopPoint)) childrenOf(fn).forEach((child) => visit(child, found));
+  else return [];
   return found.sort(([a], [b]) => a - b).flatMap(([offset, kind]) => [offset - shift, kind]);
+}
+
+/** Whether a node of a function has a stop point of its own. The first one is the function. */
+function hasStopPoint(node: SyntaxNode, index: number): boolean {
+  return LOOPS.has(node.type) || (index > 0 && FUNCTIONS.has(node.type)) ||
+    lengthOfNewArray(node) !== undefined;
 }
 
 /** Adds the stop points in `node`. Of two that are at the same offset, the inner one comes first. */
@@ -62,12 +69,7 @@ function lengthOfNewArray(node: SyntaxNode): SyntaxNode | undefined {
 
 /** Whether a function expression mentions its own name. Arrow functions have none. */
 function callsItself(fn: SyntaxNode): boolean {
-  const name = asNode(fn["id"])?.["name"];
-  if (name === undefined) return false;
-  const stack = [asNode(fn["body"])];
-  for (let node = stack.pop(); node !== undefined; node = stack.pop()) {
-    if (node.type === "Identifier" && node["name"] === name) return true;
-    stack.push(...childrenOf(node));
-  }
-  return false;
+  const id = asNode(fn["id"]);
+  return id !== undefined &&
+    nodesIn(fn).some((node) => node !== id && node.type === "Identifier" && node["name"] === id["name"]);
 }

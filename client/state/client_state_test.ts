@@ -84,13 +84,13 @@ Deno.test("ClientState sends the tasks of one turn as one graph, grouped by func
       { function: ADD.hash, tasks: [row("c")] },
       { function: INC.hash, tasks: [row("d")] },
     ],
-    functions: { [INC.hash]: INC.body, [ADD.hash]: ADD.body },
+    functions: [[INC.hash, INC.body], [ADD.hash, ADD.body]],
     annotations: NO_ANNOTATIONS,
     fifo_timeout: 0.1,
     number: 1,
   }]);
   client.submit(INC, "e");
-  assertEquals(bodiesIn(client.flush()), {});
+  assertEquals(bodiesIn(client.flush()), []);
 });
 
 Deno.test("ClientState sends tasks with other annotations as another graph, with equal ones as the same", () => {
@@ -168,7 +168,7 @@ Deno.test("ClientState releases bodies that no wanted key needs at a heartbeat, 
   ]);
   assertEquals(client.state.snapshot().functions, new Map([[ADD.hash, 1]]));
   client.submit(INC, "c");
-  assertEquals(bodiesIn(client.flush()), { [INC.hash]: INC.body });
+  assertEquals(bodiesIn(client.flush()), [[INC.hash, INC.body]]);
 });
 
 Deno.test("ClientState says when its next heartbeat is due, and gives none before", () => {

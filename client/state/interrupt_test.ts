@@ -102,7 +102,7 @@ Deno.test("ClientState cancels its keys when the link to Dask's scheduler breaks
   assertEquals([state.status, state.reason], ["cancelled", "it broke"]);
   const again = client.submit(INC, "a");
   const { messages: [graph] } = client.do({ op: "resume", heard: 0 }, { op: "flush" });
-  assertEquals(graph?.op === "update-graph" && graph.functions, { [INC.hash]: INC.body });
+  assertEquals(graph?.op === "update-graph" && graph.functions, [[INC.hash, INC.body]]);
   assertEquals(again.status, "pending");
 });
 

@@ -19,6 +19,7 @@ import type {
   UpdateGraph,
 } from "../../messages/client_scheduler.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
+import type { HashedBody } from "../../messages/run_spec.ts";
 import type { CoordinationMessage } from "../../messages/coordination.ts";
 import type { FunctionBody } from "./stimulus.ts";
 
@@ -28,7 +29,7 @@ const FIFO_TIMEOUT = 0.1;
 /** {@linkcode UpdateGraph} while rows are added to it. */
 interface GrowingGraph extends UpdateGraph {
   readonly groups: { readonly function: FunctionHash; readonly tasks: TaskRow[] }[];
-  readonly functions: Record<FunctionHash, Uint8Array>;
+  readonly functions: HashedBody[];
 }
 
 /** {@linkcode ClientReleasesKeys} while keys are added to it. */
@@ -68,7 +69,7 @@ export class Outbox {
   addTask(fn: FunctionBody, row: TaskRow, annotations: GraphAnnotations, hasBody: boolean): void {
     const graph = this.#graphWith(annotations);
     assert(graph === this.#messages.at(-1), "Tasks are added to the last message only");
-    if (!hasBody) graph.functions[fn.hash] = fn.body;
+    if (!hasBody) graph.functions.push([fn.hash, fn.body]);
     const group = graph.groups.at(-1);
     if (group?.function === fn.hash) group.tasks.push(row);
     else graph.groups.push({ function: fn.hash, tasks: [row] });
@@ -120,7 +121,7 @@ export class Outbox {
     const graph: GrowingGraph = {
       op: "update-graph",
       groups: [],
-      functions: Object.create(null), // for others V8 would make a hidden class with each new hash
+      functions: [],
       annotations,
       fifo_timeout: FIFO_TIMEOUT,
       number: ++this.last,

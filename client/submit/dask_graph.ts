@@ -51,9 +51,7 @@ export class DaskMessages {
 
   /** A graph for each runtime, because annotations are for all tasks of a graph. */
   #graphs({ groups, functions, annotations, fifo_timeout }: UpdateGraph): RawMessage[] {
-    for (const hash of Object.keys(functions) as FunctionHash[]) {
-      this.#bodies.set(hash, functions[hash] as Uint8Array);
-    }
+    for (const [hash, body] of functions) this.#bodies.set(hash, body);
     const graphs: RawMessage[] = [];
     let tasks = new Map<unknown, PyObject>();
     let isNative = false;

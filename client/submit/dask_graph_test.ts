@@ -34,9 +34,9 @@ function read({ expr_ser, annotations }: RawMessage): [Map<string, PyObject>, un
 
 Deno.test("DaskMessages sends the function along with each task of TypeScript, also when it was sent before", () => {
   const messages = new DaskMessages();
-  messages.translate(graph([["a" as Key, ARGS, []]], { [HASH]: BODY }));
+  messages.translate(graph([["a" as Key, ARGS, []]], [[HASH, BODY]]));
   const reference = ["a" as Key, 0] as const;
-  const [message, ...others] = messages.translate(graph([["b" as Key, ARGS, [reference, reference]]], {}));
+  const [message, ...others] = messages.translate(graph([["b" as Key, ARGS, [reference, reference]]], []));
   assertEquals(others, []);
   const [tasks, annotations] = read(message as RawMessage);
   const [, , packed, ...inputs] = tasks.get("b")?.args ?? [];
@@ -51,13 +51,13 @@ Deno.test("DaskMessages sends the function along with each task of TypeScript, a
   const expected = { note: "n", retries: 1, runtime: "deno", resources: new Map([["deno", 1]]) };
   assertEquals(annotations, new Map<string, unknown>(Object.entries(expected)));
   messages.translate({ op: "client-releases-functions", functions: [HASH] });
-  assertThrows(() => messages.translate(graph([["c" as Key, ARGS, []]], {})), MessageError, "was released");
+  assertThrows(() => messages.translate(graph([["c" as Key, ARGS, []]], [])), MessageError, "was released");
 });
 
 Deno.test("DaskMessages sends a graph for each runtime, in order", () => {
   const python = (key: string) => [key as Key, pythonTask(key as Key, Uint8Array.of(1), []), []] as const;
   const tasks = [python("a"), python("b"), ["c" as Key, ARGS, []] as const, python("d")];
-  const graphs = new DaskMessages().translate(graph(tasks, { [HASH]: BODY }));
+  const graphs = new DaskMessages().translate(graph(tasks, [[HASH, BODY]]));
   assertEquals(graphs.map(({ keys }) => keys), [new Set(["a", "b"]), new Set(["c"]), new Set(["d"])]);
   assertEquals(graphs.map((one) => (read(one)[1] as Map<string, unknown>).has("runtime")), [
     false,

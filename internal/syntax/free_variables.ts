@@ -29,8 +29,10 @@ export function findDependencies(fn: SyntaxNode): Dependencies {
   return { free: [...analysis.free.values()], bound: analysis.bound };
 }
 
-function nodesOf(value: unknown): SyntaxNode[] {
-  return Array.isArray(value) ? value.map(asNode).filter((node) => node !== undefined) : [];
+/** Returns the nodes of a list. Only those of elements have holes. */
+function nodesOf(value: unknown): readonly SyntaxNode[] {
+  if (!Array.isArray(value)) return [];
+  return value.includes(null) ? value.filter((node) => node !== null) : value;
 }
 
 class Scope {

@@ -33,14 +33,30 @@ export function childrenOf(node: SyntaxNode): readonly SyntaxNode[] { // hot: pe
 
 function findChildren(node: SyntaxNode): SyntaxNode[] {
   const children: SyntaxNode[] = [];
-  const add = (value: unknown) => {
-    const child = asNode(value);
-    if (child !== undefined) children.push(child);
-  };
   for (const field in node) {
     const value = node[field];
-    if (Array.isArray(value)) value.forEach(add);
-    else add(value);
+    if (typeof value !== "object") continue;
+    const values: readonly unknown[] = Array.isArray(value) ? value : [value];
+    for (let i = 0; i < values.length; i++) {
+      const child = asNode(values[i]);
+      if (child !== undefined) children.push(child);
+    }
   }
   return children;
+}
+
+const NODES = Symbol("nodes");
+
+/** Returns `root` and all nodes inside it, outer ones first. */
+export function nodesIn(root: SyntaxNode): readonly SyntaxNode[] { // hot: per new function
+  return (root as { [NODES]?: readonly SyntaxNode[] })[NODES] ??= findNodes(root);
+}
+
+function findNodes(root: SyntaxNode): SyntaxNode[] {
+  const nodes = [root];
+  for (let i = 0; i < nodes.length; i++) {
+    const children = childrenOf(nodes[i] as SyntaxNode);
+    for (let j = 0; j < children.length; j++) nodes.push(children[j] as SyntaxNode);
+  }
+  return nodes;
 }

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { asNode, childrenOf, type SyntaxNode } from "./node.ts";
+import { asNode, childrenOf, nodesIn, type SyntaxNode } from "./node.ts";
 
 /** Properties of typed arrays whose values are numbers. */
 const FACTS: ReadonlySet<string> = new Set(["BYTES_PER_ELEMENT", "byteLength", "byteOffset", "length"]);
@@ -65,9 +65,6 @@ const COPIERS: ReadonlySet<string> = new Set([
   ...["Int32Array", "Int8Array", "Set", "Uint16Array", "Uint32Array", "Uint8Array", "Uint8ClampedArray"],
 ]);
 
-/** Names by which code reaches variables without naming them. */
-const HIDDEN_ACCESS: ReadonlySet<string> = new Set(["arguments", "eval"]);
-
 /**
  * Returns the indices of the parameters that a function only reads.
  *
@@ -75,17 +72,20 @@ const HIDDEN_ACCESS: ReadonlySet<string> = new Set(["arguments", "eval"]);
  */
 export function findReadParameters(fn: SyntaxNode, globals: ReadonlySet<string>): number[] {
   const params = fn["params"] as readonly unknown[];
-  if (params.length === 0 || mentions(fn, HIDDEN_ACCESS)) return [];
-  return params.flatMap((param, index) => {
-    const node = asNode(param);
-    const name = node?.type === "Identifier" ? String(node["name"]) : undefined;
-    return name !== undefined && new Uses(fn, name, globals).areReading(fn) ? [index] : [];
-  });
+  const reads: number[] = [];
+  if (params.length === 0 || nodesIn(fn).some(isHiddenAccess)) return reads;
+  for (let i = 0; i < params.length; i++) {
+    const node = asNode(params[i]);
+    if (node?.type === "Identifier" && new Uses(fn, String(node["name"]), globals).areReading(fn)) {
+      reads.push(i);
+    }
+  }
+  return reads;
 }
 
-function mentions(node: SyntaxNode, names: ReadonlySet<string>): boolean {
-  if (node.type === "Identifier" && names.has(String(node["name"]))) return true;
-  return childrenOf(node).some((child) => mentions(child, names));
+/** Whether it is a name by which code reaches variables without naming them. */
+function isHiddenAccess(node: SyntaxNode): boolean {
+  return node.type === "Identifier" && (node["name"] === "arguments" || node["name"] === "eval");
 }
 
 /**
@@ -104,10 +104,14 @@ class Uses {
   }
 
   /** Adds names such as `head` in `const head = array.subarray(0, 9)`. Returns whether there was one. */
-  #addParts(node: SyntaxNode): boolean {
-    const name = this.#nameOfPart(node);
-    if (name !== undefined && !this.#names.has(name)) return this.#names.add(name).has(name);
-    return childrenOf(node).some((child) => this.#addParts(child));
+  #addParts(fn: SyntaxNode): boolean {
+    const nodes = nodesIn(fn);
+    const { size } = this.#names;
+    for (let i = 0; i < nodes.length; i++) {
+      const name = this.#nameOfPart(nodes[i] as SyntaxNode);
+      if (name !== undefined) this.#names.add(name);
+    }
+    return this.#names.size > size;
   }
 
   #nameOfPart(node: SyntaxNode): string | undefined {
@@ -274,6 +278,7 @@ function nameOf(member: SyntaxNode): string {
   return member["computed"] === true ? "" : String(asNode(member["property"])?.["name"]);
 }
 
-function nodesOf(value: unknown): SyntaxNode[] {
-  return (value as readonly unknown[]).flatMap((item) => asNode(item) ?? []);
+/** Returns parameters or arguments. */
+function nodesOf(value: unknown): readonly SyntaxNode[] {
+  return value as readonly SyntaxNode[]; // only lists of elements have holes
 }

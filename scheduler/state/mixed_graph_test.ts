@@ -19,7 +19,7 @@ class Fixture extends SchedulerFixture {
   }
 
   submit(...tasks: readonly TaskRow[]): string[] {
-    const functions = { [F]: Uint8Array.of(1) };
+    const functions = [[F, Uint8Array.of(1)]] as const;
     const groups = [{ function: F, tasks }];
     return this.client(ALICE, { op: "update-graph", groups, functions, annotations: {}, fifo_timeout: 0 });
   }

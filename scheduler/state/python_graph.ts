@@ -9,6 +9,7 @@ import { assert } from "../../internal/assert.ts";
 import { TextMap, TextSet } from "../../internal/text_map.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import type { FailedGraph, PythonGraph, PythonRow } from "../../messages/python_graph.ts";
+import type { HashedBody } from "../../messages/run_spec.ts";
 import { canonicalForm } from "../../protocol/keys.ts";
 import { Pickled } from "../../protocol/serialized.ts";
 import type { ClientState } from "./client_state.ts";
@@ -97,14 +98,14 @@ function newFunctions(
   m: SchedulerMachine,
   { rows, functions }: PythonGraph,
   found: ReadonlySet<Key>,
-): Record<FunctionHash, Uint8Array> {
-  const needed: Record<FunctionHash, Uint8Array> = {};
+): HashedBody[] {
+  const needed = new Map<FunctionHash, Uint8Array>();
   for (const { key, task } of rows) {
     if (task instanceof Uint8Array || !found.has(key) || m.tasks.has(key)) continue;
     const body = functions[task[0]];
-    if (body !== undefined) needed[task[0]] = body;
+    if (body !== undefined) needed.set(task[0], body);
   }
-  return needed;
+  return [...needed];
 }
 
 /** Tells a client that none of the tasks of a graph can be made. */

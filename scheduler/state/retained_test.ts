@@ -75,7 +75,7 @@ Deno.test("SchedulerState keeps the bodies of functions, and not the messages th
   const fixture = new SchedulerFixture();
   const body = partOfMessage([7, 7]);
   const graph = updateGraph([["x", [], "f"]]);
-  fixture.client(ALICE, { ...graph, functions: { f: body } } as typeof graph);
+  fixture.client(ALICE, { ...graph, functions: [["f" as FunctionHash, body]] });
   const kept = fixture.state.functions.bodies.get("f" as FunctionHash)?.bytes;
   assertEquals([kept?.length, kept?.buffer.byteLength], [2, 2]);
 });

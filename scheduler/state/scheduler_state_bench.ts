@@ -23,7 +23,7 @@ function graphOf(count: number, distance: number): UpdateGraph {
   return {
     op: "update-graph",
     groups: [{ function: "f" as FunctionHash, tasks }],
-    functions: { ["f" as FunctionHash]: ARGUMENTS },
+    functions: [["f" as FunctionHash, ARGUMENTS]],
     annotations: {},
     fifo_timeout: 0.1,
   };

@@ -287,7 +287,7 @@ function submit(m: SchedulerMachine, step: Json): void {
   const message: UpdateGraph = {
     op: "update-graph",
     groups,
-    functions: Object.fromEntries(groups.map((group) => [group.function, new Uint8Array()])),
+    functions: groups.map((group) => [group.function, new Uint8Array()]),
     annotations: annotationsOf(step),
     fifo_timeout: 0,
   };

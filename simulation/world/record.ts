@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { HashedBody } from "../../messages/run_spec.ts";
 import { isRecord } from "../../messages/common.ts";
 import { type ComputeTask, inputsOf } from "../../messages/scheduler_worker.ts";
 
@@ -25,9 +26,8 @@ export function briefly(message: object): string {
     parts.push(inputs.map(([key, , holders]) => `${key}@${holders.map(tail).join("+")}`).join(","));
   }
   if ("functions" in message) {
-    const { functions } = message;
-    const hashes = Array.isArray(functions) ? functions as string[] : Object.keys(functions as object);
-    parts.push(hashes.map((hash) => hash.slice(0, 4)).join(","));
+    const functions = message.functions as readonly (string | HashedBody)[];
+    parts.push(functions.map((item) => (typeof item === "string" ? item : item[0]).slice(0, 4)).join(","));
   }
   if ("groups" in message) parts.push(graphOf(message.groups as Rows));
   if ("status" in message && op === "worker-status-change") parts.push(String(message.status));

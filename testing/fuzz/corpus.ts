@@ -162,7 +162,7 @@ function ownMessages(): unknown[] {
         function: HASHES[0],
         tasks: [["inc-1", args, []], ["inc-2", args, [["inc-1", 1, "rows", 0]]]],
       }],
-      functions: { [HASHES[0]]: BODIES[0] },
+      functions: [[HASHES[0], BODIES[0]]],
       annotations: { priority: 1, own: { team: "a" } },
       fifo_timeout: 0.1,
       number: 1,
@@ -243,7 +243,7 @@ function ownMessages(): unknown[] {
       annotations: {},
       ...stimulus,
     }],
-    [{ op: "register-functions", functions: { aa: new Uint8Array([1]) } }, {
+    [{ op: "register-functions", functions: [["aa", new Uint8Array([1])]] }, {
       op: "free-functions",
       functions: [HASHES[0]],
     }, { op: "tell-console", wanted: true }],
@@ -294,7 +294,7 @@ function ownMessages(): unknown[] {
           [],
         ]],
       }, { function: HASHES[0], tasks: [["inc-6", args, [["inc-7", 0]]], ["inc-7", args, [["inc-6", 0]]]] }],
-      functions: { [HASHES[1]]: BODIES[1] },
+      functions: [[HASHES[1], BODIES[1]]],
       annotations: {
         workers: ["fuzz"],
         allow_other_workers: true,

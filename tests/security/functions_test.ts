@@ -13,7 +13,7 @@ Deno.test("A client can't give a body under the hash of another client's functio
   await hostile.write({ op: "register-client", client: "hostile", versions: {}, reply: false });
   await hostile.read();
   const { body } = functionBody((x: number) => -x);
-  const graph = { groups: [], functions: { [hash]: body }, annotations: {}, fifo_timeout: 60 };
+  const graph = { groups: [], functions: [[hash, body]], annotations: {}, fifo_timeout: 60 };
   await hostile.write([{ op: "update-graph", ...graph }]);
   await assertRejects(async () => {
     for (;;) await hostile.read();

@@ -66,10 +66,7 @@ export class FunctionBodies implements Extension {
     cs: ClientState | null,
     { functions }: Pick<UpdateGraph, "functions">,
   ): void {
-    for (const name in functions) {
-      const hash = name as FunctionHash;
-      const bytes = functions[hash];
-      if (bytes === undefined) continue;
+    for (const [hash, bytes] of functions) {
       let body = this.#bodies.get(hash);
       if (body === undefined) this.#bodies.set(hash, body = new FunctionBody(hash, bytes));
       if (cs === null || body.owners.has(cs)) continue;
@@ -92,9 +89,7 @@ export class FunctionBodies implements Extension {
     if (body.workers.has(ws)) return;
     body.workers.add(ws);
     addTo(this.#given, ws, body);
-    const functions: Record<FunctionHash, Uint8Array> = Object.create(null); // no hidden class for each hash
-    functions[hash] = body.bytes;
-    m.outbox.tellWorker(ws, { op: "register-functions", functions });
+    m.outbox.tellWorker(ws, { op: "register-functions", functions: [[hash, body.bytes]] });
   }
 
   /** Drops the body of a function that no task names, unless a client still owns it. */
