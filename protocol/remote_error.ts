@@ -70,6 +70,8 @@ const FIELDS_MAX = 50;
 const FIELD_BYTES_MAX = 100_000;
 /** Characters that remain of a text in a field that is too large. */
 const FIELD_TEXT = 500;
+/** Fields of this size take no more room than a text that says that they are left out. */
+const SMALL_FIELD_BYTES = 32;
 /** Properties that are told apart from the fields, or that can't be one. */
 const NO_FIELDS = new Set(["name", "message", "stack", "cause", "errors", "__proto__"]);
 
@@ -202,11 +204,7 @@ class Describer {
           fields[name] = value;
           bytes += size;
         } else if (size < Infinity && this.#shortFields-- > 0) {
-          const short = typeof value === "string"
-            ? this.#cut(value, FIELD_TEXT)
-            : `(${size} bytes are left out)`;
-          fields[name] = short;
-          bytes += short.length;
+          fields[name] = this.#shortened(value, size);
         }
       }
     } catch {
@@ -214,9 +212,15 @@ class Describer {
     }
     this.#bytes -= bytes;
     return {
-      ...(bytes === 0 ? {} : { fields }),
+      ...(Object.keys(fields).length === 0 ? {} : { fields }),
       ...(Object.keys(errorFields).length === 0 ? {} : { errorFields }),
     };
+  }
+
+  /** Returns what stands for a field for which there is no room; one that is no larger stands for itself. */
+  #shortened(value: unknown, size: number): unknown {
+    if (size <= SMALL_FIELD_BYTES) return value;
+    return typeof value === "string" ? this.#cut(value, FIELD_TEXT) : `(${size} bytes are left out)`;
   }
 
   #cut(text: string, max: number): string {

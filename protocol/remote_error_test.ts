@@ -245,6 +245,16 @@ Deno.test("errorInfo keeps some fields and some errors of many", () => {
   assertEquals([errors.length, errors.at(-1)?.message], [20, "41 more errors are left out"]);
 });
 
+Deno.test("errorInfo keeps small fields behind large ones as they are", () => {
+  const small = { status: 404, retry: false, code: 42, word: "no" };
+  for (const length of [99_700, 99_990]) {
+    const large = { head: "x".repeat(length), body: "y".repeat(200_000) };
+    const { head: _, body: __, ...rest } = errorInfo(Object.assign(new Error("m"), large, small)).fields ??
+      {};
+    assertEquals(rest, small);
+  }
+});
+
 Deno.test("decodeError takes fields for none that are no fields", () => {
   const fieldsFrom = (fields: unknown): unknown => {
     const state = { javascript: { name: "E", message: "m", fields } };

@@ -10,7 +10,7 @@ import type { Platform } from "../comm/platform.ts";
 import { TextMap } from "../internal/text_map.ts";
 import type { Address, Key } from "../messages/common.ts";
 import type { GetDataReply } from "../messages/results.ts";
-import { inParts } from "./in_parts.ts";
+import { inParts, isTooLarge } from "./in_parts.ts";
 import { Serialized } from "../protocol/serialized.ts";
 
 /** Milliseconds until a busy worker is asked again: the first and the longest wait. */
@@ -101,17 +101,25 @@ export async function untilFree(
 
 /**
  * Asks a worker for results, by several requests if they are too many for one message. It is busy if it is
- * busy at one of them.
+ * busy at one of them. A result that is too large by itself is left out; only if all are, that is thrown.
  */
 export async function getDataInParts(
   keys: readonly Key[],
   ask: (keys: readonly Key[]) => Promise<GetDataReply>,
 ): Promise<GetDataReply> {
   const data: Readonly<Record<string, Serialized>>[] = [];
-  for (const reply of await inParts(keys, ask)) {
-    if (reply.status === "busy") return reply;
-    data.push(reply.data);
+  let refusal: unknown;
+  const replies = await inParts(keys, (some) =>
+    ask(some).catch((error) => {
+      if (some.length > 1 || !isTooLarge(error)) throw error;
+      refusal = error;
+      return undefined;
+    }));
+  for (const reply of replies) {
+    if (reply?.status === "busy") return reply;
+    if (reply !== undefined) data.push(reply.data);
   }
+  if (data.length === 0) throw refusal;
   return { status: "OK", data: merged(data) };
 }
 

@@ -4,8 +4,15 @@ import { systemClock } from "../internal/clock.ts";
 import { orAborted } from "../internal/deadline.ts";
 import { systemIds } from "../internal/ids.ts";
 import type { Address, Key } from "../messages/common.ts";
+import { MessageTooLarge } from "../protocol/message_limits.ts";
 import { serializeValue } from "../protocol/values.ts";
-import { gatherFromWorkers, type GatherSource, type Results, untilFree } from "./gather_from_workers.ts";
+import {
+  gatherFromWorkers,
+  type GatherSource,
+  getDataInParts,
+  type Results,
+  untilFree,
+} from "./gather_from_workers.ts";
 
 const [A, B] = ["tcp://10.0.0.1:1", "tcp://10.0.0.2:1"] as Address[] as [Address, Address];
 const [X, Y] = ["x", "y"] as Key[] as [Key, Key];
@@ -120,4 +127,13 @@ Deno.test("untilFree waits no longer for a busy worker when another request to i
     "no answer 2",
   );
   assertEquals(asked, 3);
+});
+
+Deno.test("getDataInParts gives the other results if one is too large, and throws if all are", async () => {
+  const ask = (keys: readonly Key[]) =>
+    keys.includes(X)
+      ? Promise.reject(Object.create(MessageTooLarge.prototype))
+      : Promise.resolve({ status: "OK", data: { [Y]: VALUE } } as const);
+  assertEquals(await getDataInParts([X, Y], ask), { status: "OK", data: { [Y]: VALUE } });
+  await assertRejects(() => getDataInParts([X], ask), MessageTooLarge);
 });

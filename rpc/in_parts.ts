@@ -24,7 +24,8 @@ export async function inParts<Item, Reply>(
   return [...await inParts(items.slice(0, half), ask), ...await inParts(items.slice(half), ask)];
 }
 
-function isTooLarge(error: unknown): boolean {
+/** Whether a request failed because it, or its answer, is too large. */
+export function isTooLarge(error: unknown): boolean {
   return error instanceof MessageTooLarge ||
     (error instanceof RpcError && error.remote.name === MessageTooLarge.name);
 }

@@ -206,9 +206,10 @@ function importsOf(text: string, url: string): Imports {
       else if (node.type === "ImportExpression") warnOfComputed(url);
       for (const child of childrenOf(node)) nodes.push(child);
     }
-    const required = requiredIn(nodes).map(textOf);
-    if (required.includes(undefined)) warnOfComputed(url);
-    return { names, required: required.filter((name) => name !== undefined), areSure: true };
+    const found = requiredIn(nodes).map(textOf);
+    if (found.includes(undefined)) warnOfComputed(url);
+    const required = new Set([...found.filter((name) => name !== undefined), ...guessRequired(text)]);
+    return { names, required: [...required], areSure: true };
   } catch {
     // Such as JSX; or a mistake, which the worker will report.
     for (const [, name] of text.matchAll(ANY_IMPORT)) if (name !== undefined) names.add(name);

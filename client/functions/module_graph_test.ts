@@ -167,6 +167,14 @@ Deno.test("readModuleGraph follows what is required, whatever the function is ca
     "d.cjs": "require(`./data.json`); // require(name)",
     "e.cjs": `module.require("${path}"); require("node:fs").readFileSync("./read.json");`,
     "f.cjs": 'with (Math) require("./data.json"); return;',
+    "g.js": 'var __require = ((x) => x)(globalThis.require); __require("./data.json");',
+    "h.cjs": '(0, require)("./data.json");',
+    "i.cjs": 'const load = require, again = load; again("./data.json");',
+    "j.js":
+      'const { createRequire: make } = await import("node:module"); make(import.meta.url)("./data.json");',
+    "k.cjs": 'const load = (0, module_1.createRequire)(__filename); load("./data.json");',
+    "l.js": `${head}const load = globalThis.require ?? make(import.meta.url); load("./data.json");`,
+    "m.ts": `${head}const load = make(import.meta.url); load("./data.json").load(text); it.require(name);`,
   };
   const lines = await captureLog(() => {
     for (const [name, text] of Object.entries(modules)) {

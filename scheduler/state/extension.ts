@@ -60,7 +60,7 @@ export interface Extension {
   copiesChanged?(m: SchedulerMachine): void;
   /** Whether a worker was told to fetch a result, so that it is believed to have it. */
   isToFetch?(ts: TaskState, ws: WorkerState): boolean;
-  /** A worker tried to fetch a result, and has no holder left that gives it. */
+  /** A worker tried to fetch a result from one of its holders, and gave up. */
   notFetched?(ts: TaskState, ws: WorkerState): void;
   /** Keys became known that {@linkcode SchedulerMachine.awaitedKeys} has. */
   keysAppeared?(m: SchedulerMachine, keys: readonly Key[]): void;

@@ -291,6 +291,10 @@ function fetchFailed(m: SchedulerMachine, ws: WorkerState, { worker, keys, reaso
   if (isHolder && holder !== ws && m.reach.add(ws, holder, reason, m.now)) {
     m.tell({ event: "worker-unreachable", worker: holder.address, reason });
   }
+  for (const key of missing) {
+    const ts = m.tasks.get(key);
+    if (ts !== undefined) m.extensions.notFetched(ts, ws);
+  }
   m.hasReplicaNews = true;
   refreshWhoHas(m, ws, missing);
 }
@@ -318,7 +322,6 @@ function refreshWhoHas(m: SchedulerMachine, ws: WorkerState, keys: readonly Key[
 function moveDependents(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   for (const dts of ts.waiters) if (dts.processingOn === ws) m.recommendations.add(dts, State.RELEASED);
   m.outbox.freeKey(ws, ts.key, m.stimulusId);
-  m.extensions.notFetched(ts, ws);
   const isLeaving = [...ts.whoHas].every((holder) => m.retirements.has(holder));
   if (!isLeaving || [...ws.pool.running].some((other) => m.reach.canHave(other, ts))) return;
   if (canComputeAgain(m, ts, ws)) computeAgain(m, ts);

@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../messages/common.ts";
+import type { WorkerStreamMessage } from "../../../messages/worker_scheduler.ts";
 import type { MemoryMeasure } from "../../../messages/diagnostics.ts";
 import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
 import { A, ALICE, B, METRICS } from "../../../testing/scheduler_fixture.ts";
@@ -83,6 +84,22 @@ Deno.test("Copies leaves a result that can't be fetched where it is, moves the o
   fetched(fixture, "b");
   assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys, reason });
   assertEquals([holders(fixture, "a"), holders(fixture, "b")], [[A], [B]]);
+});
+
+Deno.test("Copies does not give up a result because another one could not be fetched before", () => {
+  const fixture = new ExtensionFixture(LIMITS);
+  fixture.compute("big", "small");
+  const says = (message: WorkerStreamMessage) =>
+    fixture.handle({ op: "worker-messages", worker: B, messages: [message] });
+  fixture.ask("replicate", { keys: ["big"] });
+  says({ op: "fetch-failed", worker: A, keys: ["big" as Key], reason: "too large", stimulus_id: "s" });
+  const ask = fixture.ask("replicate", { keys: ["small"] });
+  says({ op: "request-refresh-who-has", keys: ["small" as Key], stimulus_id: "s" }); // its holder was busy
+  fixture.ask("replicate", { keys: ["big"] });
+  says({ op: "fetch-failed", worker: A, keys: ["big" as Key], reason: "too large", stimulus_id: "s" });
+  assertEquals(fixture.answers.get(ask), undefined);
+  fetched(fixture, "small");
+  assertEquals(holders(fixture, "small"), [A, B]);
 });
 
 /** Has workers report the memory of their processes. */
