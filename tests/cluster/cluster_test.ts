@@ -221,7 +221,8 @@ Deno.test("Closing the scheduler ends its workers and tells its clients", async 
   await worker?.finished;
   let error: unknown;
   try {
-    for (;;) await cluster.client.submit(() => 1).result();
+    // Another task: a known result comes without a turn of the event loop, so the news would never be read.
+    await cluster.client.submit(() => 2).result();
   } catch (thrown) {
     error = thrown;
   }
