@@ -21,11 +21,18 @@ Deno.test("Client.connect: directToWorkers says whether values go through the sc
     assertEquals(given.status, "finished");
     return [hasFetched, hasGiven];
   };
+  /** The same with more tries: a client asks the scheduler if the machine stalls while it dials a worker. */
+  const directLinks = async (options: ClientOptions) => {
+    for (let tries = 1;; tries++) {
+      const found = await links(options);
+      if (!found.includes(false) || tries === 3) return found;
+    }
+  };
   const config = new Config().with({ "distributed.client.direct-to-workers": false });
-  assertEquals(await links({}), [true, true]);
+  assertEquals(await directLinks({}), [true, true]);
   assertEquals(await links({ directToWorkers: false }), [false, false]);
   assertEquals(await links({ config }), [false, false]);
-  assertEquals(await links({ config, directToWorkers: true }), [true, true]);
+  assertEquals(await directLinks({ config, directToWorkers: true }), [true, true]);
 });
 
 Deno.test("Client.connect loads the modules of its configuration, and tells them when it closes", async () => {

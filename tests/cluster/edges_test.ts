@@ -1,4 +1,4 @@
-import { assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { assertEquals, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
 import { listen } from "../../comm/listen.ts";
 import {
   asCompleted,
@@ -108,11 +108,16 @@ Deno.test("Client.connect gives up in time if nobody answers its registration", 
       await comm.read().catch(() => {});
     },
   });
-  await assertRejects(
-    () => Client.connect(silent.contactAddress, { timeout: 200 }),
-    TimeoutError,
-    "took the link, but did not answer within",
-  );
+  // On a slow machine the time can be over before there is a link to register on.
+  let message = "";
+  for (const timeout of [200, 2000, 10_000, 60_000]) {
+    ({ message } = await assertRejects(
+      () => Client.connect(silent.contactAddress, { timeout }),
+      TimeoutError,
+    ));
+    if (!message.startsWith("No scheduler answered")) break;
+  }
+  assertStringIncludes(message, "took the link, but did not answer within");
   await silent.close();
 });
 

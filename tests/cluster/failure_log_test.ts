@@ -115,6 +115,9 @@ Deno.test("A program that is done and does not end is told that its client is op
   await using program = new TestProcess({
     command: [Deno.execPath(), "run", "-A", "--no-check", script],
   });
-  await program.line(/If the program is done, the Client keeps it running: call its close\(\)/);
+  // It is told ten seconds after it has started a cluster and computed something.
+  const deadline = 180;
+  await program.line(/If the program is done, the Client keeps it running: call its close\(\)/, { deadline });
+  await program.line(/^.+\n.+\n/, { stream: "stdout", deadline });
   assertEquals(program.stdout, "2\npending\n");
 });

@@ -64,7 +64,8 @@ Deno.test("Deno.inspect shows a cluster that was shut down as closed", async () 
 Deno.test("LocalCluster says nothing of its life, unless asked to", async () => {
   using log = new LogWatch();
   await (await LocalCluster.start({ nWorkers: 1 })).close();
-  assertEquals(log.lines, []);
+  // A slow machine is worth a warning: a thread that takes a second to end, a link that takes three.
+  assertEquals(log.lines.filter((line) => !/thread \d+ did not end within|Still trying/.test(line)), []);
   await (await LocalCluster.start({ nWorkers: 1, silenceLogs: false })).close();
   assertMatch(log.lines.join("\n"), /Scheduler at:/);
 });

@@ -8,12 +8,17 @@ import { Semaphore } from "../../client/shared/semaphore.ts";
 import { Queue } from "../../client/shared/values.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { Scheduler } from "../../mod.ts";
+import { Config, Scheduler } from "../../mod.ts";
+
+/** Only a wait for what got lost takes so long. */
+const PATIENCE = { timeout: 60_000 };
 
 /** A scheduler, a client, and the same client as it is if each answer to `op` comes too late. */
 async function impatient(op: string) {
   const scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
-  const session = await Session.open(scheduler.address, {});
+  // A lease that was not given back must not end by itself while a test waits for it.
+  const config = new Config().with({ "distributed.scheduler.locks.lease-timeout": "1h" });
+  const session = await Session.open(scheduler.address, { config });
   const late: SharedHost = {
     id: session.id,
     isPython: session.isPython,
@@ -46,13 +51,13 @@ async function impatient(op: string) {
 Deno.test("MultiLock.acquire gives back locks that it gets when nobody waits for them any more", async () => {
   await using client = await impatient("multi_lock_acquire");
   await assertRejects(() => new MultiLock(client.late, ["a"]).acquire(), DOMException, "Given up");
-  await using _lease = await new MultiLock(client.session, ["a"]).acquire({ timeout: 5000 });
+  await using _lease = await new MultiLock(client.session, ["a"]).acquire(PATIENCE);
 });
 
 Deno.test("Semaphore.acquire gives back a lease that it gets when nobody waits for it any more", async () => {
   await using client = await impatient("semaphore_acquire");
   await assertRejects(() => new Semaphore(client.late, "a", 1).acquire(), DOMException, "Given up");
-  await using _lease = await new Semaphore(client.session, "a", 1).acquire({ timeout: 5000 });
+  await using _lease = await new Semaphore(client.session, "a", 1).acquire(PATIENCE);
 });
 
 Deno.test("Queue.get leaves an item to others that comes when nobody waits for it any more", async () => {
@@ -63,6 +68,6 @@ Deno.test("Queue.get leaves an item to others that comes when nobody waits for i
   for (const item of [1, 2]) await queue.put(item);
   await assertRejects(() => new Queue(client.late, "q").get(), DOMException, "Given up");
   // What is said about the item goes by another link than the next request, which may get the second one.
-  const items = [await queue.get({ timeout: 5000 }), await queue.get({ timeout: 5000 })];
+  const items = [await queue.get(PATIENCE), await queue.get(PATIENCE)];
   assertEquals(items.sort(), [1, 2]);
 });

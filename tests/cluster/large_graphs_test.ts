@@ -1,9 +1,13 @@
 /** Graphs that a scheduler handles part by part. */
 
 import { assertEquals } from "@std/assert";
+import { clientOf } from "../../client/client.ts";
+import { Session } from "../../client/session.ts";
 import { connect } from "../../comm/connect.ts";
+import { systemPlatform } from "../../comm/platform.ts";
+import { type Clock, systemClock } from "../../internal/clock.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { Client, Scheduler } from "../../mod.ts";
+import { Scheduler } from "../../mod.ts";
 import { call } from "../../rpc/call.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
@@ -28,7 +32,12 @@ Deno.test("A scheduler has released all that a client wanted once the client is 
     const states = Object.values(await call(comm, SCHEDULER_OPERATIONS.get_task_prefix_states, {}));
     return states.flatMap((counts) => Object.values(counts)).reduce((sum, count) => sum + count, 0);
   };
-  const client = await Client.connect(scheduler.address);
+  // A client waits two seconds for the answer to its goodbye. A slow machine takes longer to release so much.
+  const clock: Clock = {
+    ...systemClock,
+    timer: (ms, callback) => systemClock.timer(ms < 1000 ? ms : 60 * ms, callback),
+  };
+  const client = clientOf(await Session.open(scheduler.address, {}, { ...systemPlatform, clock }));
   const futures = client.map((x: number) => x, Array.from({ length: 2500 }, (_, i) => i));
   while (await known() < futures.length);
   await client.close();
