@@ -103,6 +103,7 @@ Deno.test("graphs, cancellations and questions with more values than a message c
 Deno.test("every call that takes many Futures takes more than fit into a message", async (test) => {
   await using cluster = await startSmall({ messageBytes: 65_536 }, { nWorkers: 2 });
   const { client } = cluster;
+  await client.memoryManager("stop"); // it would drop the copies that are counted
   const long = client.with({ key: "k".repeat(500) }); // so that few tasks are enough
   const numbers = Array.from({ length: 300 }, (_, i) => i);
   const futures = long.map(inc, numbers);
@@ -204,11 +205,12 @@ Deno.test("Client.replicate of a result that no other worker takes fails soon, w
   const { client, workers } = cluster;
   const first = client.with({ workers: workers.slice(0, 1).map(({ address }) => address) });
   const large = first.submit(() => new Uint8Array(600_000));
-  const options = { timeout: "20s" } as const; // less than the scheduler waits for copies
   for (let i = 0; i < 2; i++) { // the second time, the scheduler knows of the failure
-    const error = await assertRejects(() => client.replicate([large], options), DistributedError);
+    const error = await assertRejects(() => client.replicate([large]), DistributedError);
     assertEquals(error.code, "NOT_COPIED");
+    // If the scheduler had waited until its time was up, it would say that no copy came.
     assertMatch(error.message, /can't fetch from worker .* takes 500000.*raise .*message-bytes/);
   }
-  await client.replicate([first.submit(inc, 1)], options);
+  using small = first.submit(inc, 1);
+  await client.replicate([small]);
 });

@@ -82,6 +82,9 @@ Deno.test("Client.scatter of an equal value gives the same key, and sends it onc
 Deno.test("Client.scatter chooses workers by name, gives to many, and takes turns", async () => {
   await using cluster = await startCluster({ nWorkers: 3 });
   const { client, workers } = cluster;
+  await client.memoryManager("stop"); // it would drop the copies that are counted
+  // A worker is passed over if a new link to it takes long, so the links are made before.
+  for (const { address } of workers) await client.links(address);
   const all = new Set<string>(workers.map((worker) => worker.address));
   const everywhere = await client.scatter("x", { broadcast: true });
   assertEquals(new Set(await holdersOf(client, everywhere)), all);
@@ -99,6 +102,7 @@ Deno.test("Client.scatter chooses workers by name, gives to many, and takes turn
 Deno.test("Client.scatter: a value that is lost cancels its Future and what depends on it", async () => {
   await using cluster = await startCluster();
   const { client, workers } = cluster;
+  await client.memoryManager("stop"); // it would drop the copies that are counted
   const data = await client.scatter("precious", { workers: ["w0"] });
   const waiting = client.with({ workers: ["nobody"] }).submit((text: string) => text.length, data);
   const before = client.with({ workers: ["w1"] }).submit((text: string) => text.length + 1, data);
@@ -123,6 +127,7 @@ Deno.test("Client.scatter frees the value with its last Future", async () => {
   assertEquals(await size.result(), 100);
   data.release();
   assertEquals(await size.result(), 100);
+  await client.cancel([]); // confirmed behind the release, which a question could overtake
   assertEquals(Object.values(await client.hasWhat()), [[size.key]]);
   const again = await client.scatter(new Uint8Array(100));
   assertEquals((await again.result()).length, 100);
@@ -160,6 +165,7 @@ Deno.test("Client.scatter that fails at one worker leaves nothing on those that 
   assert(taker !== undefined);
   const session = await Session.open(scheduler.address, {});
   const ask = session.pool.call.bind(session.pool);
+  await ask(taker, WORKER_OPERATIONS.ping, {}); // it would be passed over if a new link took long
   const taken = Promise.withResolvers<unknown>();
   session.pool.call = (async (...request: Parameters<typeof ask>) => {
     const [address, operation] = request;

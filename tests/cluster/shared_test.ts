@@ -157,6 +157,7 @@ Deno.test("Client.topic: events reach those who have subscribed, until they leav
 Deno.test("Client.replicate, rebalance, nbytes and story", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });
   const { client, workers } = cluster;
+  await client.memoryManager("stop"); // it would drop the copies that are counted
   const future = client.submit((n: number) => new Uint8Array(n), 5000);
   const all = workers.map(({ address }) => address).sort();
   await client.replicate([future]);
