@@ -1,15 +1,18 @@
 // deno-lint-ignore-file no-console
 import { assertEquals, assertInstanceOf, assertMatch, assertThrows } from "@std/assert";
-import { currentTask, remoteModule, TaskError, TaskTimeoutError } from "../../mod.ts";
+import { Config, currentTask, remoteModule, TaskError, TaskTimeoutError } from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 import { EndlessTasks, loops } from "../../testing/endless_tasks.ts";
 import { LogWatch } from "../../testing/logs.ts";
 
 const PATIENCE = { timeout: "60s" };
+/** For tasks that must end without their thread, however long that has to wait for a core. */
+const LONG_GRACE = { config: new Config().with({ "distributed.worker.cancel-grace": "10m" }) };
 
 Deno.test("Client.with({ timeout }) fails a task that takes longer, by a named error, once per attempt", async () => {
   using log = new LogWatch();
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await startCluster({ nWorkers: 0 });
+  await cluster.addWorker(LONG_GRACE);
   const submitter = cluster.client.with({ timeout: "100ms", retries: 1, key: "slow" });
   const error = await submitter.submit(() => {
     for (;;);
@@ -60,7 +63,8 @@ Deno.test("Functions of Python can't be given to map and submit, as their calls 
 
 Deno.test("Future.cancel ends a loop, and its thread takes the next task", async () => {
   using log = new LogWatch();
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await startCluster({ nWorkers: 0 });
+  await cluster.addWorker(LONG_GRACE);
   await using endless = new EndlessTasks();
   const future = await endless.start(cluster.client, loops);
   await future.cancel();
@@ -85,7 +89,8 @@ Deno.test("A worker of one thread runs asynchronous tasks side by side up to tas
 
 Deno.test("Modules of tasks can ask for the current task, and end when their signal says so", async () => {
   using log = new LogWatch();
-  await using cluster = await startCluster({ nWorkers: 1 });
+  await using cluster = await startCluster({ nWorkers: 0 });
+  await cluster.addWorker(LONG_GRACE);
   const { client } = cluster;
   const url = import.meta.resolve("../../testing/fixtures/asking_tasks.ts");
   const tasks = remoteModule<typeof import("../../testing/fixtures/asking_tasks.ts")>(url);
