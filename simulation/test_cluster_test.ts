@@ -99,9 +99,10 @@ Deno.test("TestCluster.partition for long makes the scheduler give a worker up, 
 Deno.test("TestCluster.slowDown delays messages by latency and by size", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1, taskDuration: 0 });
   const { client } = cluster;
+  using held = new DisposableStack(); // a Future that is collected sends a message, which changes the run
   const timeOf = async () => {
     const before = cluster.now;
-    await client.with({ pure: false }).submit(() => new Uint8Array(1_000_000)).result();
+    await held.use(client.with({ pure: false }).submit(() => new Uint8Array(1_000_000))).result();
     return cluster.now - before;
   };
   assert(await timeOf() < 100);
@@ -190,7 +191,7 @@ Deno.test("TestCluster gives tasks values of their own, though they run in the p
 });
 
 Deno.test("TestCluster waits for what tasks do outside of it, while its time stands still", async () => {
-  await using cluster = await TestCluster.start({ taskDuration: 0 });
+  await using cluster = await TestCluster.start({ taskDuration: 0, realWait: "5m" });
   const task = cluster.client.submit(async (text: string) => {
     const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text));
     return new Uint8Array(hash)[0];

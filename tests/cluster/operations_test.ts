@@ -75,7 +75,8 @@ Deno.test("Roles answer what the rows can read", async () => {
   const { client, scheduler, workers: [worker] } = cluster;
   assert(worker !== undefined);
   const future = client.submit((x: number) => new Uint8Array(x), 5000);
-  await future.result();
+  // The result is not fetched: if that is slow, the scheduler does it, and has a link that it dialled.
+  assertEquals(await future.exception(), undefined);
   const keys = [future.key];
   await using toScheduler = await connect(scheduler.address);
   await using toWorker = await connect(worker.address);

@@ -103,15 +103,16 @@ Deno.test("remoteModule: after a change of an imported module, all workers run t
   const twenty = Array.from({ length: 20 }, (_, i) => i);
   const old = client.map(before.answer, twenty);
   assertEquals(new Set(await client.gather(old)), new Set(["v1 true"]));
-  const calls = await client.gather(client.with({ pure: false }).map(before.calls, twenty));
+  const counter = client.with({ pure: false, workers: ["w0"] }); // each worker has a count of its own
+  const calls = await client.gather(counter.map(before.calls, twenty));
   modules.write('export const version: string = "v2 ";');
   const after = remoteModule<Tasks>(modules.url);
   const renewed = client.map(after.answer, twenty);
   assertEquals(new Set(await client.gather(renewed)), new Set(["v2 true"]));
   assertNotEquals(old[0]?.key, renewed[0]?.key);
   // A module that did not change is not loaded again: it counts on.
-  const more = await client.gather(client.with({ pure: false }).map(after.calls, twenty));
-  assert(Math.max(...more) > Math.max(...calls) || Math.min(...more) > 1);
+  const more = await client.gather(counter.map(after.calls, twenty));
+  assert(Math.min(...more) > Math.max(...calls));
 });
 
 Deno.test("remoteModule: a CommonJS module is there in the version of the job, too", async () => {
