@@ -37,7 +37,11 @@ async function startSmall(
 ): Promise<SmallCluster> {
   await using starting = new AsyncDisposableStack();
   const stack = starting.use(new AsyncDisposableStack());
-  const scheduler = stack.use(await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp", limits }));
+  // It would drop copies before they are counted.
+  const unmanaged = new Config().with({ "distributed.scheduler.active-memory-manager.start": false });
+  const scheduler = stack.use(
+    await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp", limits, config: unmanaged }),
+  );
   const workers: Worker[] = [];
   for (let i = 0; i < nWorkers; i++) {
     workers.push(stack.use(await Worker.start(scheduler.address, { nthreads: 1, limits: worker })));
@@ -204,11 +208,11 @@ Deno.test("Client.replicate of a result that no other worker takes fails soon, w
   const { client, workers } = cluster;
   const first = client.with({ workers: workers.slice(0, 1).map(({ address }) => address) });
   const large = first.submit(() => new Uint8Array(600_000));
-  const options = { timeout: "20s" } as const; // less than the scheduler waits for copies
   for (let i = 0; i < 2; i++) { // the second time, the scheduler knows of the failure
-    const error = await assertRejects(() => client.replicate([large], options), DistributedError);
+    const error = await assertRejects(() => client.replicate([large]), DistributedError);
     assertEquals(error.code, "NOT_COPIED");
+    // A scheduler that has waited in vain gives another reason.
     assertMatch(error.message, /can't fetch from worker .* takes 500000.*raise .*message-bytes/);
   }
-  await client.replicate([first.submit(inc, 1)], options);
+  await client.replicate([first.submit(inc, 1)]);
 });

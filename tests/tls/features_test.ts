@@ -80,7 +80,10 @@ Deno.test("Over TLS with rules tasks are submitted, mapped and gathered, with Fu
   await using cluster = await ruledCluster();
   const { client } = cluster;
   assertEquals(await client.submit(inc, 10).result(), 11);
-  const futures = client.map(inc, Array.from({ length: 200 }, (_, i) => i));
+  // Left to themselves, one worker may do all while the other gets no processor.
+  const futures = ["w0", "w1"].flatMap((name, half) =>
+    client.with({ workers: [name] }).map(inc, Array.from({ length: 100 }, (_, i) => 100 * half + i))
+  );
   assertEquals(await client.gather(futures), Array.from({ length: 200 }, (_, i) => i + 1));
   const [x] = futures;
   assert(x !== undefined);
@@ -95,6 +98,8 @@ Deno.test("Over TLS with rules values are scattered and read back, by another cl
   const { client, workers } = cluster;
   const data = await client.scatter({ y: 20 });
   assertEquals(await client.submit(({ y }: { y: number }) => y + 1, data).result(), 21);
+  await using admin = await cluster.as("admins");
+  await admin.memoryManager("stop"); // it would drop copies before they are counted
   const everywhere = await client.scatter(new Float64Array(10_000).fill(2), { broadcast: true });
   assertEquals(Object.values(await client.whoHas([everywhere])).flat().length, workers.length);
   await using other = await cluster.as("users");

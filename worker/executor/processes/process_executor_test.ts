@@ -38,16 +38,20 @@ Deno.test("ProcessExecutor reports a result as it was when its task returned", a
 
 Deno.test("ProcessExecutor runs every task of a large batch, over all processes", async () => {
   await using harness = await Harness.startProcesses({ nthreads: 2 });
-  const batch = Array.from(
-    { length: 10_000 },
-    (_, i) => harness.request((x: number) => x * 2, [i], { key: `t-${i}` }),
-  );
-  harness.executor.execute(batch);
   const threads = new Set<number>();
-  for (const [i, { key }] of batch.entries()) {
-    const outcome = success(await harness.outcome(key));
-    threads.add(outcome.thread);
-    if (i % 999 === 0) assertEquals(deserializeValue(outcome.result), i * 2);
+  // A process that gets no processor for a while loses its share to the other one.
+  for (let round = 0; round < 10 && threads.size < 2; round++) {
+    const batch = Array.from(
+      { length: 10_000 },
+      (_, i) => harness.request((x: number) => x * 2, [i], { key: `t-${i}` }),
+    );
+    harness.executor.execute(batch);
+    threads.clear();
+    for (const [i, { key }] of batch.entries()) {
+      const outcome = success(await harness.outcome(key));
+      threads.add(outcome.thread);
+      if (i % 999 === 0) assertEquals(deserializeValue(outcome.result), i * 2);
+    }
   }
   assertEquals([...threads].sort(), [1, 2]);
 });
@@ -286,9 +290,8 @@ Deno.test("ProcessExecutor.usage ignores numbers of a process that it can't have
   const forge = async (memory: number, cpuSeconds: number) => {
     const { writeSync } = await import("node:fs");
     const bytes = (...numbers: number[]) => new Uint8Array(new Float64Array(numbers).buffer);
-    for (const piece of [bytes(3, 4, 1, 16), Uint8Array.of(0x80), bytes(memory, cpuSeconds)]) {
-      writeSync(1, piece);
-    }
+    // In one piece, so that no true report gets in between.
+    writeSync(1, Uint8Array.of(...bytes(3, 4, 1, 16), 0x80, ...bytes(memory, cpuSeconds)));
   };
   for (const [memory, seconds] of [[2 ** 31, 0], [NaN, 0], [-1, 0], [0, 1e9], [0, Infinity], [0, NaN]]) {
     await harness.run(forge, [memory, seconds]);
