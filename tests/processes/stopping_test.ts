@@ -74,7 +74,8 @@ Deno.test({
     for (const [key, endless] of Object.entries(ENDLESS)) {
       await t.step(key, async () => {
         const future = client.with({ ...endless.options, key }).submit(endless.task);
-        await worker.line(new RegExp(`${key} \\(attempt 1\\): begun`));
+        // A time-out counts from the task's beginning, and may be over before it has printed anything.
+        if (endless.options === undefined) await worker.line(new RegExp(`${key} \\(attempt 1\\): begun`));
         await stop(client, future, endless);
         const seconds = await untilIdle(worker.pid);
         assert(seconds <= MOST_SECONDS, `it used ${seconds} s of processor time`);

@@ -113,13 +113,14 @@ Deno.test("ThreadExecutor ends code without checks by its time-out, as long as i
 
 Deno.test("ThreadExecutor ends code of a module by its time-out, also the call that imports it", async () => {
   await using harness = await Harness.start({ grace: 10 });
-  const text =
-    "let calls = 0; export function count(isEndless) { calls++; while (isEndless); return calls; }";
-  const { count } = remoteModule<{ count: AnyFunction }>(`data:text/javascript,${encodeURIComponent(text)}`);
+  // Calls can't be counted: the import may leave the first one no time to begin.
+  await harness.run(() => void Object.assign(globalThis, { mark: 1 }));
+  const text = "export function mark(isEndless) { while (isEndless); return globalThis.mark; }";
+  const { mark } = remoteModule<{ mark: AnyFunction }>(`data:text/javascript,${encodeURIComponent(text)}`);
   for (let i = 0; i < 2; i++) {
-    assertMatch((await harness.fail(count, [true], { timeout: 50 })).exceptionText, /^TaskTimeoutError/);
+    assertMatch((await harness.fail(mark, [true], { timeout: 50 })).exceptionText, /^TaskTimeoutError/);
   }
-  assertEquals(await harness.run(count, [false]), 3, "it is the same thread");
+  assertEquals(await harness.run(mark, [false]), 1, "it is the same thread");
 });
 
 Deno.test("currentTask tells a task its key, attempt and worker, also after an await", async () => {

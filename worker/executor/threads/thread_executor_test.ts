@@ -264,7 +264,7 @@ Deno.test("ThreadExecutor takes back requests that no thread has room for, all i
 });
 
 Deno.test("ThreadExecutor closes twice, without outcomes of what had not ended", async () => {
-  const harness = await Harness.start();
+  const harness = await Harness.start({ closeGraceMs: 60_000 }); // a slow thread would count as stuck
   harness.executor.execute([
     harness.request(async () => await new Promise<void>(() => {}), [], { key: "never" }),
   ]);
@@ -297,14 +297,14 @@ Deno.test("ThreadExecutor counts a thread that a synchronous call keeps from end
   await Deno.remove(path);
   const spin = (file: string) => {
     Deno.writeTextFileSync(file, "begun");
-    const end = Date.now() + 1500; // longer than the grace, not for ever: nothing can stop evaluated text
-    (0, eval)(`while (Date.now() < ${end});`);
+    // Until the file is gone, not for ever: nothing can stop evaluated text.
+    (0, eval)("(file) => { for (;;) try { Deno.statSync(file) } catch { return } }")(file);
   };
   harness.executor.execute([harness.request(spin, [path], { key: "spin" })]);
   await waitForFile(path);
   await harness.executor.close();
-  assertEquals(harness.executor.stuckThreads, 1);
   await Deno.remove(path);
+  assertEquals(harness.executor.stuckThreads, 1);
 });
 
 Deno.test("ThreadExecutor.start fails if its entry can't be loaded", async () => {
