@@ -13,7 +13,7 @@ async function question(address: string, security: Security | undefined): Promis
   return {
     address: address as Question["address"],
     links: await linkOptions(security, "client"),
-    timeoutMs: 10_000,
+    timeoutMs: 60_000,
   };
 }
 

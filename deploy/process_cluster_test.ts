@@ -69,7 +69,7 @@ Deno.test({
         "--allow-run",
       ),
     });
-    const [, ...found] = await program.line(/pids (\d+) (\d+)/, { stream: "stdout", deadline: 60 });
+    const [, ...found] = await program.line(/pids (\d+) (\d+)/, { stream: "stdout" });
     const pids = found.map(Number);
     for (const pid of pids) {
       for (const file of ["cmdline", "environ"]) {

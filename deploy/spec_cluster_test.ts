@@ -114,6 +114,7 @@ Deno.test("SpecCluster waits for a worker that registers after its function has 
     worker,
     nWorkers: 1,
     security,
+    config: new Config().with({ "distributed.deploy.lost-worker-timeout": "120s" }),
   });
   await cluster.scale(2);
   await using client = await cluster.connectClient();

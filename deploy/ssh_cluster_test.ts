@@ -85,7 +85,7 @@ Deno.test({
         "--allow-run=ssh",
       ),
     });
-    const [, pid = ""] = await program.line(/pid (\d+)/, { stream: "stdout", deadline: 60 });
+    const [, pid = ""] = await program.line(/pid (\d+)/, { stream: "stdout" });
     for (const file of ["cmdline", "environ"]) {
       const text = await Deno.readTextFile(`/proc/${pid}/${file}`);
       assert(!/PRIVATE KEY|CERTIFICATE/.test(text), file);

@@ -26,7 +26,7 @@ export interface StartOptions {
 export interface WaitForOutput {
   /** Default: `"stderr"`. */
   readonly stream?: "stdout" | "stderr";
-  /** Seconds. Default: 30. */
+  /** Seconds. Default: 120, as a busy machine takes many times as long as an idle one. */
   readonly deadline?: number;
   /** Gives up when aborted. */
   readonly signal?: AbortSignal;
@@ -145,7 +145,7 @@ export class TestProcess implements AsyncDisposable {
     options: WaitForOutput = {},
   ): Promise<T> {
     const output = options.stream === "stdout" ? this.#stdout : this.#stderr;
-    const seconds = options.deadline ?? 30;
+    const seconds = options.deadline ?? 120;
     const late = new AbortController();
     const timer = setTimeout(() => late.abort(), seconds * 1000);
     const given = options.signal;

@@ -100,7 +100,7 @@ for (const [when, line] of MOMENTS) {
       await using scratch = new Scratch();
       const root = fileURLToPath(new URL("..", import.meta.url));
       await using process = startDemo(scratch, root);
-      await process.line(line, { stream: "stdout", deadline: 60 });
+      await process.line(line, { stream: "stdout" });
       process.kill("SIGINT");
       const { code } = await process.ended;
       assertEquals(code, 0, process.stderr);

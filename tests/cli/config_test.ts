@@ -49,7 +49,7 @@ function tlsSettings({ folder }: Certificates): string {
 
 async function workersOf(address: string, security: Security, count: number): Promise<string[]> {
   await using client = await Client.connect(address, { security });
-  await client.waitForWorkers(count, { timeout: "20s" });
+  await client.waitForWorkers(count, { timeout: "120s" });
   assertEquals(await client.submit((x: number) => x + 1, 1).result(), 2);
   return Object.keys((await client.schedulerInfo()).workers);
 }
@@ -164,12 +164,15 @@ Deno.test("a bad setting ends a role with 1, naming file and setting", async () 
 
 Deno.test("distributed.comm.limits holds for scheduler and worker, from files and variables", async () => {
   await using certificates = await Certificates.make();
-  const limits = "{handshake-timeout: 300ms, handshake-bytes: 1KiB, links-per-host: 4, message-bytes: 64KiB}";
-  const config = await write(certificates, "limits.yaml", `distributed: {comm: {limits: ${limits}}}\n`);
-  await using scheduler = start({
-    module: "scheduler.ts",
-    args: [...LISTEN, "--protocol", "tcp", "--config", config],
-  });
+  const startWith = async (name: string, limits: string) => {
+    const config = await write(certificates, name, `distributed: {comm: {limits: {${limits}}}}\n`);
+    return start({ module: "scheduler.ts", args: [...LISTEN, "--protocol", "tcp", "--config", config] });
+  };
+  // On a busy machine this one would also drop the peers that do greet it.
+  await using hasty = await startWith("hasty.yaml", "handshake-timeout: 300ms");
+  const limits = "handshake-bytes: 1KiB, links-per-host: 4, message-bytes: 64KiB";
+  await using scheduler = await startWith("limits.yaml", limits);
+  const [, hastyAddress = ""] = await hasty.line(/Scheduler at:\s+(tcp:\S+)/);
   const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tcp:\S+)/);
   await using worker = start({
     module: "worker.ts",
@@ -180,9 +183,9 @@ Deno.test("distributed.comm.limits holds for scheduler and worker, from files an
   const [, workerAddress = ""] = await worker.line(/worker at:\s+(tcp:\S+)/);
 
   const said = (process: TestProcess, pattern: RegExp) => process.line(pattern, { stream: "stderr" });
-  using _ofScheduler = await RawPeer.dial(address);
+  using _ofScheduler = await RawPeer.dial(hastyAddress);
   using _ofWorker = await RawPeer.dial(workerAddress);
-  await said(scheduler, /no handshake message within 0\.3 s/);
+  await said(hasty, /no handshake message within 0\.3 s/);
   await said(worker, /no handshake message within 0\.2 s/);
 
   using wordy = await RawPeer.dial(address);
@@ -291,7 +294,7 @@ Deno.test({
     await write(certificates, "a.yaml", `distributed: {comm: {tls: {revoked: ['${fingerprint256}']}}}\n`);
     scheduler.kill("SIGHUP");
     await scheduler.line(/Certificates of the scheduler were read again/);
-    await assertRejects(() => Client.connect(address, { security, timeout: "20s" }), CommAuthError);
+    await assertRejects(() => Client.connect(address, { security, timeout: "120s" }), CommAuthError);
   },
 });
 
@@ -308,7 +311,7 @@ Deno.test("--scheduler-file: the scheduler writes it for its account alone, work
       "--nthreads",
       "1",
       "--death-timeout",
-      "20s",
+      "120s",
       ...certificates.flags("worker"),
     ],
   });

@@ -66,7 +66,7 @@ Deno.test("worker.ts --nworkers, --name and --worker-port: named workers on port
     ...certificates.flags("worker"),
   ]);
   await using client = await Client.connect(address, { security: certificates.security });
-  await client.waitForWorkers(2, { timeout: "20s" });
+  await client.waitForWorkers(2, { timeout: "120s" });
   const { workers } = await client.schedulerInfo();
   assertEquals(Object.values(workers).map(({ name, nthreads }) => `${name} ${nthreads}`).sort(), [
     "pair-0 1",

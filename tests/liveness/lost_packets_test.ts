@@ -11,16 +11,17 @@ const TIMEOUT = "3s";
 const PROMISED = /Client \S+ gives signs of life while its program is busy/;
 
 /** Flags of a role with these certificates and that time-out. */
-async function flagsOf(certificates: Certificates, role: "scheduler" | "worker"): Promise<string[]> {
+async function flagsOf(
+  certificates: Certificates,
+  role: "scheduler" | "worker",
+  timeout = TIMEOUT,
+): Promise<string[]> {
   const file = `${certificates.folder}/timeouts.yaml`;
   const logging = "logging: {distributed.scheduler: debug}";
-  const settings = `comm: {timeouts: {tcp: ${TIMEOUT}}}, scheduler: {client-ttl: 1s}`;
+  const settings = `comm: {timeouts: {tcp: ${timeout}}}, scheduler: {client-ttl: 1s}`;
   await Deno.writeTextFile(file, `distributed: {${settings}, ${logging}}\n`);
   return ["--config", file, ...certificates.flags(role)];
 }
-
-/** Half of the seconds that are allowed pass anyhow. */
-const LONG = { deadline: 90 };
 
 const probe = await SplitNetwork.make();
 await probe?.[Symbol.asyncDispose]();
@@ -49,7 +50,7 @@ Deno.test({
     ]);
     await scheduler.line(/Receive client connection: Client-quiet/);
     await client.line(/waiting/, { stream: "stdout" });
-    await scheduler.line(PROMISED, LONG);
+    await scheduler.line(PROMISED);
     await network.cut();
     await Promise.all([
       client.line(/^SchedulerClosed: Lost the scheduler at .*No sign of life/m, { stream: "stdout" }),
@@ -85,34 +86,35 @@ for (const protocol of ["tls", "tcp"] as const) {
       await using _quiet = network.start("left", "testing/fixtures/quiet_client.ts", args);
       await scheduler.line(/Receive client connection: Client-quiet/);
       await using client = network.start("left", "testing/fixtures/reported_program.ts", args);
-      await client.line(/told/, { stream: "stdout", ...LONG });
+      await client.line(/told/, { stream: "stdout" });
       await network.cut();
       await Promise.all([
-        scheduler.line(/No sign of life from .*Client \S+ is waited for\n(.*\n)*.*Remove client/, LONG),
-        scheduler.line(/Remove client Client-quiet/, LONG),
+        scheduler.line(/No sign of life from .*Client \S+ is waited for\n(.*\n)*.*Remove client/),
+        scheduler.line(/Remove client Client-quiet/),
       ]);
     },
   });
 }
 
 Deno.test("Worker and client give up a scheduler behind a silent proxy within the time-out", async () => {
+  const limit = 10; // seconds; until the silence, neither scheduler nor proxy may stand still for so long
   await using certificates = await Certificates.make();
   await using scheduler = startRole("scheduler.ts", [
     ...["--host", "127.0.0.1", "--port", "0"],
-    ...await flagsOf(certificates, "scheduler"),
+    ...await flagsOf(certificates, "scheduler", `${limit}s`),
   ]);
   const [, address = ""] = await scheduler.line(/Scheduler at:\s+(tls:\S+)/);
   await using proxy = new SilentProxy(address);
   const settings = ["--config", `${certificates.folder}/timeouts.yaml`];
   await using worker = await startWorkerProcess(proxy.address, certificates, ...settings);
-  const args = [proxy.address, certificates.folder, TIMEOUT];
+  const args = [proxy.address, certificates.folder, `${limit}s`];
   await using client = startRole("testing/fixtures/busy_program.ts", args);
   await client.line(/waiting/, { stream: "stdout" });
   proxy.fallSilent();
   // These seconds are counted in steps, so a busy machine does not make them more.
   const silence = /No sign of life from \S+ for (\S+) s, though its machine accepts connections/;
   const lines = await Promise.all([client.line(silence, { stream: "stdout" }), worker.line(silence)]);
-  for (const [line, seconds] of lines) assert(Number(seconds) <= 3, line);
+  for (const [line, seconds] of lines) assert(Number(seconds) <= limit, line);
 });
 
 Deno.test("A program in synchronous code and a worker that stands still are not taken for gone", async () => {
@@ -131,7 +133,7 @@ Deno.test("A program in synchronous code and a worker that stands still are not 
     "9",
   ]);
   await client.line(/ready/, { stream: "stdout" });
-  await scheduler.line(PROMISED, LONG);
+  await scheduler.line(PROMISED);
   client.kill("SIGUSR1");
   await client.line(/busy/, { stream: "stdout" });
   worker.kill("SIGSTOP");

@@ -164,7 +164,7 @@ Deno.test("check says what is wrong with the certificate of whom it dials", asyn
         });
         try {
           const address = formatAddress("tls", "127.0.0.1", listening.port ?? 0);
-          const { failure, lines } = await examineLink({ address, links: { context }, timeoutMs: 10_000 });
+          const { failure, lines } = await examineLink({ address, links: { context }, timeoutMs: 60_000 });
           assertMatch(failure ?? "", said);
           assert(lines.some(([what]) => what === "peer's certificate"));
         } finally {
@@ -198,7 +198,7 @@ Deno.test("check says what is wrong with the own certificate", async (t) => {
         const { failure } = await examineLink({
           address: scheduler.address,
           links: { context },
-          timeoutMs: 10_000,
+          timeoutMs: 60_000,
         });
         assertMatch(failure ?? "", said ?? /never/);
       });

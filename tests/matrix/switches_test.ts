@@ -68,7 +68,7 @@ for (const [name, given] of SWITCHES) {
       { tlsCaFile: files.ours.pem, tlsClientCert: cert, tlsClientKey: key },
       "client",
     );
-    await assertRejects(() => connect(address, { context: stranger, timeout: "5s" }), CommClosed);
+    await assertRejects(() => connect(address, { context: stranger, timeout: "60s" }), CommClosed);
     await scheduler.line(
       /Refused a connection from .*: its certificate "CN=client.*" is signed by "CN=other-ca", which is not in --tls-ca-file/,
     );

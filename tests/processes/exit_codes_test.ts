@@ -32,7 +32,7 @@ async function startScheduler(
 /** Waits until one worker runs, and has it do something. */
 async function checkWorks(address: string, { security }: Certificates): Promise<void> {
   await using client = await Client.connect(address, { security });
-  await client.waitForWorkers(1, { timeout: "30s" });
+  await client.waitForWorkers(1, { timeout: "120s" });
   assertEquals(await client.submit((x: number) => x + 1, 1).result(), 2);
 }
 

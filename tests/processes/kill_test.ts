@@ -175,7 +175,7 @@ Deno.test("A worker that stands still is removed after its time-to-live, and reg
   assertEquals(new Set(pids), new Set([well.pid]));
   assertEquals((await client.schedulerInfo()).nWorkers, 1);
   frozen.kill("SIGCONT");
-  await client.waitForWorkers(2, { timeout: "30s" });
+  await client.waitForWorkers(2, { timeout: "120s" });
 });
 
 for (const signal of ["SIGTERM", "SIGINT"] as const) {

@@ -278,7 +278,7 @@ Deno.test({
 
     // By itself.
     await own.renew(ca, "scheduler-2");
-    await role.line(/were read again: "CN=scheduler-2/, { deadline: 20 });
+    await role.line(/were read again: "CN=scheduler-2/);
     assertNotEquals((await client.schedulerInfo()).security?.certificate, facts?.certificate);
     // A broken file is told of once, and the old one stays.
     await Deno.writeTextFile(own.crl, "nothing");

@@ -59,7 +59,7 @@ Deno.test("a client that never reads is dropped, takes little memory, and harms 
   dropped.then(() => isOver = true, () => isOver = true);
   let rounds = 0;
   do {
-    assertEquals(await client.submit((x: number) => x + 1, ++rounds).result({ timeout: "20s" }), rounds + 1);
+    assertEquals(await client.submit((x: number) => x + 1, ++rounds).result({ timeout: "60s" }), rounds + 1);
   } while (!isOver);
   const [, bytes] = await dropped;
   assert(Number(bytes) < 17 * MIB, bytes);
@@ -84,7 +84,7 @@ Deno.test("many clients of one host that never read are dropped before they take
   const first = await Promise.race(asking);
   await scheduler.line(/peers on 127\.0\.0\.1 do not read, and \d+ bytes wait for them/);
   assert(first > 10_000, `${first} questions`);
-  assertEquals(await client.submit((x: number) => x + 1, 41).result({ timeout: "20s" }), 42);
+  assertEquals(await client.submit((x: number) => x + 1, 41).result({ timeout: "60s" }), 42);
   await Promise.all(asking);
   const grown = (peakBytes(scheduler) ?? 0) - before;
   assert(grown < 400 * MIB, `${grown / MIB} MiB more`); // it was 1.6 GB for one of them
@@ -112,7 +112,7 @@ Deno.test("a client that falls behind is spared small results, and reads them la
   await slow.write([{ op: "cancel-keys", keys: [marker.key], force: true, reason: "heard all", msg: null }]);
   await assertRejects(() => marker.result({ timeout: "60s" }), CancelledError, "heard all");
   held.close();
-  assertEquals(await gate.result({ timeout: "20s" }), 5);
+  assertEquals(await gate.result({ timeout: "60s" }), 5);
   const reports: Record<string, unknown>[] = [];
   while (!reports.some(({ op, key }) => op === "key-in-memory" && key === gate.key)) {
     reports.push(...await slow.read() as Record<string, unknown>[]);

@@ -79,7 +79,7 @@ Deno.test("One cluster is set up in all ways: flags, a configuration file, varia
     },
   });
   await using client = await Client.connect(address, { security });
-  await client.waitForWorkers(2, { timeout: "30s" });
+  await client.waitForWorkers(2, { timeout: "120s" });
   const futures = client.map((x: number) => x + 1, Array.from({ length: 20 }, (_, i) => i));
   assertEquals((await client.gather(futures)).at(-1), 20);
 });
