@@ -37,7 +37,11 @@ async function startSmall(
 ): Promise<SmallCluster> {
   await using starting = new AsyncDisposableStack();
   const stack = starting.use(new AsyncDisposableStack());
-  const scheduler = stack.use(await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp", limits }));
+  // It would drop copies before they are counted.
+  const unmanaged = new Config().with({ "distributed.scheduler.active-memory-manager.start": false });
+  const scheduler = stack.use(
+    await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp", limits, config: unmanaged }),
+  );
   const workers: Worker[] = [];
   for (let i = 0; i < nWorkers; i++) {
     workers.push(stack.use(await Worker.start(scheduler.address, { nthreads: 1, limits: worker })));
