@@ -24,7 +24,7 @@ import {
   futuresOf,
   isReleased,
   ownerOf,
-  stateOf,
+  statesOf,
 } from "./futures/future.ts";
 import type { ClusterRoles } from "../deploy/roles/cluster_roles.ts";
 import type { GatherOptions } from "./fetch/gather.ts";
@@ -543,9 +543,9 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   }
 
   #ownStates(what: string, futures: Iterable<Future<unknown>>): KeyState[] {
-    return futuresOf(what, futures).map((future) => {
-      if (ownerOf(future) === this.#session) return stateOf(future);
-      throw wrongArgument(`${what} can't take "${future.key}": the Future belongs to another client`);
-    });
+    const all = futuresOf(what, futures);
+    const foreign = all.find((future) => ownerOf(future) !== this.#session);
+    if (foreign === undefined) return statesOf(all);
+    throw wrongArgument(`${what} can't take "${foreign.key}": the Future belongs to another client`);
   }
 }

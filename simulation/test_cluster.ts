@@ -44,7 +44,8 @@ export interface TestClusterOptions {
   threadsPerWorker?: number;
   /**
    * Decides all that is left to chance: how long tasks and messages take, where the scheduler has a choice,
-   * and `Math.random()` of tasks. The same seed makes the same run. @default {1}
+   * and `Math.random()` of tasks. The same seed makes the same run. For that, Futures are not released when
+   * they are garbage collected. @default {1}
    */
   seed?: number;
   /** What goes wrong: a list, or faults by chance. @default {Nothing} */

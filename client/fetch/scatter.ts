@@ -53,7 +53,8 @@ const TAKE_MS_PER_MB = 1000;
 export interface ScatterOptions extends WaitOptions {
   /**
    * `true`: store the value on every worker. A number: on that many workers. Default: on one. Workers of
-   * Python count only if there are no others.
+   * Python count only if there are no others. A worker that is not reached within two seconds is left out;
+   * it fetches the value when a task needs it.
    */
   broadcast?: boolean | number;
   /** Addresses, names or hosts of the workers to choose from. Default: all. */

@@ -34,8 +34,8 @@ export const CANCEL_OPTIONS: Kinds<CancelOptions> = { force: BOOLEAN, reason: RE
 
 /** What a Future needs from its client. */
 export interface FutureOwner {
-  /** Clock for waits. */
-  readonly platform: Pick<Platform, "clock">;
+  /** Clock for waits, and whether it is simulated. */
+  readonly platform: Pick<Platform, "clock" | "isSimulated">;
   /** Scheduler that knows the tasks. */
   readonly schedulerAddress: Address;
   /** Resolves when the tasks have ended; rejects if the wait is cancelled or times out. */
@@ -69,6 +69,18 @@ export let makeFuture: <T>(owner: FutureOwner, state: KeyState) => Future<T>;
 
 /** The shared state behind a Future. */
 export let stateOf: (future: Future<unknown>) => KeyState;
+
+const holders = new WeakMap<readonly KeyState[], readonly Future<unknown>[]>();
+
+/**
+ * Returns the states of Futures. The list holds the Futures, so that none is collected, and its task
+ * cancelled, while a call waits for it.
+ */
+export function statesOf(futures: readonly Future<unknown>[]): KeyState[] {
+  const states = futures.map((future) => stateOf(future));
+  holders.set(states, futures);
+  return states;
+}
 
 /** The key of a Future as messages have it; see `protocol/keys.ts`. */
 export function keyOfFuture(future: Future<unknown>): Key {
@@ -183,7 +195,8 @@ export class Future<out T> implements Disposable {
     this.#owner = owner;
     this.#state = state;
     if (!state.ended) noteRun(state);
-    forgotten.register(this, { owner, state }, this);
+    // Garbage is collected by real time, which must not change a simulated run.
+    if (owner.platform.isSimulated !== true) forgotten.register(this, { owner, state }, this);
   }
 
   static {

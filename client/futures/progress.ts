@@ -11,7 +11,7 @@ import { BOOLEAN, TIMEOUT } from "../../internal/kinds.ts";
 import { timeoutMs } from "../../internal/deadline.ts";
 import { checkOptions, type Kinds } from "../../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { type Future, futuresOf, ownerOf, stateOf } from "./future.ts";
+import { type Future, futuresOf, ownerOf, statesOf } from "./future.ts";
 import { ProgressBars } from "./progress_bars.ts";
 import type { ProgressReport } from "./progress_report.ts";
 
@@ -113,7 +113,7 @@ async function* changes(
   if (first === undefined) return undefined;
   const intervalMs = timeoutMs(options.interval ?? "100ms");
   let last = "";
-  for await (const report of ownerOf(first).follow(futures.map(stateOf), intervalMs, options)) {
+  for await (const report of ownerOf(first).follow(statesOf(futures), intervalMs, options)) {
     const text = JSON.stringify(report);
     if (text === last) continue;
     last = text;

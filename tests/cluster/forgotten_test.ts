@@ -7,6 +7,7 @@ Deno.test("Futures that a program forgets are released, and their results freed;
     signal: AbortSignal.timeout(180_000),
   }).output();
   assertEquals(success, true, new TextDecoder().decode(stderr));
-  const { before, after, kept, status } = JSON.parse(new TextDecoder().decode(stdout));
+  const { waited, before, after, kept, status } = JSON.parse(new TextDecoder().decode(stdout));
   assertEquals([before, after, status], [52, [kept], "finished"]);
+  assertEquals(waited, "AbortError");
 });

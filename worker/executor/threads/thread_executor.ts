@@ -402,8 +402,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     if (end !== "stuck") return;
     this.#stuckThreads++;
     logger.warning(
-      `Executor thread ${thread.number} did not end within ${this.#closeGraceMs} ms: it runs a synchronous call, ` +
-        `which Deno can't stop, and keeps a core busy until that returns`,
+      `Executor thread ${thread.number} did not end within ${this.#closeGraceMs} ms: the machine is very busy, ` +
+        `or it runs a synchronous call, which Deno can't stop, and keeps a core busy until that returns`,
     );
     await thread.terminate();
   }
