@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { Clock } from "../internal/clock.ts";
 import { TimeoutError } from "../internal/errors.ts";
 import { type Address, type ClientId, type Key, MessageError } from "../messages/common.ts";
 import type { Scatter } from "../messages/results.ts";
@@ -18,8 +17,6 @@ import type { SchedulerState } from "./state/scheduler_state.ts";
 
 /** How often a worker is given values that it frees at once, because they were released before. */
 const TRIES = 5;
-/** Milliseconds before the second try; doubled with each. */
-const PAUSE_MS = 10;
 
 /** Maximum seconds for which a request waits for workers. */
 const WAIT_MAX = 3600;
@@ -28,8 +25,6 @@ const WAIT_MAX = 3600;
 export interface ScatterHost {
   /** Connections to workers. */
   readonly pool: Pick<ConnectionPool, "call">;
-  /** Clock. */
-  readonly clock: Clock;
   /** The state machine, which is only read. */
   readonly state: SchedulerState;
   /** Runs the state machine. */
@@ -100,26 +95,26 @@ export class ScatterRelay {
     frees: Record<Address, number>,
     signal: AbortSignal,
   ): Promise<boolean> {
-    const { pool, clock, state } = this.#host;
+    const { pool, state } = this.#host;
     for (let tries = 1; tries <= TRIES; tries++) {
-      await this.#settle(worker, values, signal);
+      await this.#settle(worker, values, tries > 1, signal);
       const before = state.freesOf(worker);
       const taken = await pool.call(worker, WORKER_OPERATIONS.update_data, { data: values }, signal);
       const number = frees[worker] = taken.frees ?? before;
       if (!Object.keys(values).some((key) => state.willFree(worker, key as Key, number))) return true;
-      await clock.sleep(PAUSE_MS * 2 ** (tries - 1), signal);
     }
     return false;
   }
 
   /**
-   * Waits until a worker of Python has freed what it was told to free, before it is given the same key again.
-   * It does not say how many orders it had carried out by then, but it confirms each.
+   * Waits until a worker has confirmed that it freed a key, before it is given the same key again. One of
+   * Python is always waited for, as it does not say how many orders it had carried out. One of this package
+   * says so, and is waited for only after a try in vain (`isAgain`).
    */
-  async #settle(worker: Address, values: Values, signal: AbortSignal): Promise<void> {
+  async #settle(worker: Address, values: Values, isAgain: boolean, signal: AbortSignal): Promise<void> {
     const { performer, state, peers } = this.#host;
     const keys = Object.keys(values) as Key[];
-    if (!keys.some((key) => state.willFree(worker, key, -1)) || !peers.hurryPython(worker)) return;
-    await performer.waitUntilFreed(worker, keys, signal);
+    if (!keys.some((key) => state.willFree(worker, key, -1))) return;
+    if (peers.hurryPython(worker) || isAgain) await performer.waitUntilFreed(worker, keys, signal);
   }
 }

@@ -5,14 +5,21 @@ import { type ScatterHost, ScatterRelay } from "./scatter.ts";
 
 const WORKER = "tcp://127.0.0.1:1" as Address;
 
-/** Scatters a value to one worker. Returns what that worker was asked. */
-async function asked({ isPython, wasFreed }: { isPython: boolean; wasFreed: boolean }): Promise<string[]> {
+/**
+ * Scatters a value to one worker. Returns what that worker was asked.
+ *
+ * @param frees What it answers each time: the number of orders to free that it has had, of three.
+ */
+async function asked(
+  { isPython, wasFreed }: { isPython: boolean; wasFreed: boolean },
+  frees: number[] = [],
+): Promise<string[]> {
   const operations: string[] = [];
   const host = {
     pool: {
       call: (_worker: Address, { op }: { readonly op: string }) => {
         operations.push(op);
-        return Promise.resolve({ status: "OK" });
+        return Promise.resolve({ status: "OK", frees: frees.shift() });
       },
     },
     state: {
@@ -45,4 +52,9 @@ Deno.test("ScatterRelay waits until workers of Python have freed a value before 
   assertEquals(await asked({ isPython: true, wasFreed: true }), ["wait", "update_data"]);
   assertEquals(await asked({ isPython: true, wasFreed: false }), ["update_data"]);
   assertEquals(await asked({ isPython: false, wasFreed: true }), ["update_data"]);
+});
+
+Deno.test("ScatterRelay gives a value again when the worker has confirmed the order that freed it", async () => {
+  const operations = await asked({ isPython: false, wasFreed: true }, [2, 3]);
+  assertEquals(operations, ["update_data", "wait", "update_data"]);
 });

@@ -191,7 +191,7 @@ export class SchedulerShell {
       clock,
       streams,
       gatherer: this.#gatherer,
-      scatterRelay: new ScatterRelay({ pool, clock, state, performer, peers }),
+      scatterRelay: new ScatterRelay({ pool, state, performer, peers }),
       observers: this.#observers,
       errands,
       retire: (options, signal) => this.retireWorkers(options, signal),
