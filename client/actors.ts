@@ -22,8 +22,13 @@ import type { Session } from "./session.ts";
 import { extractFutures } from "./submit/arguments.ts";
 import { isolated } from "./submit/isolate.ts";
 
-/** Milliseconds between two looks whether the scheduler knows that a worker is lost. */
-const LOOK_MS = 50;
+/**
+ * Milliseconds for which answers are still taken when an actor is gone. They come by another link than the
+ * scheduler's report, and tell which calls ended, and which did not begin.
+ */
+const LAST_ANSWERS_MS = 50;
+/** Milliseconds before a worker that could not be reached is tried again. */
+const RETRY_MS = 50;
 
 /** Number and bytes of the calls that are sent together. */
 const CALLS_MAX = 1000;
@@ -102,7 +107,7 @@ export async function actorOf<T>(
     future.release();
     throw error;
   }
-  const methods = new Map<string | symbol, unknown>([[Symbol.dispose, () => future.release()]]);
+  const methods = new Map<string | symbol, unknown>([[Symbol.dispose, () => actor.release()]]);
   // The target holds the actor, so that it is released when the program has lost both.
   return new Proxy(actor as unknown as Actor<T> & object, {
     get: (target, name) => {
@@ -151,6 +156,12 @@ export class RemoteActor {
     return keyOfFuture(this.#future);
   }
 
+  /** Gives the actor up. Calls that wait fail. */
+  release(): void {
+    this.#future.release();
+    this.#session.changes.tell([stateOf(this.#future)]); // the machine does not report its own releases
+  }
+
   /** Calls a method after all earlier calls. The arguments are taken as they are now. */
   call(method: string, given: readonly unknown[]): Promise<unknown> {
     this.#session.checkOpen();
@@ -194,7 +205,7 @@ export class RemoteActor {
       for (const reply of replies) this.#settle(worker, calls[answered++], reply);
     };
     try {
-      settle(await this.#ask(worker, calls.map(({ args }) => args), settle));
+      settle(await this.#ask(worker, calls.map(({ args }) => args), LAST_ANSWERS_MS, settle));
     } catch (cause) {
       for (const { method, reject } of calls.slice(answered)) {
         reject(isUnreachable(cause) ? this.#lost(worker, method, cause) : cause);
@@ -217,19 +228,21 @@ export class RemoteActor {
     }
   }
 
+  /** @param graceMs Time for which it waits on when the actor is gone. */
   async #ask(
     worker: Address,
     calls: readonly TaskArguments[],
+    graceMs: number,
     onPart?: (part: ActorReplies) => void,
   ): Promise<ActorReplies> {
     const { pool, use, platform: { clock } } = this.#session;
     using _wait = use.wait();
     // A machine that is gone answers nothing. The scheduler knows that before an attempt to reach it ends.
     const gone = new AbortController();
-    const stopLooking = clock.every(LOOK_MS, () => {
-      if (this.#future.status !== "finished") {
-        gone.abort(new CommClosed(worker, `Worker "${worker}" is lost`));
-      }
+    let cancelGrace: (() => void) | undefined;
+    const unwatch = this.#whenGone(() => {
+      const giveUp = () => gone.abort(new CommClosed(worker, `Worker "${worker}" is lost`));
+      cancelGrace = clock.timer(graceMs, giveUp);
     });
     try {
       const request = { actor: this.key, calls };
@@ -239,17 +252,37 @@ export class RemoteActor {
       this.#session.checkOpen();
       throw cause;
     } finally {
-      stopLooking();
+      unwatch();
+      cancelGrace?.();
     }
   }
 
+  /** Calls `act` once, when the actor is lost or given up, unless the returned function is called before. */
+  #whenGone(act: () => void): () => void {
+    const { changes } = this.#session;
+    const state = stateOf(this.#future);
+    const check = () => this.#future.status === "finished" ? changes.add(state, check) : act();
+    check();
+    return () => changes.remove(state, check);
+  }
+
+  /** Waits until the actor is lost or given up, for at most `limitMs`. */
+  async #untilGone(limitMs: number): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const unwatch = this.#whenGone(resolve);
+    const cancel = limitMs === Infinity ? undefined : this.#session.platform.clock.timer(limitMs, resolve);
+    await promise;
+    unwatch();
+    cancel?.();
+  }
+
   /** Whether it is still there, after a call has failed: perhaps only a link broke. */
-  async #isThere(worker: Address): Promise<boolean> {
+  async #probe(worker: Address): Promise<"there" | "lost" | "unreachable"> {
     try {
-      const { replies: [reply] } = await this.#ask(worker, [PROBE]);
-      return reply?.status === "OK";
+      const { replies: [reply] } = await this.#ask(worker, [PROBE], 0);
+      return reply?.status === "OK" ? "there" : "lost";
     } catch (cause) {
-      if (isUnreachable(cause)) return false;
+      if (isUnreachable(cause)) return "unreachable";
       throw cause;
     }
   }
@@ -274,12 +307,14 @@ export class RemoteActor {
       const error = await this.#future.exception();
       if (error === undefined) {
         const [worker] = this.#session.isPython ? await this.#holders() : state.workers;
-        const isDoubtful = this.#isLost && worker === this.#worker;
-        if (worker !== undefined && (!isDoubtful || await this.#isThere(worker))) {
+        const isDoubtful = this.#isLost && worker !== undefined && worker === this.#worker;
+        const found = isDoubtful ? await this.#probe(worker) : "there";
+        if (worker !== undefined && found === "there") {
           this.#isLost = false;
           return this.#worker = worker;
         }
-        await this.#session.platform.clock.sleep(LOOK_MS);
+        // Both kinds of scheduler report a loss. Nobody reports that a worker can be reached again.
+        await this.#untilGone(found === "lost" ? Infinity : RETRY_MS);
         continue;
       }
       if (this.#worker === undefined || !isLoss(error)) throw error;

@@ -1,12 +1,14 @@
 /**
  * The acting half of a client's session: it passes stimuli to the state machine, sends the messages that come
- * out, and tells those who wait. It has the only timer of the session.
+ * out, and tells those who wait. One timer serves the deadlines of the machine. Time limits and pauses of a
+ * single call are with that call (`docs/architecture.md`, "Timers").
  *
  * @module
  */
 
 import { assert } from "../internal/assert.ts";
 import type { Clock } from "../internal/clock.ts";
+import { orAborted } from "../internal/deadline.ts";
 import type { ClientStreamMessage } from "../messages/client_scheduler.ts";
 import { parseClientReport } from "../messages/scheduler_client.ts";
 import type { Key, RawMessage } from "../messages/common.ts";
@@ -34,6 +36,8 @@ export interface PerformerParts {
 export class Performer {
   /** Callbacks that wait for the ends of tasks. */
   readonly watchers: Watchers = new Watchers();
+  /** Callbacks that wait until a result is gone, or has other holders. */
+  readonly changes: Watchers = new Watchers();
   /** Callbacks for events of topics. */
   readonly listeners: TopicListeners = new TopicListeners();
   readonly #state: ClientState;
@@ -78,6 +82,7 @@ export class Performer {
     if (effects.isFlushDue) this.#flushSoon();
     if (effects.nextDeadline !== this.#deadline) this.#setTimer(effects.nextDeadline);
     this.watchers.tell(effects.ended);
+    if (effects.changed.length > 0) this.changes.tell(effects.changed);
     if (this.#unheard.length > 0) this.#tellHeard(effects.heard);
     return effects;
   }
@@ -117,6 +122,19 @@ export class Performer {
   get confirmation(): Promise<void> | undefined {
     return this.#unheard.at(-1)?.promise;
   }
+
+  /** Resolves when one of these results is gone or has other holders, and the scheduler knows that. */
+  readonly nextChange = async (states: readonly KeyState[], signal: AbortSignal): Promise<void> => {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    for (const state of states) this.changes.add(state, resolve);
+    try {
+      await orAborted(promise, signal);
+      const { confirmation } = this; // if this client cancelled it, the scheduler learns that later
+      if (confirmation !== undefined) await orAborted(confirmation, signal);
+    } finally {
+      for (const state of states) this.changes.remove(state, resolve);
+    }
+  };
 
   #tellHeard(heard: number): void {
     for (

@@ -43,6 +43,7 @@ import {
   tellUnseen,
 } from "./futures/future.ts";
 import type { ProgressReport } from "./futures/progress_report.ts";
+import type { Watchers } from "./futures/watchers.ts";
 import { follow } from "./fetch/follow.ts";
 import { areHere, type Fetched, ResultFetcher, valuesOf } from "./fetch/results.ts";
 import { comeBack } from "./comeback.ts";
@@ -131,7 +132,6 @@ export class Session implements FutureOwner {
     this.pool = new ConnectionPool({ ...links, expect: "worker", scheduler: comm.peerAddress, platform });
     this.credentials = new Credentials(links.context);
     this.sharesMemory = sharesMemory(comm.peerAddress);
-    this.#fetcher = new ResultFetcher(this.pool, comm.peerAddress, platform, parts.isDirect);
     this.#link = this.#linkOf(first);
     const heartbeat = Math.min(parts.heartbeatMs, this.pool.liveness.beatMs(comm));
     const [tellsNumbers, mayResume] = [heard !== undefined, ticket !== undefined];
@@ -140,6 +140,8 @@ export class Session implements FutureOwner {
       clock,
       send: (messages) => this.#link.send(messages),
     });
+    const nextChange = this.isPython ? undefined : this.#performer.nextChange;
+    this.#fetcher = new ResultFetcher(this.pool, comm.peerAddress, platform, parts.isDirect, nextChange);
     this.use = new ClientUse(this.#performer.watchers);
     this.#reading = this.#read(this.#link, first);
   }
@@ -267,6 +269,11 @@ export class Session implements FutureOwner {
   /** Removes a watcher. */
   unwatch(state: KeyState, watcher: () => void): void {
     this.#performer.watchers.remove(state, watcher);
+  }
+
+  /** Callbacks that wait until a result is gone, or has other holders. */
+  get changes(): Watchers {
+    return this.#performer.changes;
   }
 
   /**

@@ -1,5 +1,5 @@
 /**
- * Callbacks that wait for the ends of tasks.
+ * Callbacks that wait for news of tasks: for their ends, or for changes of their results.
  *
  * @module
  */
@@ -12,9 +12,7 @@ export class Watchers {
   onFirst: () => void = () => {};
   readonly #byState = new Map<KeyState, (() => void)[]>();
 
-  /**
-   * Calls `watcher` once, when `state` ends. The task must not have ended yet, and `watcher` must not throw.
-   */
+  /** Calls `watcher` once, at the next news of `state`. It must not throw. */
   add(state: KeyState, watcher: () => void): void {
     const others = this.#byState.get(state);
     if (others !== undefined) others.push(watcher);
@@ -33,7 +31,7 @@ export class Watchers {
     else this.#byState.delete(state);
   }
 
-  /** Calls the watchers of `states`, which ended. */
+  /** Calls the watchers of `states`, and forgets them. */
   tell(states: readonly KeyState[]): void {
     for (const state of states) { // hot: per task
       const watchers = this.#byState.get(state);

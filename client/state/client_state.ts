@@ -26,6 +26,7 @@ import type {
   Submit,
   Unsendable,
 } from "./stimulus.ts";
+import { validate } from "./validate.ts";
 
 /** Options of a machine. */
 export interface ClientStateOptions {
@@ -102,6 +103,7 @@ export class ClientState {
   #leaving: readonly ClientStreamMessage[] = NONE;
   #wanted: Want | undefined = undefined;
   #ended: Want[] | undefined = undefined;
+  #changed: Want[] | undefined = undefined;
   #retrying: readonly Want[] = NONE;
 
   /** Creates a client without wanted keys. */
@@ -154,12 +156,13 @@ export class ClientState {
     assert(now >= this.#now, () => `A client's time went back from ${this.#now} to ${now}`);
     this.#now = now;
     for (const stimulus of stimuli) this.#step(stimulus);
-    if (this.#validates) this.#validate();
+    if (this.#validates) validate(this.#keys, this.#functions);
     const effects: ClientEffects = {
       wanted: this.#wanted,
       messages: this.#leaving,
       isFlushDue: this.#outbox.size > 0 && !this.#isCutOff,
       ended: this.#ended ?? NONE,
+      changed: this.#changed ?? NONE,
       retrying: this.#retrying,
       last: this.#outbox.last,
       heard: this.#heard,
@@ -168,6 +171,7 @@ export class ClientState {
     this.#wanted = undefined;
     this.#leaving = NONE;
     this.#ended = undefined;
+    this.#changed = undefined;
     this.#retrying = NONE;
     return effects;
   }
@@ -184,7 +188,7 @@ export class ClientState {
       case "key-in-memory":
         return this.#keyInMemory(stimulus);
       case "task-erred": {
-        const record = this.#reported(stimulus.key);
+        const record = this.#changing(this.#reported(stimulus.key));
         if (record === undefined) return;
         record.result = undefined;
         record.exception = stimulus.exception;
@@ -192,9 +196,9 @@ export class ClientState {
         return this.#end(record, "error");
       }
       case "lost-data":
-        return this.#reported(stimulus.key)?.lose();
+        return this.#changing(this.#reported(stimulus.key))?.lose();
       case "task-retried":
-        return this.#reported(stimulus.key)?.restart();
+        return this.#changing(this.#reported(stimulus.key))?.restart();
       case "cancelled-keys":
         return this.#cancelledKeys(stimulus);
       case "desire":
@@ -317,7 +321,7 @@ export class ClientState {
     assert(since > 0, "A key is wanted, and no message asked for it");
     let record = this.#keys.get(key);
     if (record === undefined) this.#keys.set(key, record = new KeyRecord(key, since));
-    else if (this.#isCancelling && record.ended) record.restart(); // it may have been cancelled
+    else if (this.#isCancelling && record.ended) this.#changing(record)?.restart(); // perhaps cancelled
     record.last = since;
     const want = new Want(record, this.#wants++, since, functionHash);
     record.wants = record.wants.length === 0 ? [want] : [...record.wants, want];
@@ -357,6 +361,7 @@ export class ClientState {
   /** Cancels a want, and not the others of its key. */
   #cancelAlone(want: Want, reason: string | undefined): void {
     const hadEnded = want.ended;
+    if (want.status === "finished") (this.#changed ??= []).push(want);
     want.record = new KeyRecord(want.key, want.since);
     want.record.cancel(reason);
     if (!hadEnded) this.#tell([want]);
@@ -402,7 +407,7 @@ export class ClientState {
   #lack(ref: WantRef): void {
     const want = this.#current(ref);
     if (want?.status !== "finished") return; // a newer report has arrived, or will
-    want.record.lose();
+    this.#changing(want.record)?.lose();
     this.#outbox.push({ op: "report-key", key: want.key });
   }
 
@@ -453,7 +458,7 @@ export class ClientState {
       if (record === undefined) continue; // released, which the scheduler has not heard yet
       this.#unnamed?.delete(record);
       if (record.status === status) continue;
-      if (record.ended) record.restart();
+      if (record.ended) this.#changing(record)?.restart();
       if (status !== "pending") this.#outbox.push({ op: "report-key", key });
     }
   }
@@ -487,7 +492,7 @@ export class ClientState {
   }
 
   #keyInMemory({ key, workers, result }: KeyInMemory): void { // hot: per task
-    const record = this.#reported(key);
+    const record = this.#changing(this.#reported(key));
     if (record === undefined) return;
     if (workers !== undefined) record.workers = workers;
     if (result !== undefined) record.result = result;
@@ -554,7 +559,7 @@ export class ClientState {
       if (functionHash !== undefined) this.#functions.remove(functionHash);
     }
     const hadEnded = record.ended;
-    record.cancel(reason);
+    this.#changing(record)?.cancel(reason);
     return hadEnded ? NONE : record.wants;
   }
 
@@ -565,35 +570,16 @@ export class ClientState {
     if (!hadEnded) this.#tell(record.wants);
   }
 
+  /** Returns a record that is about to change. If it has a result, notes its wants as changed. */
+  #changing(record: KeyRecord | undefined): KeyRecord | undefined { // hot: per task
+    if (record?.status === "finished") { for (const want of record.wants) (this.#changed ??= []).push(want); }
+    return record;
+  }
+
   /** Notes that waits for these wants are over. */
   #tell(wants: readonly Want[]): void { // hot: per task
     if (wants.length === 0) return;
     this.#ended ??= [];
     for (let i = 0; i < wants.length; i++) this.#ended.push(wants[i] as Want);
-  }
-
-  /** Checks the invariants that hold between two calls. */
-  #validate(): void {
-    const uses = new Map<FunctionHash, number>();
-    for (const [key, record] of this.#keys) {
-      const { wants, since, result, status } = record;
-      assert(record.key === key, () => `The record of "${key}" is of "${record.key}"`);
-      assert(status !== "cancelled", () => `"${key}" was cancelled, and is kept`);
-      assert(wants.length > 0, () => `"${key}" is known, and not wanted`);
-      assert(result === undefined || status === "finished", () => `"${key}" has a stale result`);
-      let last = since;
-      for (const want of wants) {
-        assert(want.record === record && want.futures > 0, () => `"${key}" is wanted without a Future`);
-        assert(want.since >= last, () => `The wants of "${key}" are in the wrong order`);
-        last = want.since;
-        const { functionHash: hash } = want;
-        if (hash !== undefined) uses.set(hash, (uses.get(hash) ?? 0) + 1);
-      }
-    }
-    for (const [hash, wants] of this.#functions.counts()) {
-      assert((uses.get(hash) ?? 0) === wants, () => `Function ${hash} is not needed by ${wants} wants`);
-      uses.delete(hash);
-    }
-    assert(uses.size === 0, "A wanted key needs a function that the scheduler has not got");
   }
 }

@@ -553,3 +553,26 @@ Deno.test("A key that is submitted twice while a cancellation is under way has t
   );
   assertEquals<unknown>(keys, [["y"], ["y", "z"]]);
 });
+
+Deno.test("ClientState tells when a result is gone or has other holders, and not when it comes", () => {
+  const key = "a" as Key;
+  const inMemory: ClientReport = { op: "key-in-memory", key, workers: [WORKER] };
+  const changes: ((client: Client, a: KeyState) => ClientEffects)[] = [
+    (client) => client.told(inMemory),
+    (client) => client.told({ op: "lost-data", key }),
+    (client) => client.told({ op: "task-retried", key }),
+    (client) => client.told({ op: "task-erred", key, exception: "lost", traceback: null }),
+    (client) => client.told({ op: "cancelled-keys", keys: [key], reason: "lost" }),
+    (client, a) => client.cancel(a),
+    (client, a) => client.do({ op: "lacking", wants: [a] }),
+    (client) => client.do({ op: "disconnect", reason: "closed" }),
+  ];
+  for (const change of changes) {
+    const client = new Client();
+    const a = client.submit(INC, key);
+    client.flush();
+    assertEquals(client.told(inMemory).changed, []);
+    assertEquals(change(client, a).changed.map(({ want }) => want), [a.want], String(change));
+    assertEquals(client.do().changed, []);
+  }
+});

@@ -17,6 +17,8 @@ export interface ClientEffects {
   readonly isFlushDue: boolean;
   /** Keys whose task ended, in order; a key can occur twice. */
   readonly ended: readonly KeyState[];
+  /** Keys that had a result, which is gone now or may have other holders; a key can occur twice. */
+  readonly changed: readonly KeyState[];
   /** Failed tasks that the shell asks the scheduler to run again; the answer is a `retry-answer`. */
   readonly retrying: readonly KeyState[];
   /** Number of the last message that was made. */
