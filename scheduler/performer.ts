@@ -1,6 +1,7 @@
 /**
  * The acting half of a scheduler's shell: it passes stimuli to the state machine, then sends, answers and
- * tells what comes out. It has the only timer of the scheduler.
+ * tells what comes out. One timer serves all deadlines of the machine. Time limits and pauses of a single
+ * request or link are with that request or link (`docs/architecture.md`, "Timers").
  *
  * @module
  */

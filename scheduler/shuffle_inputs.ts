@@ -11,7 +11,7 @@ import type { SchedulerState } from "./state/scheduler_state.ts";
 
 /** How often workers are told that the inputs of a shuffle are complete, and no other one takes note. */
 const INPUTS_TRIES = 5;
-/** Milliseconds between two tries. */
+/** Milliseconds before workers whose request failed are asked again: no event tells when they can answer. */
 const INPUTS_PAUSE = 200;
 
 /** What {@linkcode endInputs} needs from the scheduler. */

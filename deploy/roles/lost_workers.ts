@@ -2,6 +2,9 @@
  * Ends workers that the scheduler has lost for good, such as a process that hangs, so that others can take
  * their places (`distributed/deploy/spec.py`, `_update_worker_status`).
  *
+ * It compares the cluster's list of workers with the scheduler's from time to time. That needs no link that
+ * lasts, and goes on unchanged after the scheduler was out of reach; seconds of delay do not matter here.
+ *
  * @module
  */
 
