@@ -45,7 +45,7 @@ export interface Surroundings<Large> {
 export interface RunningTasks {
   /** Handles a command. */
   readonly handle: (command: ThreadCommand) => void;
-  /** Ends this thread. */
+  /** Ends this thread. Idempotent. */
   readonly end: () => void;
   /** Returns the slot of the task that the calling code belongs to; -1 if there is none. */
   readonly slot: () => number;
@@ -61,7 +61,11 @@ export function onExit(act: () => void): void {
 export function beginTasks<Large>(
   { slots, rules, post, large, exit, onAwait = () => {}, takeWithin }: Surroundings<Large>,
 ): RunningTasks {
+  let isEnding = false;
+  // A thread is told to end in two ways, as a task can block either. Listeners of the exit must run once.
   const end = (): void => {
+    if (isEnding) return;
+    isEnding = true;
     try {
       exit();
     } catch { // a frozen `globalThis` is enough
