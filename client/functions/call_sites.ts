@@ -12,6 +12,7 @@
 import { SourceMap } from "node:module";
 import { isAbsolute } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { type RawFrame, type Stack, withRawStacks } from "../../internal/raw_stacks.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { localTexts, resolveHere } from "./module_graph.ts";
 
@@ -100,7 +101,7 @@ export function rememberSite( // hot: per function
   if (site.looked === CALLS_MAX) return;
   site.looked++;
   const stack: Stack = {};
-  withRawStacks(() => Error.captureStackTrace(stack, inner));
+  withRawStacks(() => Error.captureStackTrace(stack, inner), FRAMES_MAX);
   const count = unread.push([site, stack]);
   if (count === 1) later(readStacks);
   else if (count === UNREAD_MAX) readStacks();
@@ -109,7 +110,7 @@ export function rememberSite( // hot: per function
 /** Returns file, line and column of the program's call that runs now, if that can be told. It is slow. */
 export function currentCall(): string | undefined {
   const stack: Stack = {};
-  withRawStacks(() => Error.captureStackTrace(stack), REFUSAL_FRAMES_MAX);
+  withRawStacks(() => Error.captureStackTrace(stack, currentCall), REFUSAL_FRAMES_MAX);
   const call = callOfProgram(stack);
   return call && `${urlOf(call)}:${call.position}`;
 }
@@ -124,44 +125,11 @@ function readStacks(): void {
   }
 }
 
-/** V8 makes the list of frames when `stack` is read first, other engines at once. */
-interface Stack {
-  readonly stack?: unknown;
-}
-
-/** A frame of a stack, as V8 gives it. */
-interface CallSite {
-  getScriptNameOrSourceURL(): string | null | undefined;
-  getLineNumber(): number | null;
-  getColumnNumber(): number | null;
-}
-
-const errors = Error as unknown as { prepareStackTrace?: unknown; stackTraceLimit?: unknown };
-const rawFrames = (_: unknown, frames: unknown): unknown => frames;
-
-/**
- * Has stacks be lists of frames meanwhile: their text takes ten times as long. The property is never deleted:
- * that would make `Error`, and all code that uses it, slow for a while.
- */
-function withRawStacks<T>(act: () => T, frames = FRAMES_MAX): T | undefined {
-  const { prepareStackTrace: before, stackTraceLimit: limit } = errors;
-  try {
-    errors.prepareStackTrace = rawFrames;
-    errors.stackTraceLimit = frames;
-    return act();
-  } catch {
-    return undefined; // `Error` is frozen
-  } finally {
-    if (errors.prepareStackTrace === rawFrames) errors.prepareStackTrace = before;
-    if (errors.stackTraceLimit === frames) errors.stackTraceLimit = limit;
-  }
-}
-
 /** Returns where the program called this package. */
 function callOfProgram(stack: Stack): Call | undefined {
-  const frames = withRawStacks(() => stack.stack);
+  const frames = withRawStacks(() => stack.stack, FRAMES_MAX);
   if (!Array.isArray(frames)) return undefined;
-  for (const frame of frames as readonly CallSite[]) {
+  for (const frame of frames as readonly RawFrame[]) {
     const file = frame.getScriptNameOrSourceURL(); // a path for files that are no modules
     if (typeof file !== "string" || OWN.some((folder) => file.startsWith(folder))) continue;
     if (isAbsolute(file) ? OWN_PATHS.some((folder) => file.startsWith(folder)) : !MODULE.test(file)) continue;

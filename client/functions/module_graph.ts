@@ -12,6 +12,7 @@ import { createRequire } from "node:module";
 import { pathToFileURL } from "node:url";
 import { getLogger } from "../../config/logging.ts";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
+import { isRequiredPath } from "../../internal/required_path.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/node.ts";
 import { adviceFor, exactPackage } from "./exact_packages.ts";
@@ -43,9 +44,6 @@ export interface ModuleGraph {
   /** What the program's lock file has of modules from the Web, if one is imported. */
   readonly web?: WebPins;
 }
-
-/** Names of local files in `require`; others are packages. */
-const PATH = /^\.{0,2}\//;
 
 /** What a file loads. */
 interface Imports {
@@ -221,7 +219,7 @@ function* requiredFiles(
   names: readonly string[],
   at: string,
 ): Generator<{ readonly name: string; readonly url: string }> {
-  for (const name of names.filter((name) => PATH.test(name))) {
+  for (const name of names.filter(isRequiredPath)) {
     try {
       yield { name, url: pathToFileURL(createRequire(at).resolve(name)).href };
     } catch {

@@ -178,6 +178,12 @@ Deno.test("readModuleGraph follows what is required, whatever the function is ca
   assertEquals(lines, []);
 });
 
+Deno.test("readModuleGraph follows a folder that is required by a dot alone", async () => {
+  await using files = await write({ "a.cjs": 'require(".");', "index.js": "" });
+  const found = Object.keys(readModuleGraph(files.url("a.cjs"))?.files ?? {});
+  assertEquals(found.sort(), [files.url("a.cjs"), files.url("index.js")]);
+});
+
 Deno.test("readModuleGraph warns of a module that computes the name of what it requires", async () => {
   await using files = await write({ "a.cjs": 'require(__dirname + "/b.json");' });
   const [line = ""] = await captureLog(() => void readModuleGraph(files.url("a.cjs")));

@@ -220,6 +220,21 @@ Deno.test("remoteModule: a file that is required late is of the job that require
   });
 });
 
+Deno.test("remoteModule: a task that has frozen Error is told why it can't require a file of its job", async () => {
+  await using folder = await makeModules("");
+  const url = new URL("frozen.js", folder.url);
+  await Deno.writeTextFile(
+    url,
+    `import { createRequire } from "node:module";
+const require = createRequire(import.meta.url);
+export const get = () => (Object.freeze(Error), require("./data.json"));`,
+  );
+  await Deno.writeTextFile(new URL("data.json", url), "1");
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { get } = remoteModule<{ get(): number }>(url.href);
+  await assertRejects(() => cluster.client.submit(get).result(), TaskError, "has frozen or replaced Error");
+});
+
 Deno.test("remoteModule: a native addon that is required is not taken for JavaScript", async () => {
   await using folder = await makeModules("");
   const url = new URL("addon.js", folder.url);

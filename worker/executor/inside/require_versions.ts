@@ -8,6 +8,8 @@
 import Module from "node:module";
 import { pathToFileURL } from "node:url";
 import { types } from "node:util";
+import { type RawFrame, type Stack, withRawStacks } from "../../../internal/raw_stacks.ts";
+import { isRequiredPath } from "../../../internal/required_path.ts";
 
 /** A local file in the version of a job. */
 export interface VersionedFile {
@@ -28,11 +30,6 @@ interface Loaded {
 
 type Parent = Loaded | null | undefined;
 
-/** A frame of a stack, as V8 gives it. */
-interface Frame {
-  getScriptNameOrSourceURL(): string | null | undefined;
-}
-
 /** What Node's types leave out of `Module`. */
 interface Loader {
   new (path: string, parent: Parent): Loaded;
@@ -41,7 +38,7 @@ interface Loader {
 }
 
 const loader = Module as unknown as Loader;
-const PATH = /^(?:\.{1,2}(?:[/\\]|$)|[/\\]|[a-z]:[/\\])/i;
+const { captureStackTrace } = Error; // tasks may replace it
 /** Frames of a stack that are looked at: some of `require` itself, and those that call it. */
 const FRAMES_MAX = 12;
 
@@ -60,11 +57,11 @@ export function requireByVersion(isVersioned: (url: string) => boolean, find: Fi
   const load = loader._load.bind(loader);
   loader._load = (request, parent, isMain) => {
     const asUsual = () => load(request, parent, isMain);
-    if (!PATH.test(request)) return asUsual();
+    if (!isRequiredPath(request)) return asUsual();
     const path = loader._resolveFilename(request, parent, isMain);
     const url = pathToFileURL(path).href;
     if (!isVersioned(url)) return asUsual();
-    const file = askers(parent).map((asker) => find(url, asker)).find(Boolean);
+    const file = (askers(parent) ?? refuseUnknown(url)).map((asker) => find(url, asker)).find(Boolean);
     if (file === undefined) return asUsual();
     const known = loaded.get(file.name);
     if (known !== undefined) return known.exports;
@@ -81,23 +78,29 @@ export function requireByVersion(isVersioned: (url: string) => boolean, find: Fi
  * Returns the URLs of the modules that may be asking. `createRequire` drops the version from a URL, and so
  * does Deno's wrapper of an imported CommonJS module: then only the stack has it.
  */
-function askers(parent: Parent): string[] {
+function askers(parent: Parent): string[] | undefined {
   const name = parent ? names.get(parent) : undefined;
   return name === undefined ? callers() : [name];
 }
 
-/** Returns the URLs on the stack. `util.getCallSites` and `getFileName` would drop their versions. */
-function callers(): string[] {
-  const errors = Error as { prepareStackTrace?: unknown; stackTraceLimit?: unknown };
-  const { prepareStackTrace, stackTraceLimit } = errors;
-  errors.prepareStackTrace = (_: unknown, frames: readonly Frame[]) =>
-    frames.map((frame) => frame.getScriptNameOrSourceURL() ?? "");
-  errors.stackTraceLimit = FRAMES_MAX;
-  try {
-    return new Error().stack as unknown as string[];
-  } finally {
-    Object.assign(errors, { prepareStackTrace, stackTraceLimit });
-  }
+/**
+ * Returns the URLs on the stack; undefined if it can't be read. `util.getCallSites` and `getFileName` would
+ * drop their versions.
+ */
+function callers(): string[] | undefined {
+  return withRawStacks(() => {
+    const stack: Stack = {};
+    captureStackTrace(stack, callers);
+    return (stack.stack as readonly RawFrame[]).map((frame) => frame.getScriptNameOrSourceURL() ?? "");
+  }, FRAMES_MAX);
+}
+
+/** To load the file as usual could give a job the version of another one. */
+function refuseUnknown(url: string): never {
+  throw new Error(
+    `Cannot require "${url}": a task has frozen or replaced Error, whose stacks tell which job's ` +
+      "version of the file is meant; require it before that, or use import",
+  );
 }
 
 function loadVersion(path: string, { name }: VersionedFile, parent: Parent): unknown {
