@@ -443,18 +443,18 @@ export abstract class ClusterView {
     operation: Operation<Request, Reply>,
     request: FieldsOf<Request>,
     options: DeadlineOptions | undefined,
+    kinds: Kinds<WaitOptions> = WAIT_OPTIONS,
   ): Promise<Reply> {
-    checkOptions(`Client.${method}`, options, WAIT_OPTIONS);
+    checkOptions(`Client.${method}`, options, kinds);
     return await this.#session.ask(operation, request, options, operation.op);
   }
 
-  async #askOfWorkers<Reply>(
+  #askOfWorkers<Reply>(
     method: string,
     operation: Operation<{ readonly op: string; readonly workers: readonly string[] | null }, Reply>,
     options: WorkersOptions | undefined,
   ): Promise<Reply> {
-    checkOptions(`Client.${method}`, options, WORKERS_OPTIONS);
-    return await this.#session.ask(operation, { workers: options?.workers ?? null }, options, operation.op);
+    return this.#ask(method, operation, { workers: options?.workers ?? null }, options, WORKERS_OPTIONS);
   }
 }
 
