@@ -43,6 +43,11 @@ export abstract class Cluster implements AsyncDisposable {
   readonly security: Security | undefined;
   /** Configuration of the cluster. */
   readonly config: Config;
+  /**
+   * Resolves when scheduler and workers have ended: by `close`, or because the scheduler did, as after
+   * {@linkcode Client.shutdown}. Never rejects.
+   */
+  readonly finished: Promise<void>;
   readonly #roles: ClusterRoles;
   readonly #clients = new Set<Client>();
   #closing: Promise<void> | undefined;
@@ -59,6 +64,7 @@ export abstract class Cluster implements AsyncDisposable {
   protected constructor(roles: ClusterRoles) {
     this.security = roles.security;
     this.config = roles.config;
+    this.finished = roles.finished;
     this.#roles = roles;
   }
 

@@ -26,6 +26,9 @@ export class ClusterRoles {
   readonly security: Security | undefined;
   /** Configuration of the cluster and its clients. */
   readonly config: Config;
+  /** See `Cluster.finished`. */
+  readonly finished: Promise<void>;
+  readonly #finish = Promise.withResolvers<void>();
   readonly #plan: ClusterPlan;
   readonly #platform: Platform;
   readonly #scheduler: ClusterRole;
@@ -45,6 +48,7 @@ export class ClusterRoles {
     const { security, config, platform = systemPlatform } = plan;
     this.security = security;
     this.config = config;
+    this.finished = this.#finish.promise;
     this.#plan = plan;
     this.#platform = platform;
     this.#scheduler = scheduler;
@@ -145,7 +149,7 @@ export class ClusterRoles {
 
   /** Stops workers and the scheduler. Idempotent. */
   close(): Promise<void> {
-    return this.#closing ??= this.#close();
+    return this.#closing ??= this.#close().finally(this.#finish.resolve);
   }
 
   /** Whether the cluster is neither closed nor closing. It closes with its scheduler, too. */

@@ -54,10 +54,7 @@ Deno.test("Deno.inspect shows a cluster that was shut down as closed", async () 
   await using cluster = await LocalCluster.start({ nWorkers: 0 });
   await using client = await cluster.connectClient();
   await client.shutdown();
-  // The cluster hears of that a moment later.
-  while (await cluster.scale(0).then(() => true, () => false)) {
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
+  await cluster.finished;
   assertMatch(Deno.inspect(cluster), /^LocalCluster \{ status: closed, /);
 });
 
