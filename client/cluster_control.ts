@@ -147,7 +147,8 @@ export abstract class ClusterControl extends Coordinator {
   /**
    * Cancels all tasks of all clients and restarts all workers, which lose their results. Waits until the
    * workers are back. Python workers without a nanny are closed, and only come back if something else starts
-   * them. Source: https://distributed.dask.org/en/stable/api.html#distributed.Client.restart
+   * them. A worker without a fixed port gets a new address, which is also its name unless it was given one.
+   * Source: https://distributed.dask.org/en/stable/api.html#distributed.Client.restart
    *
    * @throws {TimeoutError} If they are not back within `timeout`, 30 s by default. It names those that were
    * closed.

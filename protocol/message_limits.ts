@@ -56,6 +56,7 @@ export function tooLarge(what: keyof MessageLimits, has: number, most: number): 
   );
 }
 
+/** A peer tells its limits as numbers, not where they come from: those that are fixed are known by value. */
 function adviceOn(what: keyof MessageLimits, most: number): string {
   if (what === "values" && most === REQUEST_VALUES) {
     return "Send less at a time: no setting lets a request have more";
