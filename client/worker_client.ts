@@ -97,7 +97,7 @@ class WorkerNetwork {
   }
 
   async knock(address: Address): Promise<void> {
-    (await this.#place.open(address, "worker")).abort();
+    (await this.#place.open(address, "machine")).abort();
   }
 
   findMachine(): Promise<never> {

@@ -23,7 +23,7 @@ export interface CommTaker extends LinkOptions {
   readonly onComm: (comm: Comm) => void;
 }
 
-/** Logs a peer that only checked whether the port is open, or this machine is running (`knock.ts`). */
+/** Logs a peer that only checked whether the port is open (`knock.ts`), or did not wait for an answer. */
 export function onLeft(peerAddress: string): void {
   logger.debug(`${peerAddress} came and went without a word`);
 }

@@ -168,8 +168,11 @@ async function listenBy(
       handshakeTimeoutMs,
       admit,
       onConnection,
-      onLeft: (peer) => {
-        admission.settled(addressHost(`${scheme}://${peer}`));
+      onLeft: (peer, costMs) => {
+        const peerHost = addressHost(`${scheme}://${peer}`);
+        admission.settled(peerHost);
+        // Anybody can give a handshake up, and it was as much work as one that is refused.
+        if (costMs !== undefined) admission.refused(peerHost, performance.now(), costMs);
         onLeft(`${scheme}://${peer}`);
       },
       onRefused: (reason, peer, costMs) => {

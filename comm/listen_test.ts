@@ -67,6 +67,60 @@ Deno.test("listen takes no offence at who looks whether a tls port is open, and 
   }
 });
 
+/** Returns what a dialler sends to a busy peer: at first, and when it gives up. */
+async function abandonedDial(): Promise<readonly [hello: Uint8Array, end: Uint8Array]> {
+  using busy = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const { client } = await tlsSides();
+  const giveUp = new AbortController();
+  const failed = assertRejects(() =>
+    connect(`tls://127.0.0.1:${busy.addr.port}`, { ...client, signal: giveUp.signal })
+  );
+  const reader = (await busy.accept()).readable.getReader();
+  const { value: hello = bytes() } = await reader.read();
+  giveUp.abort();
+  await failed;
+  const end: number[] = [];
+  for (let read; !(read = await reader.read()).done;) end.push(...read.value);
+  return [hello, bytes(...end)];
+}
+
+Deno.test("listen over TLS takes no offence at a peer that gave up waiting for its answer", async () => {
+  const [hello, end] = await abandonedDial();
+  await using watch = await watched("tls");
+  const { host, port = 0 } = parseAddress(watch.address);
+  using log = new LogWatch();
+  setLogLevel("distributed", "debug");
+  try {
+    // The listener was busy until the peer had left, or its answer crossed the peer's end.
+    for (const [i, isAnswered] of [false, true].entries()) {
+      using peer = await Deno.connect({ hostname: host, port });
+      await peer.write(isAnswered ? hello : bytes(...hello, ...end));
+      if (isAnswered) {
+        await peer.read(new Uint8Array(1));
+        await peer.write(end);
+      }
+      await peer.closeWrite();
+      assertMatch(await log.line(/came and went|Refused/, i + 1), /DEBUG/);
+    }
+    assertEquals(watch.refusals, []);
+    await watch.stillServes();
+  } finally {
+    setLogLevel("distributed", "info");
+  }
+});
+
+Deno.test("listen over TLS has a handshake that was given up cost its host as much as a refused one", async () => {
+  const [hello, end] = await abandonedDial();
+  await using watch = await watched("tls", { limits: { acceptsPerSecond: 1 } });
+  const { host, port = 0 } = parseAddress(watch.address);
+  using log = new LogWatch();
+  const first = await Deno.connect({ hostname: host, port });
+  await first.write(bytes(...hello, ...end));
+  await first.readable.pipeTo(new WritableStream());
+  using _second = await Deno.connect({ hostname: host, port });
+  await log.line(/Keeping out 127\.0\.0\.1/);
+});
+
 const linkLocal = Deno.networkInterfaces().find(({ address }) => address.startsWith("fe80:"));
 
 Deno.test({

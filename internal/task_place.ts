@@ -24,18 +24,20 @@ export interface ByteLink {
   abort(): void;
 }
 
+/**
+ * What the peer of a link must be by its certificate. `"machine"`: the worker only finds out whether the
+ * address takes connections, and the link carries nothing.
+ */
+export type ExpectedPeer = "scheduler" | "worker" | "machine";
+
 /** What a thread offers to the task that runs. */
 export interface TaskPlace {
   /** Address of the worker's scheduler. */
   readonly scheduler: string;
   /** Returns an object that stands for the calling task; undefined if there is none. */
   task(): object | undefined;
-  /**
-   * Has the worker open a link.
-   *
-   * @param expect What the peer must be by its certificate.
-   */
-  open(address: string, expect: "scheduler" | "worker"): Promise<ByteLink>;
+  /** Has the worker open a link. */
+  open(address: string, expect: ExpectedPeer): Promise<ByteLink>;
   /** Makes the task's client, where links of bytes are not the way: in a simulated cluster. */
   client?(options: object): Promise<object>;
   /** Gives the thread's slot to other tasks, as this one waits for them. Resolves when the task has ended. */

@@ -7,10 +7,12 @@
 
 import { addressHostPort, formatHostPort } from "../comm/address.ts";
 import { dialBytes } from "../comm/dial.ts";
+import { knock } from "../comm/knock.ts";
 import type { LinkOptions } from "../comm/link_options.ts";
 import { linkOptions, withConfigured } from "../comm/secure.ts";
 import type { Config } from "../config/config.ts";
 import { messageOf } from "../internal/errors.ts";
+import type { Address } from "../messages/common.ts";
 import { grantText } from "../messages/grant.ts";
 import { excessOf, type Permissions } from "../messages/permissions.ts";
 import { Credentials } from "../security/live/credentials.ts";
@@ -22,6 +24,7 @@ import type { LinkMessage, LinkServer } from "./executor/links.ts";
 
 /** Milliseconds within which a peer has to take a link. */
 const DIAL_MS = 10_000;
+const NOWHERE = { hostname: "", port: 0 };
 
 /** A link that a task asked for. */
 interface Passage {
@@ -82,6 +85,11 @@ export class TaskLinkServer implements LinkServer {
     try {
       this.#checkNet(address);
       const signal = AbortSignal.any([passage.gone.signal, AbortSignal.timeout(DIAL_MS)]);
+      if (expect === "machine") {
+        // Without TLS: a peer that is busy would not answer, and any other would take the end for a refusal.
+        await knock(address as Address, signal);
+        return this.#answer({ kind: "opened", id, local: NOWHERE, remote: NOWHERE });
+      }
       const stream = passage.stream = await dialBytes(address, { ...await this.#links(), expect }, signal);
       if (passage.gone.signal.aborted) return stream.abort();
       this.#answer({ kind: "opened", id, local: stream.localAddr, remote: stream.remoteAddr });

@@ -1,7 +1,9 @@
 import { assertEquals, assertRejects } from "@std/assert";
+import type { LinkOptions } from "../comm/link_options.ts";
 import { linkOptions } from "../comm/secure.ts";
 import { Config } from "../config/config.ts";
 import { SecurityError } from "../security/material/errors.ts";
+import { tlsSides } from "../testing/links.ts";
 import { RuledPki } from "../testing/pki/rules.ts";
 import type { LinkMessage } from "./executor/links.ts";
 import { TaskLinks } from "./executor/inside/task_links.ts";
@@ -11,13 +13,14 @@ import { ClientLinks, TaskLinkServer } from "./task_links.ts";
 /** A place where tasks run and its worker, which hear each other as by a channel: later, and in order. */
 function joined(
   permissions?: Permissions,
+  options: LinkOptions = {},
 ): { readonly links: TaskLinks; readonly server: TaskLinkServer } {
   const soon = (take: (message: LinkMessage) => void) => (message: LinkMessage) => {
     const moved = structuredClone(message, { transfer: message.kind === "bytes" ? [message.bytes] : [] });
     queueMicrotask(() => take(moved));
   };
   const server = new TaskLinkServer(
-    () => Promise.resolve({}),
+    () => Promise.resolve(options),
     soon((message) => links.handle(message)),
     permissions,
   );
@@ -75,6 +78,16 @@ Deno.test("TaskLinks tells why there is no link", async () => {
   const { links } = joined();
   await assertRejects(() => links.open("tls://127.0.0.1:1", "scheduler"), Error, "TLS needs certificates");
   await assertRejects(() => links.open("inproc://127.0.0.1/1/2", "scheduler"), Error, "use tls://");
+});
+
+Deno.test("TaskLinks asks whether a machine answers without a byte of TLS, which would look like a refusal", async () => {
+  const { links } = joined(undefined, (await tlsSides()).client);
+  let heard: number | null | undefined;
+  {
+    await using peer = listen(async (conn) => void (heard = await conn.read(new Uint8Array(1))));
+    (await links.open(peer.address.replace("tcp:", "tls:"), "machine")).abort();
+  }
+  assertEquals(heard, null);
 });
 
 Deno.test("Links of tasks end with the task's wish, and with its thread", async () => {

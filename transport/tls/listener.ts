@@ -38,6 +38,9 @@ const HANDSHAKE_TIMEOUT_MS = 10_000;
  */
 const MS_PER_KIB = 0.02;
 
+/** Code of the alert of a peer that did not wait for the answer; see `cancelHandshake`. */
+const CANCELED = "ERR_SSL_TLSV1_ALERT_USER_CANCELLED";
+
 /** See `TlsTransport.listen`. */
 export async function listenTls(options: TlsListenOptions): Promise<TlsListener> {
   const { ciphers, minVersion, maxVersion, certificate } = options.context;
@@ -199,6 +202,10 @@ class NodeListener implements TlsListener {
       return;
     }
     const refused = verdict(socket);
+    if (onLeft !== undefined && refused === undefined && codeOf(error) === CANCELED) {
+      if (!this.#closing) onLeft(address, handshake?.costMs ?? 0);
+      return;
+    }
     const peer = this.#peerOf(address);
     const find = (): Error => this.#reason(error, refused, handshake, peer);
     this.#refuse(handshake === undefined ? find() : handshake.spend(find), address, handshake);

@@ -50,6 +50,19 @@ export function bytesFrom(socket: TLSSocket): () => unknown {
   return () => field(below, "bytesRead");
 }
 
+/** The alert `user_canceled` (RFC 8446, 6.1) in a record of plain text; fatal, or the peer would read on. */
+const CANCELED = Uint8Array.of(21, 3, 3, 0, 2, 2, 90);
+
+/**
+ * Tells the peer that this end gives the handshake up and refuses nothing. Only before the peer has answered:
+ * later records are encrypted. Without it the peer logs the end as a possible refusal.
+ */
+export function cancelHandshake(socket: TLSSocket): void {
+  const tcp = tcpBelow(socket);
+  const write = field(tcp, "writeBuffer");
+  if (typeof write === "function") Reflect.apply(write, tcp, [{ oncomplete: () => {} }, CANCELED]);
+}
+
 function isReader(value: unknown): value is { readStart(): unknown; readStop(): unknown } {
   return typeof field(value, "readStart") === "function" && typeof field(value, "readStop") === "function";
 }

@@ -19,7 +19,7 @@ import { found, handOut, hostPort, own, shownBy, tlsOptions } from "./hand_out.t
 import { Inbox, type OnRead } from "./inbox.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "./link_local.ts";
 import { listenTls, listenToStrangers } from "./listener.ts";
-import { bytesFrom, guardCertificates, lacksKey } from "./node_internals.ts";
+import { bytesFrom, cancelHandshake, guardCertificates, lacksKey } from "./node_internals.ts";
 import type { TlsDialOptions, TlsTransport } from "./tls_transport.ts";
 
 /** The transport of every `tls://` link. */
@@ -69,10 +69,6 @@ async function dialAddress(host: string, options: TlsDialOptions, peer: TlsPeer)
   const socket = connect(dialOptions(host, options, inbox));
   guardCertificates(socket);
   const isKeyWrong = lacksKey(socket);
-  const abort = () => {
-    reject(signal?.reason);
-    socket.destroy();
-  };
   let shown: ShownCertificates | undefined;
   // Elsewhere than in Deno the peer's certificates are known before the verdict on them.
   if (runtime.name !== "Deno") {
@@ -81,6 +77,11 @@ async function dialAddress(host: string, options: TlsDialOptions, peer: TlsPeer)
   let received: (() => unknown) | undefined;
   // A peer that ends the link before it sent anything has seen no certificate: it is busy, or speaks no TLS.
   const isUnheard = () => received?.() === 0;
+  const abort = () => {
+    reject(signal?.reason);
+    if (isUnheard()) cancelHandshake(socket); // a busy peer reads that later
+    socket.destroy();
+  };
   const failed = (error: Error) => {
     const isOfTls = error.message.includes("SSL routines"); // Bun refuses own certificates so
     if (received === undefined && !isOfTls) reject(connectError(peer, error));

@@ -51,12 +51,13 @@ export interface TlsListenOptions {
    */
   readonly onRefused: (reason: Error, peer: string, costMs: number) => void;
   /**
-   * A peer that came and went without a byte, as who looks whether a port is open. Must not throw. Default:
-   * as refused.
+   * A peer that came and went without a byte, as who looks whether a port is open, or said that it gives the
+   * handshake up. Must not throw. Default: as refused.
    *
    * @param peer `host:port` of the peer.
+   * @param costMs As for `onRefused`; absent if the peer began no handshake.
    */
-  readonly onLeft?: ((peer: string) => void) | undefined;
+  readonly onLeft?: ((peer: string, costMs?: number) => void) | undefined;
 }
 
 /** A bound listener. */

@@ -6,6 +6,7 @@
  */
 
 import type { SocketPlace } from "../../internal/node_conn.ts";
+import type { ExpectedPeer } from "../../internal/task_place.ts";
 import type { Permissions } from "../../messages/permissions.ts";
 
 /** A message about one link, in either direction. */
@@ -18,7 +19,7 @@ export type LinkMessage =
     /** Address to dial. */
     readonly address: string;
     /** What the peer must be. */
-    readonly expect: "scheduler" | "worker";
+    readonly expect: ExpectedPeer;
   }
   | {
     /** Worker → task: the link is up. */

@@ -5,7 +5,7 @@
  */
 
 import type { SocketPlace } from "../../../internal/node_conn.ts";
-import type { ByteLink } from "../../../internal/task_place.ts";
+import type { ByteLink, ExpectedPeer } from "../../../internal/task_place.ts";
 import type { LinkMessage } from "../links.ts";
 
 type Post = (message: LinkMessage) => void;
@@ -22,7 +22,7 @@ export class TaskLinks {
   }
 
   /** Has the worker dial an address. */
-  async open(address: string, expect: "scheduler" | "worker"): Promise<ByteLink> {
+  async open(address: string, expect: ExpectedPeer): Promise<ByteLink> {
     const link = new TaskLink(++this.#count, this.#post, () => void this.#links.delete(link.id));
     this.#links.set(link.id, link);
     this.#post({ kind: "open", id: link.id, address, expect });

@@ -180,7 +180,8 @@ function linkMessage(given: unknown, bytes: ArrayBuffer): LinkMessage {
   check(typeof id === "number");
   switch (kind) {
     case "open":
-      check(typeof address === "string" && (expect === "scheduler" || expect === "worker"));
+      check(typeof address === "string");
+      check(expect === "scheduler" || expect === "worker" || expect === "machine");
       return { kind, id, address, expect };
     case "bytes":
       return { kind, id, bytes };
