@@ -172,3 +172,13 @@ Deno.test("Clients that are away cost the others no time", () => {
   carol.state.tick(carol.now + SESSION.seconds);
   assertEquals(carol.state.hasClient(CAROL), false);
 });
+
+Deno.test("A client's returns are counted, by which extensions know that it may have missed something", () => {
+  const carol = new Carol();
+  const returns = [1, 2].map(() => {
+    carol.leave();
+    carol.back();
+    return carol.state.clients.get(CAROL)?.returns;
+  });
+  assertEquals(returns, [1, 2]);
+});

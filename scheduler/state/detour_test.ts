@@ -372,3 +372,22 @@ Deno.test("Several tasks that need an input again have it computed once, and the
   fixture.finish("x");
   assertEquals([placeOf(fixture, "y"), placeOf(fixture, "z")], [B, B]);
 });
+
+Deno.test("A task avoids a worker that others can't reach, also if that has only one of its inputs", () => {
+  const fixture = withResultOnA([B, C, D]);
+  fixture.give(D, "w");
+  const [a, b, d] = [A, B, D].map((address) => fixture.state.workers.get(address));
+  assert(a !== undefined && b !== undefined && d !== undefined);
+  for (const holder of [a, d]) fixture.state.machine.reach.add(b, holder, "no way", fixture.now);
+  fixture.client(ALICE, updateGraph([["y", ["x", "w"]]]));
+  assertEquals(placeOf(fixture, "y"), C);
+});
+
+Deno.test("A task that had no worker is not sent to one that can't fetch its input", () => {
+  const fixture = withResultOnA([B]);
+  fixture.client(ALICE, updateGraph([["y", ["x"]]], { workers: [B] }));
+  for (const worker of [A, B]) fixture.worker(worker, status("paused"));
+  fail(fixture, B);
+  fixture.worker(B, status("running"));
+  assertEquals([placeOf(fixture, "x"), fixture.stateOf("y")], [B, "waiting"]);
+});

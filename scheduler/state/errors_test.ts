@@ -60,3 +60,19 @@ Deno.test("Python gets Dask's own classes for tasks that nobody could run", () =
   assert(workers instanceof PyObject);
   assertEquals(workers.args, [["a", 7]]);
 });
+
+Deno.test("NoWorkerError says what the task needs, and which setting ended the wait", () => {
+  assertEquals(
+    new NoWorkerError("x" as Key, 5, ["a", "b"], { GPU: 1 }, "deno").message,
+    'Task "x" could not run within 5 s: no worker has what it needs, one of the workers a, b, and the ' +
+      'resources {"GPU":1} (distributed.scheduler.no-workers-timeout)',
+  );
+});
+
+Deno.test("NoWorkerError names no workers to Python if the task only needs resources", () => {
+  const exception = decodePickle(pickleError(new NoWorkerError("x" as Key, 5, null, { GPU: 1 }, "python")));
+  assert(exception instanceof PyObject);
+  const [, , workers] = exception.args;
+  assert(workers instanceof PyObject);
+  assertEquals(workers.args, [[]]);
+});

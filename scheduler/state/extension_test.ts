@@ -1,8 +1,8 @@
 import { assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { AssertionError } from "../../internal/assert.ts";
 import type { Address, Key } from "../../messages/common.ts";
-import { A, ALICE } from "../../testing/scheduler_fixture.ts";
-import { taskErred, taskFinished, updateGraph } from "../../testing/scheduler_simulation.ts";
+import { A, ALICE, status } from "../../testing/scheduler_fixture.ts";
+import { pythonGraph, taskErred, taskFinished, updateGraph } from "../../testing/scheduler_simulation.ts";
 import { type Extension, type ExtensionHandlers, Extensions } from "./extension.ts";
 import type { SchedulerMachine, SchedulerStateOptions } from "./machine.ts";
 import { machineOf, SchedulerState } from "./scheduler_state.ts";
@@ -272,4 +272,17 @@ Deno.test("Each extension handles its own operations, and what one recommends in
   watcher.deadline = 3;
   state.handle([{ op: "tick" }], 3);
   assertEquals([x?.stateName, x?.runId], ["processing", runId + 1], "it is wanted, so it runs again");
+});
+
+Deno.test("Extensions hear of Python graphs and of a worker's status under the topics of Dask", () => {
+  const heard: unknown[] = [];
+  const state = schedulerWith({
+    logEvent: (_m, topics, msg) => heard.push([(msg as { readonly action: string }).action, ...topics]),
+  });
+  heard.length = 0; // the client and the worker came
+  state.handle([
+    { op: "worker-messages", worker: A, messages: [status("paused")] },
+    { op: "client-messages", client: ALICE, messages: [pythonGraph([["x"]], ["x"])] },
+  ], 2);
+  assertEquals(heard, [["worker-status-change", A], ["update-graph", "scheduler", ALICE]]);
 });

@@ -130,3 +130,20 @@ Deno.test("Nothing is sent ahead with large arguments, or behind a task whose wo
   other.removeWorker(A);
   assertEquals([other.stateOf("a"), ahead(other)], ["processing", ""]);
 });
+
+Deno.test("A chain is sent ahead only as far as it does not fork", () => {
+  const fixture = new SchedulerFixture({ followersMax: 2 });
+  fixture.addWorker(A);
+  fixture.client(ALICE, updateGraph([["a"], ["b", ["a"]], ["c", ["b"]], ["d", ["b"]]]));
+  assertEquals(ahead(fixture), "b");
+});
+
+Deno.test("A task that only some workers may run is not sent ahead", () => {
+  for (const annotations of [{ workers: [B] }, { resources: { GPU: 1 } }]) {
+    const fixture = new SchedulerFixture({ followersMax: 2 });
+    fixture.client(ALICE, updateGraph([["a"]]));
+    fixture.client(ALICE, updateGraph([["b", ["a"]]], annotations));
+    fixture.addWorker(A);
+    assertEquals([fixture.stateOf("a"), ahead(fixture)], ["processing", ""]);
+  }
+});

@@ -85,3 +85,9 @@ Deno.test("SchedulerState holds few results of a graph whose inputs come in anot
     `${most} of ${size * size} blocks were held; in the order of submission it is ${size * size - size}`,
   );
 });
+
+Deno.test("frugalOrder runs the last task that takes a result at once, which frees it", () => {
+  const rows = rowsOf([[], [0], [], [1, 2], [0], [3, 4]]);
+  rows.forEach((row, i) => row.order = i);
+  assertEquals(frugalOrder(rows).map(({ order }) => order), [0, 1, 4, 2, 3, 5]);
+});

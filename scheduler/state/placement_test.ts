@@ -1,7 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Key } from "../../messages/common.ts";
+import type { Address, Key } from "../../messages/common.ts";
 import { A, ALICE, B, keys, METRICS, SchedulerFixture, status } from "../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../testing/scheduler_simulation.ts";
+import { MANY_WORKERS } from "./placement.ts";
 
 Deno.test("SchedulerState takes default durations by the function part of the key", () => {
   const fixture = new SchedulerFixture({ defaultTaskDurations: { load: 7 } });
@@ -130,4 +131,15 @@ Deno.test("SchedulerState looks through a long list of workers once, and not wit
   const sent = fixture.state.takeOutbox().toWorker.get(A)?.filter((message) => message.op === "compute-task");
   assertEquals(sent?.map(({ annotations }) => annotations), Array(50).fill({ priority: 3 }));
   assert(reads <= 2 * names.length, `${reads} names were read`);
+});
+
+Deno.test("SchedulerState passes over a worker without threads when many busy ones take turns", () => {
+  const fixture = new SchedulerFixture({ validate: false });
+  fixture.addWorker(A);
+  fixture.worker(A, { op: "worker-threads", nthreads: 0, stimulus_id: "held" });
+  for (let i = 0; i < MANY_WORKERS; i++) fixture.addWorker(`tls://10.0.1.${i}:1` as Address);
+  const count = 3 * MANY_WORKERS;
+  fixture.client(ALICE, updateGraph(Array.from({ length: count }, (_, i) => [`x${i}`, [], `f${i}`])));
+  const given = fixture.state.processing();
+  assertEquals([given.get(A), [...given.values()].flat().length], [[], count]);
 });

@@ -153,3 +153,18 @@ Deno.test("SchedulerState tells of tasks that wait for large or odd amounts of r
     "w",
   ]]);
 });
+
+Deno.test("Python graphs of one generation lie side by side, as in Dask", () => {
+  const fixture = new Fixture();
+  for (const [a, b] of [["a", "b"], ["c", "d"]] as const) {
+    fixture.submit(graph([[a], [b]], [a, b], { fifoTimeout: 60 }));
+  }
+  assertEquals(["a", "b", "c", "d"].map((key) => fixture.task(key).priority[2]), [0, 1, 0, 1]);
+});
+
+Deno.test("A Python graph does not wait behind that of another client", () => {
+  const fixture = new Fixture();
+  fixture.submit(graph([["a"], ["b"]], ["a", "b"]));
+  fixture.state.handleClientMessage(BOB, graph([["his"]], ["his"]) as never, fixture.now++);
+  assertEquals(fixture.task("his").priority, fixture.task("a").priority);
+});

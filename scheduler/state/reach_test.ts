@@ -92,3 +92,8 @@ Deno.test("Reach tells whether a failure is news, and where a result can be had"
   assertEquals([reach.reason(worker("b")), reach.reason(worker("c"))], ["again", undefined]);
   assertEquals([reach.isDoubted(worker("b")), reach.isDoubted(worker("c"))], [true, false]);
 });
+
+Deno.test("Reach never takes the scheduler for the one with the broken network", () => {
+  const reach = reachWith("scheduler-a scheduler-b scheduler-c e-b");
+  assertEquals(reach.failure(worker("d"), worker("b")), "scheduler-b");
+});

@@ -101,3 +101,18 @@ Deno.test("A span measures what has a name, and not more than a hundred kinds of
   const [known] = fixture.state.snapshot().spans;
   assertEquals(Object.keys(known?.durations ?? {}).length, 100);
 });
+
+Deno.test("A span counts the tasks of all groups and graphs that name it", () => {
+  const fixture = new SchedulerFixture();
+  fixture.addWorker(A);
+  const own = { span: { name: ["flow"], ids: ["1"] } };
+  const begin = fixture.now;
+  for (const name of ["f", "g"]) {
+    fixture.client(ALICE, updateGraph([[name, [], name]], { own }));
+    fixture.finish(name);
+  }
+  assertEquals(fixture.state.snapshot().spans.map(({ enqueued, results }) => [enqueued, results]), [[
+    begin,
+    2,
+  ]]);
+});

@@ -192,3 +192,15 @@ Deno.test("Many tasks move in several looks, so that others have their turn", ()
   };
   assertEquals([asked(), asked(), asked()], [[4096], [905], []]);
 });
+
+Deno.test("The next look for tasks to move is not put off after one at few tasks of several workers", () => {
+  const fixture = new SchedulerFixture({ workerSaturation: Infinity, unknownTaskDuration: 100 });
+  const join = (i: number) => fixture.addWorker(`tls://10.0.1.${i}:1` as Address);
+  [1, 2, 3, 4].forEach(join);
+  fixture.client(ALICE, updateGraph(Array.from({ length: 40 }, (_, i) => [`x-${i}`])));
+  const worker = { status: "running", nthreads: 40, memory_limit: null } as const;
+  fixture.state.addWorker({ ...worker, address: B, name: B }, fixture.now++);
+  assertEquals(wait(fixture).filter((line) => line.includes("recall-tasks")).length, 4);
+  const { stealingPause, stealingInterval } = fixture.state.machine;
+  assertEquals(stealingPause, stealingInterval);
+});

@@ -109,3 +109,19 @@ Deno.test("Turns keep tasks of different priority apart", () => {
   assert(fixture.placeOf("urgent-sum") < fixture.placeOf("few-0"));
   assert(fixture.placeOf("few-sum") < 60);
 });
+
+Deno.test("Turns let no client pass its own tasks by releasing a result", () => {
+  const fixture = new Fixture();
+  fixture.client(ALICE, updateGraph(Array.from({ length: 20 }, (_, i) => [`early-${i}`])));
+  fixture.run(1);
+  fixture.client(ALICE, { op: "client-releases-keys", keys: fixture.ended as Key[] });
+  fixture.client(ALICE, updateGraph([["late"]]));
+  assertEquals([fixture.priority("early-19"), fixture.priority("late")], [[0, 1, 19], [0, 2, 0]]);
+});
+
+Deno.test("Turns put single tasks of one generation behind each other", () => {
+  const fixture = new Fixture();
+  const names = ["x", "y", "z"];
+  for (const key of names) fixture.client(ALICE, { ...updateGraph([[key]]), fifo_timeout: 60 });
+  assertEquals(names.map((key) => fixture.priority(key)), [[0, 1, 0], [0, 1, 1], [0, 1, 2]]);
+});

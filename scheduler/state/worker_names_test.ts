@@ -24,3 +24,11 @@ Deno.test("WorkerNames keeps a number and its text apart, and finds either by te
   fixture.removeWorker(TEXT);
   assertEquals([found(), names.size], [[undefined, undefined], 0]);
 });
+
+Deno.test("SchedulerState finds one worker by its address or name, and knows its host, too", () => {
+  const fixture = new SchedulerFixture();
+  fixture.addWorker(TEXT, 1, "running", "gpu");
+  const names = [TEXT, "gpu", "10.0.0.2", "other"];
+  assertEquals(names.map((name) => fixture.state.workerNamed(name)), [TEXT, TEXT, undefined, undefined]);
+  assertEquals(names.map((name) => fixture.state.isNamed(name)), [true, true, true, false]);
+});

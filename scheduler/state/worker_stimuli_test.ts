@@ -220,3 +220,11 @@ Deno.test("A worker that is about to leave gets no tasks", () => {
   fixture.client(ALICE, updateGraph([["y"]]));
   assertEquals([fixture.stateOf("x"), fixture.stateOf("y")], ["processing", "no-worker"]);
 });
+
+Deno.test("A worker that tells of results is answered only if it is to drop some", () => {
+  const fixture = started([["x"]]);
+  fixture.finish("x");
+  const has = (...names: string[]) =>
+    fixture.worker(A, { op: "add-keys", keys: keys(...names), stimulus_id: "s" });
+  assertEquals([has("x"), has("x", "unknown")], [[], [`${A} remove-replicas unknown`]]);
+});
