@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import type { Kind } from "../internal/kinds.ts";
 import {
   ANY_PLACES,
@@ -9,6 +9,7 @@ import {
   PLACE,
   PLACES,
   REASON,
+  SCHEDULER,
   WORKER_COUNT,
 } from "./names.ts";
 
@@ -65,4 +66,18 @@ Deno.test("Kinds of names have limits, and say what they take", () => {
   );
   assertEquals(PLACES.wanted, `a list of 1 to 10000 addresses, names or hosts, ${each}`);
   assertEquals(ANY_PLACES.wanted, `a list of 0 to 10000 addresses or names, ${each}`);
+});
+
+Deno.test("OWN_ANNOTATIONS says what is wrong with an object that it does not take", () => {
+  const values = [{ retries: 1 }, { a: "x".repeat(10_000) }, { a: NaN }, 5];
+  assertEquals(values.map((value) => OWN_ANNOTATIONS.fault?.(value)), [
+    'one with "retries"',
+    "one of 10008 characters",
+    "one that is too deep, or that JSON would change",
+    undefined,
+  ]);
+});
+
+Deno.test("SCHEDULER shows what an address looks like", () => {
+  assertMatch(SCHEDULER.wanted, /such as "tls:\/\/[\d.]+:8786"/);
 });

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { excessOf, permissionsFrom, permissionsText, type TaskPermissions } from "./permissions.ts";
+import { areSame, excessOf, permissionsFrom, permissionsText, type TaskPermissions } from "./permissions.ts";
 
 Deno.test("permissionsFrom reads texts and records, equal ones alike", () => {
   const cases: readonly (readonly [TaskPermissions, string])[] = [
@@ -50,4 +50,10 @@ Deno.test("excessOf finds what one set allows beyond another", () => {
     const [one, other] = [permissionsFrom(inner), permissionsFrom(outer)];
     assertEquals(one && other && excessOf(one, other), excess, `${inner} in ${outer}`);
   }
+});
+
+Deno.test("areSame holds only if neither allows more than the other", () => {
+  const [folder, below] = [{ read: ["/data"] }, { read: ["/data/in"] }];
+  assertEquals([areSame(folder, below), areSame(below, folder)], [false, false]);
+  assertEquals(areSame(folder, { read: ["/data", "/data/in"] }), true);
 });

@@ -166,3 +166,19 @@ Deno.test("decodeClone takes no time by the square of a bigint's length", () => 
     assertThrows(() => decodeClone(encodeMsgpack([[-2, text], []]), []), SerializationError, "a bigint");
   }
 });
+
+Deno.test("decodeError counts the buffers of fields, too, if an error names them many times", () => {
+  const { body, buffers } = encodeClone({ a: new Uint8Array(99_000) }, "fields");
+  assertEquals(buffers.length, 1);
+  const frames = [body, ...buffers].flatMap((frame) => [
+    "B",
+    new Uint8Array(Uint32Array.of(frame.length).buffer),
+    frame,
+  ]);
+  const inner = ["}", text("fields"), "](", ...frames, "es\x940"];
+  const outer = ["}", text("errors"), `](${"h\x00".repeat(20)}es`];
+  const { errors = [] } = decodeError(
+    pickle(...inner, "cbuiltins\nValueError\n)R}", text("javascript"), ...outer, "sb"),
+  );
+  assertEquals([errors.length, errors.filter(({ fields }) => fields !== undefined).length], [20, 10]);
+});

@@ -118,7 +118,7 @@ Deno.test("keysWritten finds the keys that a text can mean", () => {
     assertEquals(keysWritten(keyText(form)).at(-1), form);
   }
   assertEquals(keysWritten(`("x", 0)`), [`("x", 0)`, '\u0001["x",0]']);
-  for (const text of ["(x, 0)", "('x', 0", "('x', 0))", "7a", "-", "()", "('x', 0)\\"]) {
+  for (const text of ["(x, 0)", "('x', 0", "('x', 0))", "7a", "7(", "-", "()", "('x', 0)\\"]) {
     assertEquals(keysWritten(text), [text]);
   }
 });

@@ -136,3 +136,9 @@ Deno.test("maybeCompress looks at frames of 10,000 bytes and more, and at all pa
   zerosFirst.fill(0, 0, 60_000);
   assertEquals(maybeCompress(zerosFirst, "lz4"), undefined);
 });
+
+Deno.test("lz4Decompress gives as many bytes as are allowed, and not one more", () => {
+  const packed = lz4Compress(new Uint8Array(100));
+  assertEquals(lz4Decompress(packed, 100), new Uint8Array(100));
+  assertThrows(() => lz4Decompress(packed, 99), SerializationError, "at most 99");
+});

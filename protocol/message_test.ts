@@ -212,3 +212,22 @@ Deno.test("MessageTooLarge advises to raise a setting only if that helps", () =>
   assertMatch(said(250_000), /Send less at a time: no setting lets a request have more$/);
   assertMatch(said(10_000), /unless this client may only observe$/);
 });
+
+Deno.test("decodeMessage refuses a payload whose header is no map", () => {
+  const [body] = encodeMessage({ x: new Serialized({}, []) });
+  assert(body !== undefined);
+  for (const odd of [null, 5, [1]]) bothRefuse([body, encodeMsgpack(odd)], "is not a map");
+});
+
+Deno.test("encodeMessage sends no payload of an earlier message that it could not write", () => {
+  const secret = new Serialized({}, [Uint8Array.of(7)]);
+  assertThrows(() => encodeMessage({ secret, odd: Symbol() }), MsgpackError);
+  assertEquals(encodeMessage({ op: "next" }), [encodeMsgpack({ op: "next" })]);
+});
+
+Deno.test("decodeMessageInSlices pauses within a map that has only plain values", () => {
+  const map = Object.fromEntries(Array.from({ length: 40_000 }, (_, i) => [`key-${i}`, i]));
+  const [value, slices] = inSlices(encodeMessage(map));
+  assertEquals(Object.keys(value as object).length, 40_000);
+  assert(slices > 3, `${slices} slices`);
+});

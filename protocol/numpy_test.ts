@@ -86,6 +86,7 @@ Deno.test("typedArrayOf refuses what has no form here, and says what it is", () 
     ["numpy.ndarray", { ...good, dtype: [0, "toString"] }, 8, "toString"],
     ["numpy.ndarray", { ...good, dtype: [1, "<i4"] }, 8, '[1,"<i4"]'],
     ["numpy.ndarray", { ...good, dtype: [0, 4] }, 8, "[0,4]"],
+    ["numpy.ndarray", { ...good, dtype: [0, ["<i4"]] }, 8, '[0,["<i4"]]'],
     ["numpy.ndarray", { ...good, dtype: "<i4" }, 8, '"<i4"'],
     ["numpy.ndarray", { ...good, shape: [2, 1] }, 8, "shape [2,1]: only one dimension is"],
     ["numpy.ndarray", { ...good, shape: 2 }, 8, "shape 2"],

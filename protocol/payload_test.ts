@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertStrictEquals } from "@std/assert";
+import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { encodeFrames, FrameReader } from "./frames.ts";
 import { decodeMessage, encodeMessage } from "./message.ts";
 import { COMPRESS_MIN_BYTES } from "./compression.ts";
@@ -12,7 +12,7 @@ import {
   splitFrame,
   splitPayload,
 } from "./payload.ts";
-import { Serialized } from "./serialized.ts";
+import { SerializationError, Serialized } from "./serialized.ts";
 import { deserializeValue, serializeValue } from "./values.ts";
 
 /** Returns a message as a peer receives it: in chunks of 1 MiB. */
@@ -142,4 +142,10 @@ Deno.test("joinBytes and ownBytes copy only where they must", () => {
   assertEquals([ownBytes(left), ownBytes(left).buffer.byteLength], [left, 2]);
   const shared = new Uint8Array(new SharedArrayBuffer(2));
   assert(ownBytes(shared).buffer instanceof ArrayBuffer);
+});
+
+Deno.test("joinFrames refuses a header that makes more frames of a payload than it has", () => {
+  const header = { "split-num-sub-frames": [0, 0, 1], "split-offsets": [0, 0, 0] };
+  const payload = new Serialized(header, [Uint8Array.of(1)]);
+  assertThrows(() => joinFrames(payload), SerializationError, '"split-num-sub-frames" of its header');
 });

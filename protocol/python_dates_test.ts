@@ -1,5 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { decodePickle } from "./pickle.ts";
+import { dateValue } from "./python_dates.ts";
 import { plainFromPython } from "./python_values.ts";
 import { SerializationError } from "./serialized.ts";
 import { deserializeValue, payloadForPython, serializeValue } from "./values.ts";
@@ -48,4 +49,10 @@ Deno.test("what payloadForPython wrote is read as the same", () => {
     bytes: Uint8Array.of(1),
   };
   assertEquals(deserializeValue(payloadForPython(serializeValue(value))), value);
+});
+
+Deno.test("dateValue makes no Date of anything but the ten bytes that Python packs", () => {
+  for (const odd of [Uint8Array.from(NOON.slice(1)), Uint8Array.of(...NOON, 0), NOON, 2026]) {
+    assertEquals(dateValue("datetime.datetime", [odd]), undefined);
+  }
 });

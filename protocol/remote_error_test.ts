@@ -467,3 +467,32 @@ Deno.test("setErrorLength says how long messages and stacks are that are sent an
   }
   assertEquals(lengths(), [10_000, 20_000]);
 });
+
+/** Decodes an error of a peer that wrote these attributes. */
+function received(attributes: Readonly<Record<string, unknown>>): RemoteErrorInfo {
+  const state = { javascript: { name: "E", message: "m", ...attributes } };
+  return decodeError(encodePickle(new PyObject(new PyGlobal("builtins", "ValueError"), [], state)));
+}
+
+Deno.test("decodeError takes only texts for names of classes, and only the first five", () => {
+  assertEquals(received({ classNames: [1, "A", null, ..."BCDEFG"] }).classNames, [..."ABCDE"]);
+});
+
+Deno.test("decodeError lets no error in a field take the place of what every error has", () => {
+  const inner = { name: "Inner", message: "i" };
+  const { errorFields } = received({ errorFields: { message: inner, stack: inner, reason: inner } });
+  assertEquals(errorFields, { reason: inner });
+});
+
+Deno.test("decodeError does not cut a message again that its sender may have cut", () => {
+  const longest = "x".repeat(10_050); // the limit, and room for the words about what is left out
+  assertEquals(received({ message: longest }).message, longest);
+  assertMatch(received({ message: `${longest}x` }).message, /x… \(51 characters more\)$/);
+});
+
+Deno.test("errorInfo keeps a cause that is no error up to 100,000 bytes", () => {
+  const around = encodeClone("x".repeat(90_000), "cause").body.length - 90_000;
+  const isKept = (bytes: number) =>
+    errorInfo(new Error("m", { cause: "x".repeat(bytes - around) })).cause?.thrown !== undefined;
+  assertEquals([isKept(100_000), isKept(100_001)], [true, false]);
+});

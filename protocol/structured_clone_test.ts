@@ -208,3 +208,9 @@ Deno.test("encodeClone keeps the classes of errors of the platform", () => {
   const own = Object.assign(new Error("x"), { name: "AbortError" });
   assertEquals((roundTrip([own]) as Error[])[0] instanceof DOMException, false);
 });
+
+Deno.test("encodeClone writes the stack of an error once", () => {
+  const error = Object.assign(new Error("m"), { stack: "where it was thrown" });
+  const written = new TextDecoder().decode(encodeClone(error, "value").body);
+  assertEquals(written.match(/stack|where it was thrown/g), ["stack", "where it was thrown"]);
+});

@@ -9,6 +9,7 @@ import { decodeClone } from "./structured_clone_decode.ts";
 import {
   deserializeArguments,
   deserializeFrame,
+  deserializeShared,
   deserializeValue,
   payloadForPython,
   serializeArguments,
@@ -474,4 +475,11 @@ Deno.test("serializeValue says how many frames there are, and deserializeValue j
   const text = encodeMsgpack(["text"]);
   const cut = new Serialized({ serializer: "msgpack" }, [text.subarray(0, 2), text.slice(2)]);
   assertEquals(deserializeValue(cut), ["text"]);
+});
+
+Deno.test("deserializeShared reads a typed array, and leaves other values and collections alone", () => {
+  const payload = serializeValue(Float64Array.of(1, 2));
+  assertEquals(deserializeShared(payload), Float64Array.of(1, 2));
+  const collection = new Serialized({ ...payload.header, "is-collection": true }, payload.frames);
+  assertEquals([serializeValue("text"), collection].map(deserializeShared), [undefined, undefined]);
 });

@@ -255,3 +255,7 @@ Deno.test("diagnose says what names a CA may sign for", () => {
   );
   assertMatch(said ?? "", /has a name that "CN=root" above it may not sign for/);
 });
+
+Deno.test("diagnose tells of an unknown CA first, whatever algorithm that signs with", () => {
+  assertMatch(of([signedWith(below, "06082a8648ce3d040301")]), /"CN=middle", which is not in "tlsCaFile"/);
+});
