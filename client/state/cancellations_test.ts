@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Key } from "../../messages/common.ts";
-import { Cancellations } from "./cancellations.ts";
+import { Cancellations, reasonByInput } from "./cancellations.ts";
 import type { Want } from "./key_state.ts";
 
 Deno.test("Cancellations looks only at tasks that take something cancelled, as many keys come one by one", () => {
@@ -29,4 +29,10 @@ Deno.test("Cancellations looks only at tasks that take something cancelled, as m
   assert(looks <= 2 * inputs.length, `${looks} looks`);
   assertEquals(cancellations.confirm(2), []);
   assertEquals(cancellations.reached([inputs[0]?.key as Key], 1), []);
+});
+
+Deno.test("reasonByInput names the input, and of a chain only the first cause, if there is one", () => {
+  const [a, b] = ["a", "b"] as [Key, Key];
+  assertEquals(reasonByInput(a, undefined), 'it takes "a", which was cancelled');
+  assertEquals(reasonByInput(b, reasonByInput(a, "enough")), 'it takes "b", which was cancelled: enough');
 });

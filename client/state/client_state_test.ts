@@ -553,3 +553,12 @@ Deno.test("A key that is submitted twice while a cancellation is under way has t
   );
   assertEquals<unknown>(keys, [["y"], ["y", "z"]]);
 });
+
+Deno.test("ClientState does not run a failed task again that was released", () => {
+  const client = new Client();
+  const a = client.submit(INC, "a");
+  client.flush();
+  client.told({ op: "task-erred", key: a.key, exception: "x", traceback: null });
+  client.release(a);
+  assertEquals(client.do({ op: "retry", wants: [a] }).retrying, []);
+});

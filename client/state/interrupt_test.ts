@@ -115,3 +115,26 @@ Deno.test("ClientState that lost its scheduler while the link was broken cancels
   assertEquals(client.do({ op: "disconnect", reason: "it is gone" }).ended, [state, late]);
   assertEquals(client.flush(), []);
 });
+
+Deno.test("ClientState takes a task for cancelled that the last handled message had, if it is not named", () => {
+  const client = new LastingClient();
+  const state = client.submit(INC, "a");
+  client.flush();
+  client.interrupt();
+  assertEquals(client.resume(1), []);
+  assertEquals(client.do({ op: "resumed" }).ended, [state]);
+});
+
+Deno.test("ClientState believes a scheduler that does not count, also after its link broke", () => {
+  const state = new ClientState({
+    client: "c" as ClientId,
+    heartbeat: HEARTBEAT,
+    now: 0,
+    tellsNumbers: false,
+  });
+  const key = "theirs" as Key;
+  state.handle([{ op: "interrupt", keeps: false, reason: "it broke" }, { op: "resume", heard: 0 }], 0);
+  const { wanted } = state.handle([{ op: "desire", key }, { op: "flush" }], 0);
+  state.handle([{ op: "key-in-memory", key }], 0);
+  assertEquals(wanted?.status, "finished");
+});

@@ -148,3 +148,14 @@ Deno.test("A worker goes on after a task if another takes its result, or if it h
   assertEquals(goesOn(0.001, ...lessUrgent), false);
   assertEquals([goesOn(1, ...others(1)), goesOn(1, ...others(2))], [false, true]);
 });
+
+Deno.test("A task that leaves its thread makes room for the large inputs of those that are fed ahead", () => {
+  const state = make();
+  const data = new Map(["a", "b", "c"].map((key) => [key as Key, 30e6]));
+  const first = succeeded("first", { start: 1, stop: 1.0001 });
+  feed(state, compute("first"), first, { op: "update-data", data, stimulus_id: "data" });
+  feed(state, ...[...data.keys()].map((key) => compute(`of ${key}`, { [key]: [HERE] })));
+  assertEquals(state.counts(), { memory: 4, executing: 2, ready: 1 });
+  feed(state, { op: "secede", key: "of a" as Key, compute_duration: 0.0001, stimulus_id: "secede" });
+  assertEquals(state.counts(), { memory: 4, "long-running": 1, executing: 2 });
+});
