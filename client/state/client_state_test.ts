@@ -576,3 +576,12 @@ Deno.test("ClientState tells when a result is gone or has other holders, and not
     assertEquals(client.do().changed, []);
   }
 });
+
+Deno.test("ClientState does not run a failed task again that was released", () => {
+  const client = new Client();
+  const a = client.submit(INC, "a");
+  client.flush();
+  client.told({ op: "task-erred", key: a.key, exception: "x", traceback: null });
+  client.release(a);
+  assertEquals(client.do({ op: "retry", wants: [a] }).retrying, []);
+});
