@@ -20,8 +20,7 @@ import { wrongArgument } from "../internal/errors.ts";
 import type { StreamStart } from "../messages/membership.ts";
 import type { Security } from "../security/security.ts";
 import type { ClientOptions } from "./client_options.ts";
-import { rehearse } from "./rehearsal.ts";
-import { clientId, register, type RegisteredLink, type Registration, type Ticket } from "./register.ts";
+import { clientId, firstTry, type RegisteredLink, type Registration, type Ticket } from "./register.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -86,20 +85,13 @@ export async function openLink(
     logger,
   });
   const client = clientId(name, platform.ids);
-  let hasReached = false;
-  const first = await startSteadily(async () => {
-    hasReached = false;
-    const comm = await search.reach();
-    hasReached = true;
-    try {
-      const registering = register(comm, { client, reconnectMs }, search.signal);
-      rehearse();
-      return await registering;
-    } catch (error) {
-      comm.abort();
-      throw error;
-    }
-  }, { clock: platform.clock, logger, signal: search.signal, hasReached: () => hasReached });
+  const { start, hasReached } = firstTry(search, { client, reconnectMs });
+  const first = await startSteadily(start, {
+    clock: platform.clock,
+    logger,
+    signal: search.signal,
+    hasReached,
+  });
   const registration = { name, client, reconnectMs, ticket: ticketOf(first.start) };
   const limits = { heartbeatMs, largeBytes };
   const terms = { registration, links, security: own, hasPulse, ...limits, isDirect, config, platform };

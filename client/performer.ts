@@ -28,8 +28,13 @@ export interface PerformerParts {
   readonly state: ClientState;
   /** The clock of the machine. */
   readonly clock: Clock;
-  /** Sends messages to the scheduler. */
-  readonly send: (messages: readonly ClientStreamMessage[]) => void;
+  /** The first link to the scheduler. */
+  readonly link: Outlet;
+}
+
+/** Takes messages for the scheduler. */
+interface Outlet {
+  send(messages: readonly ClientStreamMessage[]): void;
 }
 
 /** Runs the state machine of one session. */
@@ -40,9 +45,10 @@ export class Performer {
   readonly changes: Watchers = new Watchers();
   /** Callbacks for events of topics. */
   readonly listeners: TopicListeners = new TopicListeners();
+  /** The present link to the scheduler. */
+  link: Outlet;
   readonly #state: ClientState;
   readonly #clock: Clock;
-  readonly #send: (messages: readonly ClientStreamMessage[]) => void;
   /** Calls that wait until the scheduler has handled the message with this number, in order. */
   readonly #unheard: (PromiseWithResolvers<void> & { readonly number: number })[] = [];
   #isFlushQueued = false;
@@ -52,10 +58,10 @@ export class Performer {
   #deadline = Infinity;
   #cancelTimer: (() => void) | undefined;
 
-  constructor({ state, clock, send }: PerformerParts) {
+  constructor({ state, clock, link }: PerformerParts) {
     this.#state = state;
     this.#clock = clock;
-    this.#send = send;
+    this.link = link;
     this.handle([]);
   }
 
@@ -78,7 +84,7 @@ export class Performer {
   handle(stimuli: readonly ClientStimulus[]): ClientEffects { // hot: per task
     if (!this.#isFlushQueued) this.#turn = this.#clock.now();
     const effects = this.#state.handle(stimuli, this.#turn);
-    if (effects.messages.length > 0) this.#send(effects.messages);
+    if (effects.messages.length > 0) this.link.send(effects.messages);
     if (effects.isFlushDue) this.#flushSoon();
     if (effects.nextDeadline !== this.#deadline) this.#setTimer(effects.nextDeadline);
     this.watchers.tell(effects.ended);

@@ -6,6 +6,7 @@
 
 import type { Comm } from "../comm/comm.ts";
 import { isPython } from "../comm/handshake.ts";
+import type { SchedulerSearch } from "../comm/scheduler_search.ts";
 import { getLogger } from "../config/logging.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Ids } from "../internal/ids.ts";
@@ -14,6 +15,7 @@ import type { StreamStart } from "../messages/membership.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { call } from "../rpc/call.ts";
 import { RpcError } from "../rpc/errors.ts";
+import { rehearse } from "./rehearsal.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -52,6 +54,28 @@ export interface RegisteredLink {
   readonly start: StreamStart;
   /** Messages that came with it. */
   readonly rest: readonly RawMessage[];
+}
+
+/** Returns one try to find a scheduler and register for the first time, and tells whether it found one. */
+export function firstTry(
+  search: Pick<SchedulerSearch, "reach" | "signal">,
+  who: Pick<Registration, "client" | "reconnectMs">,
+): { readonly start: () => Promise<RegisteredLink>; readonly hasReached: () => boolean } {
+  let hasReached = false;
+  const start = async () => {
+    hasReached = false;
+    const comm = await search.reach();
+    hasReached = true;
+    try {
+      const registering = register(comm, who, search.signal);
+      rehearse();
+      return await registering;
+    } catch (error) {
+      comm.abort();
+      throw error;
+    }
+  };
+  return { start, hasReached: () => hasReached };
 }
 
 /**

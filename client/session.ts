@@ -138,7 +138,7 @@ export class Session implements FutureOwner {
     this.#performer = new Performer({
       state: parts.makeState({ client, heartbeat, now: clock.now(), tellsNumbers, mayResume }),
       clock,
-      send: (messages) => this.#link.send(messages),
+      link: this.#link,
     });
     const nextChange = this.isPython ? undefined : this.#performer.nextChange;
     this.#fetcher = new ResultFetcher(this.pool, comm.peerAddress, platform, parts.isDirect, nextChange);
@@ -543,7 +543,7 @@ export class Session implements FutureOwner {
     try {
       const { signal } = this.#closed;
       const found = await comeBack(address, registration, { signal, links, platform, logger });
-      this.#link = this.#linkOf(found);
+      this.#performer.link = this.#link = this.#linkOf(found);
       this.id = found.client;
       this.#return = undefined;
       logger.warning(`Connected again to the scheduler at "${address}"`);

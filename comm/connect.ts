@@ -8,7 +8,7 @@ import { parseTimedelta } from "../internal/units.ts";
 import type { Clock } from "../internal/clock.ts";
 import { normalizeAddress, parseAddress } from "./address.ts";
 import type { Comm } from "./comm.ts";
-import { dial } from "./dial.ts";
+import { dialling } from "./dial.ts";
 import { connectInproc } from "./inproc.ts";
 import { checkLink, type LinkOptions } from "./link_options.ts";
 import { withRetries } from "./retry.ts";
@@ -47,6 +47,6 @@ export async function connect(address: string, options: ConnectOptions = {}): Pr
   signal?.throwIfAborted();
   if (parsed.scheme === "inproc") return connectInproc(peer);
   const timeoutMs = parseTimedelta(timeout, "ms") * 1000;
-  const attempt = (given: AbortSignal, onLink: () => void) => dial(peer, parsed, options, given, onLink);
+  const attempt = dialling(peer, parsed, options);
   return await withRetries(peer, attempt, { timeoutMs, tries, signal, clock, random, onFailure });
 }

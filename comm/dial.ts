@@ -12,10 +12,16 @@ import { tlsTransport } from "../transport/tls/transport.ts";
 import { DEFAULT_PORT, formatAddress, parseAddress, type ParsedAddress } from "./address.ts";
 import type { Comm } from "./comm.ts";
 import { checkLink, type LinkOptions } from "./link_options.ts";
+import type { Attempt } from "./retry.ts";
 import { openStreamComm } from "./stream_comm.ts";
 
+/** Returns one try to connect, which can be made again and again. */
+export function dialling(peerAddress: Address, parsed: ParsedAddress, options: LinkOptions): Attempt<Comm> {
+  return (signal, onLink) => dial(peerAddress, parsed, options, signal, onLink);
+}
+
 /** Opens a link, calls `onLink`, and exchanges handshakes. Drops the link when `signal` is aborted. */
-export async function dial(
+async function dial(
   peerAddress: Address,
   parsed: ParsedAddress,
   options: LinkOptions,
