@@ -8,7 +8,6 @@
 
 import { assert } from "../internal/assert.ts";
 import type { Clock } from "../internal/clock.ts";
-import { orAborted } from "../internal/deadline.ts";
 import type { ClientStreamMessage } from "../messages/client_scheduler.ts";
 import { parseClientReport } from "../messages/scheduler_client.ts";
 import type { Key, RawMessage } from "../messages/common.ts";
@@ -128,19 +127,6 @@ export class Performer {
   get confirmation(): Promise<void> | undefined {
     return this.#unheard.at(-1)?.promise;
   }
-
-  /** Resolves when one of these results is gone or has other holders, and the scheduler knows that. */
-  readonly nextChange = async (states: readonly KeyState[], signal: AbortSignal): Promise<void> => {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    for (const state of states) this.changes.add(state, resolve);
-    try {
-      await orAborted(promise, signal);
-      const { confirmation } = this; // if this client cancelled it, the scheduler learns that later
-      if (confirmation !== undefined) await orAborted(confirmation, signal);
-    } finally {
-      for (const state of states) this.changes.remove(state, resolve);
-    }
-  };
 
   #tellHeard(heard: number): void {
     for (

@@ -140,8 +140,7 @@ export class Session implements FutureOwner {
       clock,
       link: this.#link,
     });
-    const nextChange = this.isPython ? undefined : this.#performer.nextChange;
-    this.#fetcher = new ResultFetcher(this.pool, comm.peerAddress, platform, parts.isDirect, nextChange);
+    this.#fetcher = new ResultFetcher(this.pool, comm.peerAddress, platform, parts.isDirect);
     this.use = new ClientUse(this.#performer.watchers);
     this.#reading = this.#read(this.#link, first);
   }

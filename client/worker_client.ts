@@ -11,6 +11,7 @@ import { CommClosed } from "../comm/errors.ts";
 import { type Platform, systemPlatform } from "../comm/platform.ts";
 import { openStreamComm } from "../comm/stream_comm.ts";
 import { Config } from "../config/config.ts";
+import { orAborted } from "../internal/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
 import { checkOptions } from "../internal/options.ts";
 import { findPlace, type TaskPlace } from "../internal/task_place.ts";
@@ -96,8 +97,8 @@ class WorkerNetwork {
     return Promise.reject(new TypeError("A task's client does not listen"));
   }
 
-  async knock(address: Address): Promise<void> {
-    (await this.#place.open(address, "machine")).abort();
+  async knock(address: Address, signal: AbortSignal): Promise<void> {
+    await orAborted(this.#place.open(address, "machine").then((link) => link.abort()), signal);
   }
 
   findMachine(): Promise<never> {

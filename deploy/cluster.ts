@@ -45,7 +45,16 @@ export abstract class Cluster implements AsyncDisposable {
   readonly config: Config;
   /**
    * Resolves when scheduler and workers have ended: by `close`, or because the scheduler did, as after
-   * {@linkcode Client.shutdown}. Never rejects.
+   * {@linkcode Client.shutdown}. Never rejects; if a role can't be ended, `close` throws that.
+   *
+   * ```ts
+   * import { LocalCluster } from "jsr:@dask/distributed";
+   *
+   * await using cluster = await LocalCluster.start({ nWorkers: 1 });
+   * await using client = await cluster.connectClient();
+   * await client.shutdown();
+   * await cluster.finished;
+   * ```
    */
   readonly finished: Promise<void>;
   readonly #roles: ClusterRoles;

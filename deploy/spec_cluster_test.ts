@@ -153,3 +153,19 @@ Deno.test("SpecCluster without a way to start workers can't grow", async () => {
   assertThrows(() => cluster.adapt(), DistributedError, "can't start more workers");
   await assertRejects(() => SpecCluster.start({} as never), TypeError, "starts a scheduler");
 });
+
+Deno.test("SpecCluster.close ends the scheduler although a worker can't be ended, and says so", async () => {
+  const roles = new Roles();
+  const worker: StartWorker = async (address, start) => {
+    const role = await roles.worker(address, start);
+    const close = async () => {
+      await role.close();
+      throw new Error("no answer");
+    };
+    return { address: role.address, finished: role.finished, close };
+  };
+  const cluster = await SpecCluster.start({ scheduler: roles.scheduler, worker, nWorkers: 1, security });
+  await assertRejects(() => cluster.close(), Error, "no answer");
+  await cluster.finished;
+  assertEquals(roles.log.at(-1), "scheduler ends");
+});

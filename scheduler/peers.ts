@@ -107,12 +107,12 @@ export class Peers {
     sendAll(this.workers.get(address)?.stream, commands);
   }
 
-  /** Sends one of Python's workers at once what waits for other messages. Returns whether it is one. */
-  hurryPython(address: Address): boolean {
+  /** Sends a worker at once what waits for other messages. Returns whether it is one of Python's. */
+  hurry(address: Address): boolean {
     const peer = this.workers.get(address);
-    if (peer === undefined || peer.stream.closed || !isPython(peer.comm.peerInfo)) return false;
+    if (peer === undefined || peer.stream.closed) return false;
     peer.stream.hurry();
-    return true;
+    return isPython(peer.comm.peerInfo);
   }
 
   /**

@@ -30,7 +30,7 @@ export interface ScatterHost {
   /** Runs the state machine. */
   readonly performer: Performer;
   /** Registered workers. */
-  readonly peers: Pick<Peers, "hurryPython">;
+  readonly peers: Pick<Peers, "hurry">;
 }
 
 /** Stores values on workers. */
@@ -115,6 +115,7 @@ export class ScatterRelay {
     const { performer, state, peers } = this.#host;
     const keys = Object.keys(values) as Key[];
     if (!keys.some((key) => state.willFree(worker, key, -1))) return;
-    if (peers.hurryPython(worker) || isAgain) await performer.waitUntilFreed(worker, keys, signal);
+    const isPython = peers.hurry(worker);
+    if (isPython || isAgain) await performer.waitUntilFreed(worker, keys, signal);
   }
 }

@@ -35,7 +35,7 @@ async function asked(
       },
       clientSays: () => {},
     },
-    peers: { hurryPython: () => isPython },
+    peers: { hurry: () => isPython },
   } as unknown as ScatterHost;
   await new ScatterRelay(host).scatter({
     op: "scatter",

@@ -20,7 +20,7 @@ import type { GetDataReply } from "../../messages/results.ts";
 import { Serialized } from "../../protocol/serialized.ts";
 import { deserializeFrame, deserializeValue } from "../../protocol/values.ts";
 import { isolated, sharesMemory } from "../submit/isolate.ts";
-import { type Presence, whilePresent } from "./presence.ts";
+import { whilePresent } from "./presence.ts";
 import type { KeyState } from "../state/key_state.ts";
 
 const logger = getLogger("distributed.client");
@@ -47,9 +47,6 @@ const SERIALIZERS: readonly string[] = ["dask", "pickle", "error", "javascript"]
 /** States whose results are missing, by key: a key that was asked for in several turns has several. */
 type Wanted = Map<Key, KeyState[]>;
 
-/** Resolves when one of these results is gone, or has other holders. */
-type NextChange = (states: readonly KeyState[], signal: AbortSignal) => Promise<void>;
-
 /** Fetches results in serialized form. */
 export class ResultFetcher {
   #pool: Pick<ConnectionPool, "call">;
@@ -57,8 +54,6 @@ export class ResultFetcher {
   #scheduler: Address;
   #sharesMemory: boolean;
   readonly #isDirect: boolean;
-  /** Undefined if the scheduler does not tell. */
-  readonly #nextChange: NextChange | undefined;
   /** Unreachable workers, with the time until which they are not tried again. */
   #unreachable = new Map<Address, number>();
   /** Why workers did not answer the last time, by address. */
@@ -69,9 +64,7 @@ export class ResultFetcher {
     scheduler: Address,
     platform: Pick<Platform, "clock" | "ids">,
     isDirect = true,
-    nextChange?: NextChange,
   ) {
-    this.#nextChange = nextChange;
     this.#isDirect = isDirect;
     this.#platform = platform;
     this.#pool = pool;
@@ -103,7 +96,7 @@ export class ResultFetcher {
     if (wanted.size === 0) return [];
     const { data } = await gatherFromWorkers([...holders.keys()], {
       holders: (keys) => new TextMap(keys.map((key) => [key, holders.get(key) ?? []])),
-      ask: (worker, keys, given) => this.#fromWorker(worker, keys, wanted, given),
+      ask: (worker, keys, given) => this.#fromWorker(worker, keys, given),
     }, signal);
     this.#keep(data, wanted, fetched);
     const missing: KeyState[] = [];
@@ -127,7 +120,6 @@ export class ResultFetcher {
   async #fromWorker(
     worker: Address,
     keys: readonly Key[],
-    wanted: Wanted,
     signal: AbortSignal,
   ): Promise<Results | undefined> {
     try {
@@ -136,7 +128,7 @@ export class ResultFetcher {
           const ask = (some: readonly Key[]) => this.#ask(worker, some, given);
           return untilFree(keys, ask, this.#platform, given, () => this.#failures.get(worker));
         },
-        this.#presence(worker, keys, wanted),
+        (given) => this.#look(worker, keys, given),
         signal,
         this.#platform.clock,
       );
@@ -163,17 +155,9 @@ export class ResultFetcher {
     return this.#pool.call(worker, WORKER_OPERATIONS.get_data, { keys, who: null }, signal, DIAL);
   }
 
-  #presence(worker: Address, keys: readonly Key[], wanted: Wanted): Presence {
-    const nextChange = this.#nextChange;
-    const some = () => keys.slice(0, LOOKED_UP_MAX);
-    return {
-      look: (signal) => this.#look(worker, some(), signal),
-      news: nextChange && ((signal) => nextChange(some().flatMap((key) => wanted.get(key) ?? []), signal)),
-    };
-  }
-
   /** Returns why waiting for a worker is useless; undefined if it is not. */
-  async #look(worker: Address, some: readonly Key[], signal: AbortSignal): Promise<Error | undefined> {
+  async #look(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<Error | undefined> {
+    const some = keys.slice(0, LOOKED_UP_MAX);
     const holders = await this.#pool.call(
       this.#scheduler,
       SCHEDULER_OPERATIONS.who_has,

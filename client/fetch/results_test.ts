@@ -106,37 +106,19 @@ Deno.test("whilePresent ends a call whose worker is given up, and looks no more 
   let looks = 0;
   const look = () => Promise.resolve(++looks === 3 ? new CommClosed(WORKER, "it is gone") : undefined);
   const hangs = (signal: AbortSignal) => orAborted(new Promise<never>(() => {}), signal);
-  await assertRejects(() => whilePresent(hangs, { look }, undefined, clock), CommClosed, "it is gone");
+  await assertRejects(() => whilePresent(hangs, look, undefined, clock), CommClosed, "it is gone");
   assertEquals(looks, 3);
-  assertEquals(await whilePresent(() => Promise.resolve(1), { look }, undefined, systemClock), 1);
+  assertEquals(await whilePresent(() => Promise.resolve(1), look, undefined, systemClock), 1);
   assertEquals(looks, 3);
-});
-
-Deno.test("whilePresent asks again after news and not after a pause, also if the news overtakes an answer", async () => {
-  let [pauses, looks] = [0, 0];
-  const clock = { ...systemClock, sleep: () => Promise.resolve(void pauses++) };
-  let next = Promise.withResolvers<void>();
-  const news = () => (next = Promise.withResolvers<void>()).promise;
-  const look = () => {
-    next.resolve();
-    return Promise.resolve(++looks === 3 ? new CommClosed(WORKER, "it is gone") : undefined);
-  };
-  const hangs = (signal: AbortSignal) => orAborted(new Promise<never>(() => {}), signal);
-  await assertRejects(() => whilePresent(hangs, { look, news }, undefined, clock), CommClosed, "it is gone");
-  assertEquals([pauses, looks], [1, 3]);
 });
 
 Deno.test("whilePresent ends a call when nobody can tell of the worker, or the caller gives up", async () => {
   const clock = { ...systemClock, sleep: () => Promise.resolve() };
   const hangs = (signal: AbortSignal) => orAborted(new Promise<never>(() => {}), signal);
   const fails = () => Promise.reject(new CommClosed(WORKER, "no scheduler"));
-  await assertRejects(
-    () => whilePresent(hangs, { look: fails }, undefined, clock),
-    CommClosed,
-    "no scheduler",
-  );
+  await assertRejects(() => whilePresent(hangs, fails, undefined, clock), CommClosed, "no scheduler");
   const signal = AbortSignal.abort(new Error("enough"));
-  await assertRejects(() => whilePresent(hangs, { look: fails }, signal, systemClock), Error, "enough");
+  await assertRejects(() => whilePresent(hangs, fails, signal, systemClock), Error, "enough");
 });
 
 Deno.test("Rounds waits longer each time, and gives up when the holders stay the same", () => {

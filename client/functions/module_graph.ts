@@ -204,10 +204,9 @@ function importsOf(text: string, url: string): Imports {
       else if (node.type === "ImportExpression") warnOfComputed(url);
       for (const child of childrenOf(node)) nodes.push(child);
     }
-    const found = requiredIn(nodes).map(textOf);
-    if (found.includes(undefined)) warnOfComputed(url);
-    const required = new Set([...found.filter((name) => name !== undefined), ...guessRequired(text)]);
-    return { names, required: [...required], areSure: true };
+    const { sure, likely } = requiredIn(nodes);
+    if (sure.some((node) => textOf(node) === undefined)) warnOfComputed(url);
+    return { names, required: [...sure, ...likely].flatMap((node) => textOf(node) ?? []), areSure: true };
   } catch {
     // Such as JSX; or a mistake, which the worker will report.
     for (const [, name] of text.matchAll(ANY_IMPORT)) if (name !== undefined) names.add(name);

@@ -174,6 +174,8 @@ Deno.test("readModuleGraph follows what is required, whatever the function is ca
       'const { createRequire: make } = await import("node:module"); make(import.meta.url)("./data.json");',
     "k.cjs": 'const load = (0, module_1.createRequire)(__filename); load("./data.json");',
     "l.js": `${head}const load = globalThis.require ?? make(import.meta.url); load("./data.json");`,
+    "n.js": `${head}this.load = make(import.meta.url);\nthis.load("./data.json");`,
+    "o.cjs": 'localRequire("./data.json"); require.resolve("./read.json"); // require("./read.json")',
     "m.ts": `${head}const load = make(import.meta.url); load("./data.json").load(text); it.require(name);`,
   };
   const lines = await captureLog(() => {

@@ -6,11 +6,19 @@
 
 import { asNode, type SyntaxNode } from "../../internal/syntax/node.ts";
 
-/** What looks like such a call with a path. */
+/** What looks like such a call with a path, in a text that can't be parsed. */
 const REQUIRED = /require\b[^"'`\n]{0,100}\(\s*["'`](\.{0,2}\/[^"'`$\n]+)["'`]/gi;
 
-/** Returns the first argument of each such call among `nodes`, which are all those of a module. */
-export function requiredIn(nodes: readonly SyntaxNode[]): SyntaxNode[] {
+/** First arguments of calls. */
+export interface RequiredNames {
+  /** Of calls that are known to load a module. */
+  readonly sure: readonly SyntaxNode[];
+  /** Of calls that do by their name, such as a bundler's `__require`, or `this.load` if that was given one. */
+  readonly likely: readonly SyntaxNode[];
+}
+
+/** Finds such calls among `nodes`, which are all those of a module. */
+export function requiredIn(nodes: readonly SyntaxNode[]): RequiredNames {
   const makers = new Set<unknown>(["createRequire"]);
   for (const node of nodes) { // { createRequire as make }, { createRequire: make }
     const isMaker = nameOf(node["imported"] ?? node["key"]) === "createRequire";
@@ -42,10 +50,30 @@ export function requiredIn(nodes: readonly SyntaxNode[]): SyntaxNode[] {
       if (isNamed && isLoader(node["init"] ?? node["right"])) loaders.add(target["name"]);
     }
   }
-  return nodes
-    .filter(({ type, callee }) => type === "CallExpression" && isLoader(callee))
-    .flatMap((call) => asNode((call["arguments"] as readonly unknown[])[0]) ?? []);
+  const properties = new Set<unknown>();
+  for (const node of nodes) {
+    const target = asNode(node["left"] ?? node["key"]);
+    const isProperty = node.type === "AssignmentExpression"
+      ? target?.type === "MemberExpression"
+      : "key" in node;
+    if (isProperty && isLoader(node["right"] ?? node["value"])) properties.add(nameOf(target));
+  }
+  const [sure, likely]: [SyntaxNode[], SyntaxNode[]] = [[], []];
+  for (const { type, callee, arguments: args } of nodes) {
+    const first = type === "CallExpression" ? asNode((args as readonly unknown[])[0]) : undefined;
+    if (first === undefined) continue;
+    const name = nameOf(callee);
+    if (isLoader(callee)) sure.push(first);
+    else if (
+      typeof name === "string" && !makers.has(name) && (properties.has(name) || LIKE_REQUIRE.test(name))
+    ) {
+      likely.push(first);
+    }
+  }
+  return { sure, likely };
 }
+
+const LIKE_REQUIRE = /require[_$\d]*$/i;
 
 /** Objects whose `require` is Node's. */
 const OWNERS: ReadonlySet<unknown> = new Set(["global", "globalThis", "module"]);
@@ -57,10 +85,7 @@ const NAMING: ReadonlySet<string> = new Set([
   "VariableDeclarator",
 ]);
 
-/**
- * Returns the paths that a text may require. That finds more than a look at its syntax, such as calls of a
- * bundler's `__require`.
- */
+/** Returns the paths that a text may require. */
 export function guessRequired(text: string): string[] {
   return Array.from(text.matchAll(REQUIRED), ([, name = ""]) => name);
 }

@@ -310,10 +310,12 @@ export class ClusterRoles {
 
   async #close(): Promise<void> {
     await this.stopScaling();
-    await Promise.all(Array.from(this.#members.values(), (member) => member.close()));
+    // A worker that can't be ended must not keep the others, and the scheduler, running.
+    const ends = await Promise.allSettled(Array.from(this.#members.values(), (member) => member.close()));
     await this.#control[Symbol.asyncDispose]();
     await this.#scheduler.close();
     await Promise.allSettled(this.#departures); // their own callers get the errors
     this.#plan.owned?.[Symbol.dispose]();
+    for (const end of ends) if (end.status === "rejected") throw end.reason;
   }
 }

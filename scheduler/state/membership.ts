@@ -15,7 +15,6 @@ import { EVENT_KEYS_MAX } from "./extension.ts";
 import type { Afterwards, SchedulerMachine } from "./machine.ts";
 import { checkIdleSaturated, possibleWorkers } from "./placement.ts";
 import { removeReplica } from "./replicas.ts";
-import { tellWanters } from "./reports.ts";
 import { State, type TaskState } from "./task_state.ts";
 import { transition } from "./transitions.ts";
 import type { AddWorker, Heartbeat, RemoveWorker } from "./stimulus.ts";
@@ -99,10 +98,7 @@ export function removeWorker(
   for (const ts of [...ws.hasWhat]) {
     const isActorLost = isActorOf(ts, ws);
     removeReplica(ts, ws);
-    if (ts.whoHas.size > 0 && !isActorLost) {
-      tellOtherHolders(m, ts);
-      continue;
-    }
+    if (ts.whoHas.size > 0 && !isActorLost) continue;
     unique.push(ts);
     m.recommendations.add(ts, ts.isData ? State.FORGOTTEN : State.RELEASED);
   }
@@ -126,16 +122,6 @@ export function removeWorker(
       m.outbox.tellWorker(other, { op: "remove-worker", worker: ws.address, stimulus_id: stimulusId });
     }
   };
-}
-
-/** Number of holders that are named when one has left. A client needs one, and there can be thousands. */
-const HOLDERS_NAMED = 3;
-
-/** Tells clients where a result is still to be had: they may be waiting for the holder that left. */
-function tellOtherHolders(m: SchedulerMachine, ts: TaskState): void {
-  if (ts.whoWants.size === 0 || ts.isActor) return; // an actor is called only where it was made
-  const workers = ts.whoHas.list.slice(0, HOLDERS_NAMED).map(({ address }) => address);
-  tellWanters(m, ts, { op: "key-in-memory", key: ts.key, type: ts.type, workers });
 }
 
 /** Whether a result is an actor that lives on this worker: others have only its address. */

@@ -96,22 +96,6 @@ Deno.test("A worker that leaves takes results, values and tasks with it, and it 
   assertEquals(givenUp.filter(({ key }) => key === "busy"), [{ key: "busy" as Key, deaths: 2 }]);
 });
 
-Deno.test("A worker that leaves has clients told of a few other holders of its results", () => {
-  const fixture = new SchedulerFixture();
-  const others = [1, 2, 3, 4].map((host) => `tls://10.0.1.${host}:1000` as Address);
-  for (const worker of [A, ...others]) fixture.addWorker(worker);
-  fixture.give(A, "v");
-  for (const worker of others) fixture.copy(worker, "v");
-  fixture.state.takeOutbox();
-  fixture.state.removeWorker(A, { now: fixture.now++ });
-  const { toClient } = fixture.state.takeOutbox();
-  const named = toClient.get(ALICE)?.map((report) =>
-    report.op === "key-in-memory" && [report.key, report.workers?.map((worker) => others.includes(worker))]
-  );
-  assertEquals(named, [["v" as Key, [true, true, true]]]);
-  assertEquals(toClient.get(BOB), undefined);
-});
-
 Deno.test("A worker that leaves takes results with it that can't be computed again, if an input is lost", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A, 4);

@@ -1,0 +1,2 @@
+// const cfg = require("./secrets.json")
+export const a=1;

@@ -1,0 +1,1 @@
+export const f=()=>{ /* we require a header */ return Deno.readTextFileSync("./data.csv") }

@@ -1,0 +1,2 @@
+import {createRequire} from "node:module";const require=createRequire(import.meta.url);
+export const p=require.resolve("./data.csv");
