@@ -11,7 +11,7 @@ import * as fs from "node:fs";
 import * as modules from "node:module"; // Bun has a part of it
 import { networkInterfaces } from "node:os";
 import process from "node:process";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { parentPort, Worker as NodeThread } from "node:worker_threads";
 import { codeOf, DistributedError } from "./errors.ts";
 import { connectNode, type SocketPlace, type TcpConn } from "./node_conn.ts";
@@ -65,6 +65,8 @@ export interface Runtime {
   readonly errors: object;
   /** Arguments of the program. */
   readonly args: readonly string[];
+  /** URL of the module with which the program began; empty if there is none. */
+  readonly mainModule: string;
   /** Ends the program. */
   exit(code: number): never;
   /** Writes all bytes before it returns. */
@@ -125,6 +127,9 @@ const DENO: Runtime = {
   },
   get args() {
     return Deno.args;
+  },
+  get mainModule() {
+    return Deno.mainModule ?? ""; // threads have none
   },
   exit: (code) => Deno.exit(code),
   print(to, bytes) {
@@ -200,6 +205,10 @@ const NODE: Runtime = {
   errors: {},
   get args() {
     return process.argv.slice(2);
+  },
+  get mainModule() {
+    const [, path] = process.argv;
+    return path === undefined ? "" : pathToFileURL(path).href;
   },
   exit: (code) => process.exit(code),
   print(to, bytes) {

@@ -1,2 +1,2 @@
 // const cfg = require("./secrets.json")
-export const a=1;
+export const a = 1;

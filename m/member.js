@@ -1,2 +1,4 @@
-import {createRequire} from "node:module";const o={};o.load=createRequire(import.meta.url);
-export const a=o.load("./x.cjs");
+import { createRequire } from "node:module";
+const o = {};
+o.load = createRequire(import.meta.url);
+export const a = o.load("./x.cjs");

@@ -1,1 +1,3 @@
-export const f=()=>{ /* we require a header */ return Deno.readTextFileSync("./data.csv") }
+export const f = () => {
+  /* we require a header */ return Deno.readTextFileSync("./data.csv");
+};

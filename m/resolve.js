@@ -1,2 +1,3 @@
-import {createRequire} from "node:module";const require=createRequire(import.meta.url);
-export const p=require.resolve("./data.csv");
+import { createRequire } from "node:module";
+const require = createRequire(import.meta.url);
+export const p = require.resolve("./data.csv");

@@ -1,1 +1,1 @@
-exports.a=1
+exports.a = 1;

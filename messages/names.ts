@@ -65,8 +65,12 @@ export const RESOURCES: Kind = {
   accepts: isResources,
   parts: AMOUNT,
   fault: (value) => {
-    const count = isPlainRecord(value) ? Object.keys(value).length : 0;
-    return count > RESOURCES_MAX ? `one of ${count} names` : undefined;
+    const names = isPlainRecord(value) ? Object.keys(value) : [];
+    if (names.length > RESOURCES_MAX) return `one of ${names.length} names`;
+    const odd = names.find((name) => !NAME.accepts(name));
+    return odd === undefined
+      ? undefined
+      : `one with a name of ${odd.length} characters: each is ${NAME.wanted}`;
   },
 };
 

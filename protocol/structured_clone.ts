@@ -184,7 +184,7 @@ class CloneWriter {
     if (tag !== "ArrayBuffer") this.#checkSymbols(object, id); // Node marks those of its Buffers
     const characters = tag === "String" ? String(object).length : 0; // they come first, each by its index
     const name = Object.keys(object)[characters];
-    if (name !== undefined) throw this.#refused(`a ${tag} can't be sent with properties`, id, stepTo(name));
+    if (name !== undefined) throw this.#refused(withoutProperties(tag), id, stepTo(name));
   }
 
   #checkSymbols(object: object, id: number): void {
@@ -312,7 +312,7 @@ class CloneWriter {
     const name = nameOn(view);
     if (name !== undefined) {
       const step = typeof name === "symbol" ? `[${String(name)}]` : stepTo(String(name));
-      throw this.#refused(`a ${viewName(view)} can't be sent with properties`, id, step);
+      throw this.#refused(withoutProperties(viewName(view)), id, step);
     }
     // If a buffer itself is not part of the value, only the bytes that views show are sent.
     let bufferId = this.#ids.get(buffer);
@@ -421,4 +421,8 @@ function familyOf(error: Error): "DOMException" | "Deno.errors" | undefined {
   if (error instanceof DOMException) return "DOMException";
   const { constructor, name } = error;
   return Object.hasOwn(DENO_ERRORS, name) && DENO_ERRORS[name] === constructor ? "Deno.errors" : undefined;
+}
+
+function withoutProperties(className: string): string {
+  return `${/^[AEIO]/.test(className) ? "an" : "a"} ${className} can't be sent with properties`;
 }

@@ -51,7 +51,7 @@ interface Site {
   /** Number of functions with this text whose calls were looked at. */
   looked: number;
   /** Returns the place of a position in `text`; undefined until looked for, null if it can't be told. */
-  places?: Places | null;
+  places: Places | null | undefined;
 }
 
 /** A place in a program. */
@@ -96,10 +96,11 @@ export function rememberSite( // hot: per function
   let site = sites.get(digits); // of another function with the same text
   if (site === undefined) {
     if (sites.size >= SITES_MAX) sites.clear();
-    sites.set(digits, site = { text, before, calls: [], looked: 0 });
+    sites.set(digits, site = { text, before, calls: [], looked: 0, places: undefined });
   }
   if (site.looked === CALLS_MAX) return;
   site.looked++;
+  site.places = undefined; // this one may be from another file
   const stack: Stack = {};
   withRawStacks(() => Error.captureStackTrace(stack, inner), FRAMES_MAX);
   const count = unread.push([site, stack]);
@@ -171,14 +172,16 @@ function placeOf(site: Site | undefined, line: number, column: number): string {
 }
 
 /**
- * Looks for a function in the file that submitted it, and in all local modules that this file imports. The
- * same text in two places could be either.
+ * Looks for a function in the files that submitted it, and in all local modules that these import. The same
+ * text in two places could be either.
  */
-function find({ text, before, calls: [call] }: Site): Places | null {
-  const file = call === undefined ? "" : urlOf(call);
+function find({ text, before, calls, looked }: Site): Places | null {
+  const files = calls.map(urlOf);
+  // Later calls were not looked at, and can be anywhere in the program.
+  if (looked === CALLS_MAX && files.length > 0) files.push(runtime.mainModule);
   const words = wordsOf(text);
   let found: Places | null = null;
-  for (const [url, source] of localTexts(file, resolveOrSkip).take(FILES_MAX)) {
+  for (const [url, source] of localTexts(files, resolveOrSkip).take(FILES_MAX)) {
     for (const places of findIn(url, source, text, words)) {
       if (found !== null) return null;
       found = (line, column) => places(line, line === 1 ? column - before : column);

@@ -145,14 +145,14 @@ function joined(pins: readonly WebPins[]): WebPins {
 }
 
 /**
- * Yields the text of the module at `url` and of the local modules that it may import, by their URLs. It
+ * Yields the texts of the modules `first` and of the local modules that they may import, by their URLs. It
  * parses nothing: what only looks like an import is followed, too.
  */
 export function* localTexts(
-  url: string,
+  first: readonly string[],
   resolve: (name: string) => string,
 ): Generator<readonly [url: string, text: string]> {
-  const urls = new Set([url]);
+  const urls = new Set(first);
   for (const at of urls) {
     const text = readText(at);
     if (text === undefined) continue;

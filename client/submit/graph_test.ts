@@ -34,7 +34,10 @@ class Host implements SubmitHost {
 
   future<T>(state: KeyState): Future<T> {
     const drop = ({ key }: KeyState) => void this.released.push(key.split("-")[0] ?? "");
-    return makeFuture<T>({ schedulerAddress: ADDRESS, drop } as unknown as FutureOwner, state);
+    return makeFuture<T>(
+      { schedulerAddress: ADDRESS, platform: this.platform, drop } as unknown as FutureOwner,
+      state,
+    );
   }
 
   get(): undefined {}

@@ -65,7 +65,7 @@ export function handleWorker(m: SchedulerMachine, ws: WorkerState, message: Work
     case "long-running":
       return longRunning(m, ws, message);
     case "request-refresh-who-has":
-      return refreshWhoHas(m, ws, message.keys);
+      return refreshWhoHas(m, ws, message.keys, false);
     case "fetch-failed":
       return fetchFailed(m, ws, message);
     case "worker-status-change":
@@ -296,11 +296,21 @@ function fetchFailed(m: SchedulerMachine, ws: WorkerState, { worker, keys, reaso
     if (ts !== undefined) m.extensions.notFetched(ts, ws);
   }
   m.hasReplicaNews = true;
-  refreshWhoHas(m, ws, missing);
+  refreshWhoHas(m, ws, missing, true);
 }
 
-/** Names the holders of results. If the worker can't reach any, its tasks that need them are taken back. */
-function refreshWhoHas(m: SchedulerMachine, ws: WorkerState, keys: readonly Key[]): void {
+/**
+ * Names the holders of results. If the worker can't reach any, its tasks that need them are taken back.
+ *
+ * @param hasGivenUp Whether it has failed to fetch these very results. Until then it may go on trying for a
+ * copy that it was asked to take: what failed before may have been the fault of another result.
+ */
+function refreshWhoHas(
+  m: SchedulerMachine,
+  ws: WorkerState,
+  keys: readonly Key[],
+  hasGivenUp: boolean,
+): void {
   const whoHas: Record<string, readonly Address[]> = Object.create(null);
   const isWhole = m.reach.isWhole(m.now);
   let known = false;
@@ -308,10 +318,13 @@ function refreshWhoHas(m: SchedulerMachine, ws: WorkerState, keys: readonly Key[
     const ts = m.tasks.get(key);
     if (ts === undefined) {
       m.outbox.freeKey(ws, key, m.stimulusId);
-    } else if (!isWhole && ts.whoHas.size > 0 && !m.reach.canHave(ws, ts)) {
+      continue;
+    }
+    const isCutOff = !isWhole && ts.whoHas.size > 0 && !m.reach.canHave(ws, ts);
+    if (isCutOff && (hasGivenUp || !m.extensions.isToFetch(ts, ws))) {
       moveDependents(m, ts, ws);
     } else {
-      whoHas[key] = isWhole ? holders(ts) : m.reach.holders(ws, ts);
+      whoHas[key] = isWhole || isCutOff ? holders(ts) : m.reach.holders(ws, ts);
       known = true;
     }
   }

@@ -152,6 +152,16 @@ Deno.test("A task's stack has the lines of the program's files, and no frame of 
   assertMatch(stack, /sent; first submitted at \S+_test\.ts:(\d+):\d+ or \S+_test\.ts:(?!\1)\d+:\d+\)$/m);
 });
 
+Deno.test("A task's stack names no line if two modules submit the same text", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const twinA = await import("../../testing/fixtures/twin_a.js");
+  const twinB = await import("../../testing/fixtures/twin_b.js");
+  const stackOf = async ({ job }: typeof twinA, row: object): Promise<string> =>
+    (await job(cluster.client, row).exception()).stack;
+  assertMatch(await stackOf(twinA, { first: 1 }), /at lambda \(file:.*twin_a\.js:2:\d+\)/);
+  assertMatch(await stackOf(twinB, { second: 1 }), /line 1 of the function as it was sent.*twin_b\.js:4:/);
+});
+
 Deno.test("An error that a task returns, instead of throwing it, has no frame of this package", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const settled = await cluster.client.submit(() => Promise.allSettled([Promise.reject(new Error("no"))]))

@@ -196,7 +196,8 @@ async function importFunction(
     const cause = await importFailure(failure);
     nameCure(cause);
     nameFolder(cause, url, Object.keys(versions?.files ?? {}));
-    const reason = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
+    const told = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
+    const reason = told.replace(/^TypeError: Error: /, ""); // Deno wraps what a hook throws
     throw new FunctionLoadError(`Cannot import "${url}" on this worker: ${withoutVersions(reason)}`, {
       cause,
     });
