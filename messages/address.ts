@@ -29,16 +29,18 @@ const IPV4 = /^\d{1,3}(?:\.\d{1,3}){3}(?::\d+)?$/;
 const SHORT_IPV4 = /^(?:0x[\da-f]+|(?:0x[\da-f]+|\d+)(?:\.(?:0x[\da-f]+|\d+)){1,3}):\d+$/i;
 /** Location with an IPv6 address as host: in brackets, or alone. */
 const IPV6 = /^\[[^\]]*\](?::\d+)?$|^(?=.*::|(?:[^:]*:){7})[\da-f:.]+(?:%\S+)?$/i;
+/** Location whose host is a name that may be resolved to a worker's address. */
+const HOST_NAME = /^(?:localhost|(?:[\w-]+\.)+[a-z][\w-]*):\d+$/i;
 
 /**
  * Whether a name could be taken for the address of a worker, or for a part of it, by those who say where
- * tasks may run: `"tls://10.0.0.7:9000"`, `"10.0.0.7:9000"`, `"[::1]:9000"`, `"10.0.0.7"`. Addresses of
- * workers have no host names, so `"gpu:0"` is none.
+ * tasks may run: `"tls://10.0.0.7:9000"`, `"10.0.0.7:9000"`, `"[::1]:9000"`, `"10.0.0.7"`,
+ * `"node7.example:9000"`. A host name without a dot does not count, so `"gpu:0"` is none.
  */
 export function looksLikeAddress(name: string): boolean {
   const text = name.trim();
   return text.includes("://") ||
-    [IPV4, SHORT_IPV4, IPV6, /^localhost:\d+$/i].some((location) => location.test(text));
+    [IPV4, SHORT_IPV4, IPV6, HOST_NAME].some((location) => location.test(text));
 }
 
 /** Whether a name is `address`, or a part of it: without its scheme, or only its host. */

@@ -34,6 +34,7 @@ Deno.test("looksLikeAddress tells names from what could be the address of a work
     "1:2:3:4:5:6:7:8",
     "2001:db8:0:0:0:0:0:1",
     "LocalHost:9000",
+    "node7.example:9000",
   ];
   for (const name of addresses) assertEquals(looksLikeAddress(name), true, name);
   const names = [

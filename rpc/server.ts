@@ -16,6 +16,7 @@ import { encodeMessage } from "../protocol/message.ts";
 import { errorReply } from "../protocol/remote_error.ts";
 import { Entries, isLong, writeInSlices } from "../protocol/slices.ts";
 import { ADMINISTER, type LackingOperation, type Operation } from "../messages/operations.ts";
+import { faultOf } from "./breaks.ts";
 import type { AccessGuard } from "./guard.ts";
 import { DONT_REPLY, ReadAhead, type ServedOperation, type UnservedOperation } from "./handlers.ts";
 import { addressHost } from "../comm/address.ts";
@@ -222,17 +223,22 @@ export class Server implements AsyncDisposable {
       const request = await this.#read(comm);
       if (isRecord(request) && Object.hasOwn(request, "op")) return this.#asked(request);
     } catch (error) {
-      if (error instanceof CommClosed) return false;
+      if (error instanceof CommClosed) {
+        const fault = faultOf(error);
+        if (fault !== undefined) this.#tellDropped(comm, fault.message);
+        return false;
+      }
       // The frame was complete but its content is invalid; the next message can still be read.
       await comm.write(errorReply(error));
       return true;
     }
-    this.#peers.about(
-      comm.peerAddress,
-      `${this.#name} dropped the connection from ${comm.peerAddress}: not a request with "op"`,
-    );
+    this.#tellDropped(comm, 'not a request with "op"');
     comm.abort();
     return false;
+  }
+
+  #tellDropped({ peerAddress }: Comm, why: string): void {
+    this.#peers.about(peerAddress, `${this.#name} dropped the connection from ${peerAddress}: ${why}`);
   }
 
   #asked(request: RawMessage): Asked {

@@ -94,11 +94,14 @@ export class ResultFetcher {
       if (worker !== undefined) holders.set(state.key, [worker]);
     }
     if (wanted.size === 0) return [];
-    const { data } = await gatherFromWorkers([...holders.keys()], {
-      holders: (keys) => new TextMap(keys.map((key) => [key, holders.get(key) ?? []])),
-      ask: (worker, keys, given) => this.#fromWorker(worker, keys, given),
-    }, signal);
-    this.#keep(data, wanted, fetched);
+    await this.#fromHolders(holders, wanted, fetched, signal);
+    // The scheduler would wait for a silent holder as long again.
+    const unanswered = [...wanted.keys()].filter((key) =>
+      holders.get(key)?.some((one) => this.#isUnreachable(one))
+    );
+    if (unanswered.length > 0) {
+      await this.#fromHolders(await this.#otherHolders(unanswered, signal), wanted, fetched, signal);
+    }
     const missing: KeyState[] = [];
     while (wanted.size > 0) missing.push(...await this.#fromScheduler(wanted, fetched, signal));
     return missing;
@@ -107,6 +110,39 @@ export class ResultFetcher {
   /** Why a worker did not answer the last time. */
   failureOf(worker: Address): string | undefined {
     return this.#failures.get(worker)?.message;
+  }
+
+  async #fromHolders(
+    holders: ReadonlyMap<Key, readonly Address[]>,
+    wanted: Wanted,
+    fetched: Fetched,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const { data } = await gatherFromWorkers([...holders.keys()], {
+      holders: (keys) => new TextMap(keys.map((key) => [key, holders.get(key) ?? []])),
+      ask: (worker, keys, given) => this.#fromWorker(worker, keys, given),
+    }, signal);
+    this.#keep(data, wanted, fetched);
+  }
+
+  /** Returns one holder of each key that is not known to be out of reach, where there is one. */
+  async #otherHolders(keys: readonly Key[], signal: AbortSignal | undefined): Promise<Map<Key, Address[]>> {
+    const holders = new TextMap<Key, Address[]>();
+    await inParts(keys, async (some) => {
+      const all = await this.#pool.call(
+        this.#scheduler,
+        SCHEDULER_OPERATIONS.who_has,
+        { keys: some },
+        signal,
+      );
+      for (const key of some) {
+        const worker = Object.hasOwn(all, key)
+          ? all[key]?.find((one) => !this.#isUnreachable(one))
+          : undefined;
+        if (worker !== undefined) holders.set(key, [worker]);
+      }
+    });
+    return holders;
   }
 
   #isUnreachable(worker: Address): boolean {

@@ -59,7 +59,8 @@ Deno.test("ResultFetcher asks the scheduler if a busy worker did not answer anot
   const answers = ["busy", "silence", "busy"];
   const asked: Address[] = [];
   const pool = {
-    call(address: Address): Promise<unknown> {
+    call(address: Address, { op }: { op: string }): Promise<unknown> {
+      if (op === "who_has") return Promise.resolve({ x: [WORKER] });
       asked.push(address);
       if (address === NOWHERE) return Promise.resolve({ status: "OK", data: { x: serializeValue(7) } });
       const answer = answers.shift();

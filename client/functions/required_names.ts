@@ -13,7 +13,7 @@ const REQUIRED = /require\b[^"'`\n]{0,100}\(\s*["'`](\.{0,2}\/[^"'`$\n]+)["'`]/g
 export interface RequiredNames {
   /** Of calls that are known to load a module. */
   readonly sure: readonly SyntaxNode[];
-  /** Of calls that do by their name, such as a bundler's `__require`, or `this.load` if that was given one. */
+  /** Of calls that seem to, such as a bundler's `__require`, or `this.load` if that was given a loader. */
   readonly likely: readonly SyntaxNode[];
 }
 

@@ -34,7 +34,10 @@ export interface TaskOptions {
    * functions that are random, depend on time, or have effects. Default: true.
    */
   pure?: boolean;
-  /** Addresses, names or hosts of the workers that may run the tasks. Default: any. */
+  /**
+   * Addresses, names or hosts of the workers that may run the tasks. Default: any. Write addresses and hosts
+   * as `schedulerInfo` has them: unlike in Dask, a host name is not resolved.
+   */
   workers?: readonly string[];
   /** Whether other workers may run the tasks if none of `workers` can. Default: false. */
   allowOtherWorkers?: boolean;

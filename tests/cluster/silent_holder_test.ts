@@ -17,12 +17,17 @@ const large = () => new Uint8Array(5000).fill(7);
 const first = (bytes: Uint8Array) => bytes[0] ?? -1;
 
 /** A cluster with a false worker that says it has the result of `large`, and gives it `times`. */
-async function withFalseHolder(stack: AsyncDisposableStack, times: number, isAlone: boolean) {
+async function withFalseHolder(
+  stack: AsyncDisposableStack,
+  times: number,
+  isAlone: boolean,
+  directToWorkers = true,
+) {
   const security = await (await TestCa.make()).security();
   const options = { host: "127.0.0.1", port: 0, security, config };
   const scheduler = stack.use(await Scheduler.start({ ...options, validate: true }));
   const liar = stack.use(await FalseWorker.start(scheduler.address, security, { name: "liar" }));
-  const client = stack.use(await Client.connect(scheduler.address, { security, config }));
+  const client = stack.use(await Client.connect(scheduler.address, { security, config, directToWorkers }));
   const result = client.with({ workers: ["liar"], allowOtherWorkers: !isAlone }).submit(large);
   const { run_id } = await liar.command("compute-task") as { run_id: number };
   liar.onGetData = () => {
@@ -36,16 +41,20 @@ async function withFalseHolder(stack: AsyncDisposableStack, times: number, isAlo
   return { client, liar, result };
 }
 
-Deno.test("A client gets a result from the next holder if the first does not answer it, nor the scheduler", async () => {
-  using log = new LogWatch();
-  await using stack = new AsyncDisposableStack();
-  const { client, liar, result } = await withFalseHolder(stack, 1, true);
-  assertEquals(await client.with({ workers: ["honest"] }).submit(first, result).result(), 7);
-  assertEquals((await client.whoHas([result]))[result.key]?.[0], liar.address);
-  assertEquals(first(await result.result()), 7);
-  assertEquals(liar.asked, 5); // it answers one, and is asked twice by the client and by the scheduler
-  assertMatch(await log.line(/Cannot gather from/), /took a request, and did not answer it within 2\.4 s/);
-});
+for (const isDirect of [true, false]) {
+  const reader = isDirect ? "A client" : "The scheduler";
+  Deno.test(`${reader} gets a result from the next holder if the first does not answer`, async () => {
+    using log = new LogWatch();
+    await using stack = new AsyncDisposableStack();
+    const { client, liar, result } = await withFalseHolder(stack, 1, true, isDirect);
+    assertEquals(await client.with({ workers: ["honest"] }).submit(first, result).result(), 7);
+    assertEquals((await client.whoHas([result]))[result.key]?.[0], liar.address);
+    assertEquals(first(await result.result()), 7);
+    assertEquals(liar.asked, 3); // it answers one, and is asked twice by the reader
+    if (isDirect) return;
+    assertMatch(await log.line(/Cannot gather from/), /took a request, and did not answer it within 2\.4 s/);
+  });
+}
 
 Deno.test("A worker whose only source does not answer gets the result from where it is computed again", async () => {
   await using stack = new AsyncDisposableStack();

@@ -2,12 +2,14 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { isRecord } from "../../messages/common.ts";
+import { Scheduler } from "../../mod.ts";
 import { encodeFrames } from "../../protocol/frames.ts";
 import { encodeMessage } from "../../protocol/message.ts";
 import { encodeMsgpack } from "../../protocol/msgpack.ts";
 import { flat } from "../../testing/fuzz/corpus.ts";
 import { Victims } from "../../testing/fuzz/victims.ts";
 import { RawPeer } from "../../testing/links.ts";
+import { LogWatch } from "../../testing/logs.ts";
 
 const MIB = 2 ** 20;
 /** Values of a request that is just small enough. */
@@ -79,4 +81,13 @@ Deno.test("A worker's metrics can't keep others from asking for the workers", as
   assert(isRecord(answer) && answer["status"] === "OK");
   const { workers } = await client.schedulerInfo();
   assertEquals(Object.values(workers).map(({ name }) => name), ["honest"]);
+});
+
+Deno.test("A scheduler logs that it drops a peer whose request has too many bytes", async () => {
+  using log = new LogWatch();
+  const limits = { messageBytes: 100_000 };
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp", limits });
+  const request = encodeMessage({ op: "identity", beside: new Uint8Array(200_000) });
+  await answerTo(scheduler.address, request).catch(() => {});
+  assertMatch(await log.line(/dropped the connection from/), /at most 100000 are allowed/);
 });
