@@ -16,6 +16,8 @@ const BUSY_MS = 10;
 const PAUSE_TURNS = 64;
 /** Milliseconds after which a pause ends in any case. V8 can make one long: it works in each turn. */
 const PAUSE_MS = 20;
+/** Microtasks in a row within which a small message is answered. */
+const ANSWER_STEPS = 8;
 /** A copy, because programs can replace the global function; that must not stop all links. */
 const later = globalThis.setTimeout;
 
@@ -63,6 +65,12 @@ export function pauseIfBusy(intent: Intent, began = Infinity): Promise<void> | u
 function probe(now: number): void {
   since = now;
   isProbing = true;
+  void setProbeTimer();
+}
+
+/** To set a timer takes as long as to answer a small message. So the answer goes first. */
+async function setProbeTimer(): Promise<void> {
+  for (let i = 0; i < ANSWER_STEPS; i++) await undefined;
   later(() => isProbing = false, 1);
 }
 

@@ -42,10 +42,10 @@ const INITIAL_BYTES = 4096;
 /** A buffer that grew beyond this size is not kept for the next message. */
 const KEPT_BYTES = 1 << 20;
 /**
- * For shorter strings a loop over the characters is faster than `TextEncoder.encodeInto`; see
- * `msgpack_bench.ts`.
+ * Up to this length a loop over the characters is about as fast as `TextEncoder.encodeInto`, or faster; see
+ * `msgpack_bench.ts`. The hash of a function is among them: with cold caches the loop is much faster.
  */
-const LOOP_LENGTH = 48;
+const LOOP_LENGTH = 64;
 
 /** Numbers for which room is made at a time: as if each took the most bytes that one can. */
 const NUMBERS_AT_ONCE = 4096;
@@ -529,7 +529,7 @@ export class Encoder implements ValueWriter {
     const length = value.length;
     this.#room(5 + 3 * length);
     const start = this.#length;
-    if (length < LOOP_LENGTH) {
+    if (length <= LOOP_LENGTH) {
       const bytes = this.#bytes;
       const at = start + (length < 32 ? 1 : 2);
       let bits = 0;

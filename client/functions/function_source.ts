@@ -20,6 +20,7 @@ import { findImpurity } from "./impurity.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { NAME_KEEPER, withoutKeptNames } from "./kept_names.ts";
 import type { StopPoints } from "../../messages/stop_points.ts";
+import { shortBodyHash } from "./short_hash.ts";
 import { findStopPoints } from "./stop_points.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./thread_globals.ts";
 
@@ -157,7 +158,7 @@ function makeBody(name: string, text: string): NamedFunctionBody {
     harmless: isHarmless || undefined,
     immediate: isImmediate || undefined,
   });
-  const hash = createHash("sha256").update(body).digest("hex") as FunctionHash;
+  const hash = (shortBodyHash(body) ?? createHash("sha256").update(body).digest("hex")) as FunctionHash;
   return { hash, body, name, impurity };
 }
 

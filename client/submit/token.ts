@@ -17,7 +17,7 @@ import { KEY_MAX } from "../../messages/keys.ts";
 import { keyKind } from "../../messages/names.ts";
 import type { Reference } from "../../messages/run_spec.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
-import { shortHash } from "./short_hash.ts";
+import { shortHash } from "../functions/short_hash.ts";
 
 /** Number of hexadecimal digits of a token, as in Dask. */
 const TOKEN_LENGTH = 32;

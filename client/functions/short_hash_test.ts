@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { assertEquals } from "@std/assert";
-import { SHORT_BYTES, shortHash } from "./short_hash.ts";
+import { SHORT_BYTES, shortBodyHash, shortHash } from "./short_hash.ts";
 
 const hexOf = (text: string) => createHash("sha256").update(text).digest("hex");
 
@@ -22,4 +22,15 @@ Deno.test("shortHash leaves long inputs, other characters and other heads to the
   assertEquals(shortHash(head, new Uint8Array(SHORT_BYTES), "x"), undefined);
   for (const text of ["é", "\u0141"]) assertEquals(shortHash(head, new Uint8Array(1), text), undefined);
   assertEquals(shortHash("short", new Uint8Array(1), ""), undefined);
+});
+
+Deno.test("shortBodyHash is SHA-256 for each length that it takes, also between the hashes of tasks", () => {
+  const [head, args] = [hexOf("one"), Uint8Array.of(1)];
+  const token = shortHash(head, args, "");
+  for (let length = SHORT_BYTES; length >= 0; length--) {
+    const bytes = Uint8Array.from({ length }, (_, i) => 255 - 7 * i);
+    assertEquals(shortBodyHash(bytes), createHash("sha256").update(bytes).digest("hex"), `${length} bytes`);
+    assertEquals(shortHash(head, args, ""), token);
+  }
+  assertEquals(shortBodyHash(new Uint8Array(SHORT_BYTES + 1)), undefined);
 });

@@ -1,5 +1,6 @@
 /**
- * SHA-256 (FIPS 180-4) of a function's hash and a few bytes behind it. Each pure task needs one for its key.
+ * SHA-256 (FIPS 180-4) of few bytes: of a short function, and of a function's hash with a few bytes behind
+ * it. Each pure task needs one for its key.
  *
  * `node:crypto` makes an object outside of V8's heap for each hash, which took a sixth of a client's time.
  * Here the function's hash, which is one block, is worked in once for all of its tasks.
@@ -31,7 +32,7 @@ const input = new Uint8Array(SHORT_BYTES + PADDING_BYTES);
 const words = new DataView(input.buffer);
 const schedule = new Int32Array(64);
 const state = new Int32Array(8);
-const digits = new Array<number>(32).fill(0);
+const [halfDigits, allDigits] = [new Array<number>(32).fill(0), new Array<number>(64).fill(0)];
 /** The first block of the last call, and the state after it. */
 let lastHead = "";
 const afterHead = new Int32Array(8);
@@ -49,11 +50,28 @@ export function shortHash(head: string, bytes: Uint8Array, text: string): string
   if (head !== lastHead) begin(head);
   input.set(bytes);
   if (!writeAscii(text, bytes.length)) return undefined;
+  state.set(afterHead);
+  return finish(length, BLOCK_BYTES, halfDigits);
+}
+
+/** Returns the SHA-256 of `bytes` in hexadecimal; undefined if they are more than {@linkcode SHORT_BYTES}. */
+export function shortBodyHash(bytes: Uint8Array): string | undefined {
+  if (bytes.length > SHORT_BYTES) return undefined;
+  input.set(bytes);
+  state.set(INITIAL);
+  return finish(bytes.length, 0, allDigits);
+}
+
+/**
+ * Works the input into the state, and returns as many digits of the hash as `digits` has room for.
+ *
+ * @param before Number of bytes that are in the state already.
+ */
+function finish(length: number, before: number, digits: number[]): string { // hot: per task
   const end = Math.ceil((length + PADDING_BYTES) / BLOCK_BYTES) * BLOCK_BYTES;
   input[length] = 0x80;
   for (let i = length + 1; i < end; i++) input[i] = 0;
-  words.setUint32(end - 4, 8 * (BLOCK_BYTES + length));
-  state.set(afterHead);
+  words.setUint32(end - 4, 8 * (before + length));
   for (let at = 0; at < end; at += BLOCK_BYTES) compress(at);
   for (let i = 0; i < digits.length; i++) {
     digits[i] = HEX_CODES[(state[i >> 3] as number) >>> (28 - 4 * (i & 7)) & 15] as number;
