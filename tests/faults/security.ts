@@ -65,7 +65,7 @@ export const SECURITY: Faults = {
         "gets answers about the keys that it names, and no list of all",
       ],
       ["scheduler/state/worker_stimuli_test.ts", "is not believed of a worker that was not to make it"],
-      ["tests/cluster/silent_holder_test.ts", "from the next holder if the first does not answer it"],
+      ["tests/cluster/silent_holder_test.ts", "from the next holder if the first does not answer"],
       ["tests/cluster/silent_holder_test.ts", "A worker whose only source does not answer"],
     ],
   },
