@@ -14,7 +14,7 @@ import { getLogger } from "../../config/logging.ts";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
 import { isRequiredPath } from "../../internal/required_path.ts";
 import { runtime } from "../../internal/runtime.ts";
-import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/node.ts";
+import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../internal/syntax/node.ts";
 import { adviceFor, exactPackage } from "./exact_packages.ts";
 import { readBytes, readText, textFrom, type Unread } from "./local_text.ts";
 import { guessRequired, requiredIn } from "./required_names.ts";
@@ -197,12 +197,11 @@ function importsOf(text: string, url: string): Imports {
     const isTypeScript = /\.[cm]?ts$/.test(new URL(url).pathname);
     const code = (isTypeScript ? runtime.compile?.(text) : undefined) ?? text;
     const program = asNode(parse(code, { ecmaVersion: "latest", sourceType: "module" }));
-    const nodes = program === undefined ? [] : [program];
+    const nodes = program === undefined ? [] : nodesIn(program);
     for (const node of nodes) {
       const name = textOf(asNode(node["source"]));
       if (name !== undefined) names.add(name);
       else if (node.type === "ImportExpression") warnOfComputed(url);
-      for (const child of childrenOf(node)) nodes.push(child);
     }
     const { sure, likely } = requiredIn(nodes);
     if (sure.some((node) => textOf(node) === undefined)) warnOfComputed(url);

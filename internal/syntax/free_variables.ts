@@ -4,7 +4,7 @@
  * @module
  */
 
-import { asNode, childrenOf, type SyntaxNode } from "./node.ts";
+import { asNode, childrenOf, nodesOf, type SyntaxNode } from "./node.ts";
 
 /** The use of a name. */
 export interface NameUse {
@@ -27,12 +27,6 @@ export function findDependencies(fn: SyntaxNode): Dependencies {
   const analysis = new Analysis();
   analysis.function(fn, undefined, false);
   return { free: [...analysis.free.values()], bound: analysis.bound };
-}
-
-/** Returns the nodes of a list. Only those of elements have holes. */
-function nodesOf(value: unknown): readonly SyntaxNode[] {
-  if (!Array.isArray(value)) return [];
-  return value.includes(null) ? value.filter((node) => node !== null) : value;
 }
 
 class Scope {

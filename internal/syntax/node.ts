@@ -23,6 +23,12 @@ export function asNode(value: unknown): SyntaxNode | undefined {
     : undefined;
 }
 
+/** Returns the nodes of a list. Only those of elements have holes. */
+export function nodesOf(value: unknown): readonly SyntaxNode[] {
+  if (!Array.isArray(value)) return [];
+  return value.includes(null) ? value.filter((node) => node !== null) : value;
+}
+
 /** Nodes inside a node, from the first look at them on: several analyses go through the same tree. */
 const CHILDREN = Symbol("children");
 

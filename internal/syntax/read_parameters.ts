@@ -8,7 +8,7 @@
  * @module
  */
 
-import { asNode, childrenOf, nodesIn, type SyntaxNode } from "./node.ts";
+import { asNode, childrenOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
 
 /** Properties of typed arrays whose values are numbers. */
 const FACTS: ReadonlySet<string> = new Set(["BYTES_PER_ELEMENT", "byteLength", "byteOffset", "length"]);
@@ -276,9 +276,4 @@ class Uses {
 /** Name of a property; empty if it is computed. */
 function nameOf(member: SyntaxNode): string {
   return member["computed"] === true ? "" : String(asNode(member["property"])?.["name"]);
-}
-
-/** Returns parameters or arguments. */
-function nodesOf(value: unknown): readonly SyntaxNode[] {
-  return value as readonly SyntaxNode[]; // only lists of elements have holes
 }
