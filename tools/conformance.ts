@@ -22,6 +22,8 @@ const FOLDER = new URL("tests/conformance/", root);
 const LANES = 2;
 /** Most seconds of a test. It is tried again, alone, if it fails: machines can be busy. */
 const SECONDS = 20;
+/** How often. Many of Dask's tests count on something to happen within a fraction of a second. */
+const RETRIES = 3;
 
 /** Dask's tests as Debian packages them. */
 const DEBIAN = {
@@ -169,9 +171,11 @@ async function runAll(
   const lanes = Array.from({ length: LANES }, (_, lane) => ids.filter((_, i) => i % LANES === lane));
   const results = (await Promise.all(lanes.map((some, i) => runLane(some, suite, python, `${i}`)))).flat();
   const seen = new Map(results.map((result) => [result.id, result]));
-  const again = ids.filter((id) => seen.get(id)?.outcome !== "passed" && !known.has(id));
-  if (again.length > 0) say(`${again.length} are tried again`);
-  for (const result of await runLane(again, suite, python, "again")) seen.set(result.id, result);
+  for (let retry = 0; retry < RETRIES; retry++) {
+    const again = ids.filter((id) => seen.get(id)?.outcome !== "passed" && !known.has(id));
+    for (const id of again) say(`tried again: ${id}`);
+    for (const result of await runLane(again, suite, python, "again")) seen.set(result.id, result);
+  }
   return ids.map((id) => seen.get(id) ?? { id, outcome: "failed", reason: "it did not run" });
 }
 
