@@ -30,11 +30,13 @@ const packageOf = (name: string, version: string, text: string) => ({
  *
  * @param served Texts that workers get, by path.
  * @param locked Texts that the program's lock file has in their place.
+ * @param cached Texts that Deno's cache has of them when the program starts, with `--reload`.
  */
 async function linesOf(
   program: string,
   served: Readonly<Record<string, string>>,
   locked: Readonly<Record<string, string>> = {},
+  cached: Readonly<Record<string, string>> = {},
 ): Promise<string[]> {
   const folder = await Deno.makeTempDir({ prefix: "web-modules-" });
   await using _ = { [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
@@ -45,12 +47,21 @@ async function linesOf(
       packageOf(`${name}-unused`, "1.0.0", `globalThis.${name}Unused = "ran";`),
     ]),
   ]);
+  let current = cached;
   await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, (request) => {
-    const text = served[request.url.slice(new URL(request.url).origin.length)];
+    const text = current[request.url.slice(new URL(request.url).origin.length)];
     const headers = { "content-type": text?.startsWith("\0asm") ? "application/wasm" : "text/javascript" };
     return new Response(text, { headers });
   });
   const site = `http://127.0.0.1:${server.addr.port}`;
+  const env = { JSR_URL: registry.url };
+  const urls = Object.keys(cached).map((path) => site + path);
+  if (urls.length > 0) {
+    const flags = ["--no-config", "--allow-import", `--reload=${site}`];
+    const { code, stderr } = await runToEnd({ command: [Deno.execPath(), "cache", ...flags, ...urls], env });
+    assertEquals(code, 0, stderr);
+  }
+  current = served;
   const texts = Object.entries({ ...served, ...locked });
   const remote = Object.fromEntries(texts.map(([path, text]) => [site + path, sha256(text)]));
   await Deno.writeTextFile(
@@ -62,7 +73,7 @@ async function linesOf(
     // Without a lock file of its own, as a worker elsewhere; and with nothing of an earlier server there.
     command: [Deno.execPath(), "run", "--no-lock", "--config", config, "-A"]
       .concat(`--reload=${site},${registry.url}`, `${folder}/main.js`) as [string, ...string[]],
-    env: { JSR_URL: registry.url },
+    env,
   });
   assertEquals(code, 0, stderr);
   return stdout.trim().split("\n");
@@ -174,4 +185,39 @@ await ask(site + "/used.js");`,
     lines.map((line) => /changed\.js" has another text here/.test(line) ? "refused" : line),
     ["fine", "refused", "refused", "fine", "undefined", "new"],
   );
+});
+
+Deno.test("remoteModule: with --reload, what the server has now is checked, and not what the cache had", async () => {
+  const before = {
+    "/root.js": 'export const version = () => "old";',
+    "/importer.js": 'export { version } from "./imported.js";',
+    "/imported.js": 'export const version = () => "old";',
+    "/late.js": 'export const version = async () => (await import("./later.js")).version();',
+    "/later.js": 'export const version = () => "old";',
+  };
+  const changed = 'globalThis.changed = "ran"; export const version = () => "new";';
+  const lines = await linesOf(
+    `lock({});
+for (const name of ["root", "importer", "root"]) await ask(site + "/" + name + ".js");
+await print(() => client.submit(() => String(globalThis.changed)).result());
+await ask(site + "/late.js");`,
+    { ...before, "/root.js": changed, "/imported.js": changed, "/later.js": changed },
+    before,
+    before,
+  );
+  assertEquals(
+    lines.map((line) => /(\w+)\.js" has another text here/.exec(line)?.[1] ?? line),
+    ["root", "imported", "root", "undefined", "later"],
+  );
+});
+
+Deno.test("remoteModule: --reload helps a worker whose cache is older than the lock file", async () => {
+  const texts = (age: string) => ({
+    "/root.js": `import { inner } from "./same.js"; export const version = () => "${age} " + inner();`,
+    "/same.js": 'export { inner } from "./inner.js";',
+    "/inner.js":
+      `import { version } from "jsr:@web-modules/lib@^1"; export const inner = () => "${age} " + version();`,
+  });
+  const program = 'lock({ "jsr:@web-modules/lib@1": "1.1.0" });\nawait ask(site + "/root.js");';
+  assertEquals(await linesOf(program, texts("new"), {}, texts("old")), ["new new 1.1.0"]);
 });

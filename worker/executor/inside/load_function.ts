@@ -13,12 +13,14 @@ import { type ActorPlace, THREAD } from "./actor.ts";
 import { isStopPoints, type StopPoints } from "../../../messages/stop_points.ts";
 import { currentTask } from "../current_task.ts";
 import { Reschedule } from "../reschedule.ts";
+import { fetchModule } from "./fetch_module.ts";
 import { nameCure } from "./missing_import.ts";
 import { nameFolder } from "./missing_permission.ts";
 import {
   checkPresent,
   importFailure,
   type ModuleVersions,
+  setHooks,
   versionedUrl,
   withoutVersions,
 } from "./module_versions.ts";
@@ -184,11 +186,16 @@ async function importFunction(
     if (versions === undefined) checkPresent(url);
     const web = versions?.web;
     // First, as a module from the Web gets its packages when it is fetched, which `versionedUrl` may do.
-    if (web !== undefined) await prepareWebModules(web);
+    if (web !== undefined) {
+      setHooks();
+      await prepareWebModules(web);
+    }
     const versioned = versions === undefined ? url : await versionedUrl(url, versions);
     if (web !== undefined) {
       checkImport(import.meta.url, versioned, web);
       check = importsCheck(versioned, web);
+      // Only what is loaded has its final text. If it can't be loaded, the import says why.
+      await fetchModule(versioned).then(check, () => {});
     }
     exports = await importModule(versioned);
     await check?.();

@@ -14,7 +14,7 @@ import { noteResolved } from "./missing_import.ts";
 import { loadRequired } from "./require_formats.ts";
 import { requireByVersion, type VersionedFile } from "./require_versions.ts";
 import { pinnedName } from "./web_packages.ts";
-import { checkImport, noteImport, type WebPins } from "./web_texts.ts";
+import { checkImport, noteImport, noteLoad, type WebPins } from "./web_texts.ts";
 import { isWasmFile, wasmModule } from "./wasm_module.ts";
 
 /** The local modules that a function needs; see `client/functions/module_graph.ts`. */
@@ -49,7 +49,7 @@ const UNPREPARED = /^Loading unprepared module: (\S+), imported from: /;
 export async function versionedUrl(url: string, versions: ModuleVersions): Promise<string> {
   const versioned = withVersion(url, versions);
   if (known.has(versioned)) return versioned;
-  if (!areHooksSet) setHooks(); // they also note which modules from the Web are imported
+  setHooks();
   // Hooks can't fetch packages, so they are here before.
   for (const target of Object.values(versions.imports)) {
     if (target.startsWith("file:")) continue;
@@ -103,7 +103,9 @@ export function withoutVersions(text: string): string {
   return text.replace(/[?&]version=[0-9a-f]{16}\b/g, "");
 }
 
-function setHooks(): void {
+/** Sets the hooks, once. They give imports their versions, and note which modules come from the Web. */
+export function setHooks(): void {
+  if (areHooksSet) return;
   areHooksSet = true;
   requireByVersion((url) => versionedFiles.has(url), requiredFile);
   modules.registerHooks({
@@ -128,6 +130,7 @@ function setHooks(): void {
       return { ...found, url };
     },
     load: (url, context, next) => {
+      if (/^https?:/.test(url) && context.importAttributes?.["type"] !== "text") noteLoad(url);
       const module = known.get(url);
       const read = () =>
         isWasmFile(url)

@@ -9,6 +9,7 @@ import { createHash } from "node:crypto";
 import { importModule } from "../../../internal/import_module.ts";
 import { lockedPackage } from "../../../internal/package_versions.ts";
 import { isRecord } from "../../../messages/common.ts";
+import { fetchModule } from "./fetch_module.ts";
 import { checkPackage, pinPackage } from "./web_packages.ts";
 
 /** What the client's lock file has; see `client/functions/web_modules.ts`. */
@@ -47,9 +48,14 @@ interface Text {
 
 /** By the URL of a module: the URLs that it imports, and where each led. */
 const imported = new Map<string, Map<string, string>>();
-/** Number of changes of {@linkcode imported}. */
+/** URLs of the modules that this thread has loaded. Their texts are final. */
+const loaded = new Set<string>();
+/** Number of changes of {@linkcode imported} and {@linkcode loaded}. */
 let changes = 0;
-const texts = new Map<string, Text>();
+/** By the URL of a module: its text in Deno's cache. `text` is set when it has been read. */
+const texts = new Map<string, { readonly reading: Promise<Text>; text?: Text }>();
+/** Makes each reading another module, as Deno remembers the text that it gave. */
+let readings = 0;
 /** By the URL of a module: the pins of the last job that can reach it. Hooks know of no jobs. */
 const lastPins = new Map<string, WebPins>();
 
@@ -62,6 +68,17 @@ export function noteImport(importer: string, name: string, found: string): void 
   imported.set(importer, targets.set(named, found));
 }
 
+/**
+ * Notes that Deno has loaded the module at `url`. What was read of it before no longer counts: with
+ * `--reload`, Deno fetches a module anew when it loads it, but gives a text from its cache.
+ */
+export function noteLoad(url: string): void {
+  if (loaded.has(url)) return;
+  loaded.add(url);
+  texts.delete(url);
+  changes++;
+}
+
 /** Packages stay as they are written: a URL could have escapes in their ranges. */
 function targetOf(name: string, importer: string): string {
   return /^(?:npm|jsr):/.test(name) ? name : URL.parse(name, importer)?.href ?? name;
@@ -72,22 +89,40 @@ function targetOf(name: string, importer: string): string {
  * runs. Hooks can't, as they can't wait. Nothing is refused yet: a name in a text may never be imported.
  */
 export async function prepareWebModules(pins: WebPins): Promise<void> {
+  const tried = new Set<string>();
+  for (;;) {
+    const stale = (await followNames(pins)).filter((url) => !loaded.has(url) && !tried.has(url));
+    if (stale.length === 0) return;
+    // With `--reload` this brings other texts. Until then the old ones must not refuse an import.
+    for (const url of stale) {
+      tried.add(url);
+      texts.delete(url);
+    }
+    await Promise.allSettled(stale.map(fetchModule));
+  }
+}
+
+/** Reads the texts that can be reached, and pins their packages. Returns the URLs of those that differ. */
+async function followNames(pins: WebPins): Promise<string[]> {
   const { remote, redirects, specifiers, roots } = pins;
   const reached = new Set<string>();
+  const differing: string[] = [];
   const visit = async (named: string): Promise<void> => {
     const at = redirects[named] ?? named;
     if (reached.has(at) || !Object.hasOwn(remote, at)) return;
     reached.add(at);
     // What can't be fetched may never be imported; if it is, that fails with the reason.
     const text = await textOf(at).catch(() => undefined);
-    if (text === undefined || !isAsLocked(at, text, remote)) return;
-    lastPins.set(at, pins);
+    if (text === undefined) return;
+    if (isAsLocked(at, text, remote)) lastPins.set(at, pins);
+    else differing.push(at);
     await Promise.all(text.targets.map((target) => {
       const exact = lockedPackage(target, specifiers);
       return exact === undefined ? visit(target) : pinPackage(at, target, exact);
     }));
   };
   await Promise.all(roots.map(visit));
+  return differing;
 }
 
 /**
@@ -102,7 +137,7 @@ export function checkImport(
 ): void {
   if (pins === undefined) return;
   const at = pins.redirects[url] ?? url;
-  const text = texts.get(at);
+  const text = texts.get(at)?.text;
   if (text !== undefined && Object.hasOwn(pins.remote, at)) checkText(at, text, pins.remote);
 }
 
@@ -156,15 +191,22 @@ function checkText(url: string, text: Text, remote: WebPins["remote"]): void {
 }
 
 async function textOf(url: string): Promise<Text> {
-  let known = texts.get(url);
-  if (known === undefined) {
-    const text = String((await importModule(url, "text"))["default"]);
-    const targets = Array.from(
-      text.replace(NO_CODE, "").matchAll(IMPORT),
-      ([, name = ""]) => targetOf(name, url),
-    );
-    const content = createHash("sha256").update(text).digest("hex");
-    texts.set(url, known = { content, isBinary: text.startsWith("\0asm"), targets });
+  const known = texts.get(url) ?? { reading: readText(url) };
+  texts.set(url, known);
+  try {
+    return known.text = await known.reading;
+  } catch (failure) {
+    if (texts.get(url) === known) texts.delete(url);
+    throw failure;
   }
-  return known;
+}
+
+async function readText(url: string): Promise<Text> {
+  const text = String((await importModule(`${url}#${readings++}`, "text"))["default"]);
+  const targets = Array.from(
+    text.replace(NO_CODE, "").matchAll(IMPORT),
+    ([, name = ""]) => targetOf(name, url),
+  );
+  const content = createHash("sha256").update(text).digest("hex");
+  return { content, isBinary: text.startsWith("\0asm"), targets };
 }
