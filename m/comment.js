@@ -1,2 +1,0 @@
-// const cfg = require("./secrets.json")
-export const a = 1;

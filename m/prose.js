@@ -1,3 +1,0 @@
-export const f = () => {
-  /* we require a header */ return Deno.readTextFileSync("./data.csv");
-};

@@ -1,1 +1,0 @@
-exports.a = 1;
