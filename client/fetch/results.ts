@@ -97,7 +97,7 @@ export class ResultFetcher {
     await this.#fromHolders(holders, wanted, fetched, signal);
     // The scheduler would wait for a silent holder as long again.
     const unanswered = [...wanted.keys()].filter((key) =>
-      holders.get(key)?.some((one) => this.#isUnreachable(one))
+      wanted.get(key)?.[0]?.workers.some((one) => this.#isUnreachable(one))
     );
     if (unanswered.length > 0) {
       await this.#fromHolders(await this.#otherHolders(unanswered, signal), wanted, fetched, signal);

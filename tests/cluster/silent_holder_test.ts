@@ -51,7 +51,10 @@ for (const isDirect of [true, false]) {
     assertEquals((await client.whoHas([result]))[result.key]?.[0], liar.address);
     assertEquals(first(await result.result()), 7);
     assertEquals(liar.asked, 3); // it answers one, and is asked twice by the reader
-    if (isDirect) return;
+    if (isDirect) {
+      await client.gather([result]);
+      return assertEquals(liar.asked, 3); // nor does the scheduler wait for it in the client's place
+    }
     assertMatch(await log.line(/Cannot gather from/), /took a request, and did not answer it within 2\.4 s/);
   });
 }
