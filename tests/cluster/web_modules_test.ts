@@ -48,8 +48,10 @@ async function linesOf(
     ]),
   ]);
   let current = cached;
-  await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, (request) => {
-    const text = current[request.url.slice(new URL(request.url).origin.length)];
+  await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen: () => {} }, async (request) => {
+    const path = request.url.slice(new URL(request.url).origin.length);
+    if (request.method === "PUT") current = { ...current, [path]: await request.text() };
+    const text = current[path];
     const headers = { "content-type": text?.startsWith("\0asm") ? "application/wasm" : "text/javascript" };
     return new Response(text, { headers });
   });
@@ -192,22 +194,24 @@ Deno.test("remoteModule: with --reload, what the server has now is checked, and 
     "/root.js": 'export const version = () => "old";',
     "/importer.js": 'export { version } from "./imported.js";',
     "/imported.js": 'export const version = () => "old";',
-    "/late.js": 'export const version = async () => (await import("./later.js")).version();',
+    "/late.js": `export const version = async () => (await import("./between.js")).version();
+export const make = () => ({ version });`,
+    "/between.js": 'export { version } from "./later.js";',
     "/later.js": 'export const version = () => "old";',
   };
   const changed = 'globalThis.changed = "ran"; export const version = () => "new";';
   const lines = await linesOf(
     `lock({});
-for (const name of ["root", "importer", "root"]) await ask(site + "/" + name + ".js");
-await print(() => client.submit(() => String(globalThis.changed)).result());
-await ask(site + "/late.js");`,
+for (const name of ["root", "importer", "root", "late"]) await ask(site + "/" + name + ".js");
+await print(async () => await (await client.actor(remoteModule(site + "/late.js").make)).version());
+await print(() => client.submit(() => String(globalThis.changed)).result());`,
     { ...before, "/root.js": changed, "/imported.js": changed, "/later.js": changed },
     before,
     before,
   );
   assertEquals(
     lines.map((line) => /(\w+)\.js" has another text here/.exec(line)?.[1] ?? line),
-    ["root", "imported", "root", "undefined", "later"],
+    ["root", "imported", "root", "later", "later", "undefined"],
   );
 });
 
@@ -220,4 +224,26 @@ Deno.test("remoteModule: --reload helps a worker whose cache is older than the l
   });
   const program = 'lock({ "jsr:@web-modules/lib@1": "1.1.0" });\nawait ask(site + "/root.js");';
   assertEquals(await linesOf(program, texts("new"), {}, texts("old")), ["new new 1.1.0"]);
+});
+
+Deno.test("remoteModule: the text that a thread has counts, also when the cache has changed since", async () => {
+  const changed = 'export const version = () => "new";';
+  const lines = await linesOf(
+    `lock({});
+await print(() => client.submit(remoteModule(site + "/early.js").other).result());
+await (await fetch(site + "/late.js", { method: "PUT", body: '${changed}' })).text();
+const args = ["cache", "--no-config", "--allow-import", "--reload=" + site, site + "/late.js"];
+await new Deno.Command(Deno.execPath(), { args }).output();
+await ask(site + "/early.js");
+remote[site + "/late.js"] = "${sha256(changed)}";
+lock({});
+await ask(site + "/late.js");`,
+    {
+      "/early.js": `export const version = async () => (await import("./late.js")).version();
+export const other = () => "other";`,
+      "/late.js": 'export const version = () => "old";',
+    },
+  );
+  assertEquals(lines.slice(0, 2), ["other", "old"]);
+  assertMatch(lines[2] ?? "", /late\.js" has another text here/);
 });

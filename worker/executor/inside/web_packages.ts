@@ -34,6 +34,6 @@ export async function checkPackage(
   if (here.resolve(exact) === found) return;
   throw new Error(
     `"${importer}" imports "${range}", which is "${found}" here, and "${exact}" in the deno.lock of the client's ` +
-      "program: restart the worker if an earlier job had another version, or write the exact one in that module",
+      "program: restart the worker, as a module keeps the version that it got first, or write the exact one there",
   );
 }

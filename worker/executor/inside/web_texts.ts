@@ -85,28 +85,27 @@ function targetOf(name: string, importer: string): string {
 }
 
 /**
- * Fetches the texts of all modules that can be reached by the names in them, and their packages, before any
- * runs. Hooks can't, as they can't wait. Nothing is refused yet: a name in a text may never be imported.
+ * Loads all modules that can be reached by the names in their texts, and their packages, before any runs.
+ * Hooks can't, as they can't wait. Nothing is refused yet: a name in a text may never be imported.
  */
 export async function prepareWebModules(pins: WebPins): Promise<void> {
   const tried = new Set<string>();
   for (;;) {
-    const stale = (await followNames(pins)).filter((url) => !loaded.has(url) && !tried.has(url));
-    if (stale.length === 0) return;
-    // With `--reload` this brings other texts. Until then the old ones must not refuse an import.
-    for (const url of stale) {
+    const fresh = (await followNames(pins)).filter((url) => !loaded.has(url) && !tried.has(url));
+    if (fresh.length === 0) return;
+    // Loading may bring other texts, so they are read again. The old ones must not refuse an import.
+    for (const url of fresh) {
       tried.add(url);
       texts.delete(url);
     }
-    await Promise.allSettled(stale.map(fetchModule));
+    await Promise.allSettled(fresh.map(fetchModule));
   }
 }
 
-/** Reads the texts that can be reached, and pins their packages. Returns the URLs of those that differ. */
+/** Reads the texts that can be reached, and pins their packages. Returns their URLs. */
 async function followNames(pins: WebPins): Promise<string[]> {
   const { remote, redirects, specifiers, roots } = pins;
   const reached = new Set<string>();
-  const differing: string[] = [];
   const visit = async (named: string): Promise<void> => {
     const at = redirects[named] ?? named;
     if (reached.has(at) || !Object.hasOwn(remote, at)) return;
@@ -115,18 +114,18 @@ async function followNames(pins: WebPins): Promise<string[]> {
     const text = await textOf(at).catch(() => undefined);
     if (text === undefined) return;
     if (isAsLocked(at, text, remote)) lastPins.set(at, pins);
-    else differing.push(at);
     await Promise.all(text.targets.map((target) => {
       const exact = lockedPackage(target, specifiers);
       return exact === undefined ? visit(target) : pinPackage(at, target, exact);
     }));
   };
   await Promise.all(roots.map(visit));
-  return differing;
+  return [...reached];
 }
 
 /**
- * Refuses an import of `url`, before that runs, if {@linkcode prepareWebModules} found another text.
+ * Refuses an import of `url`, before that runs, if {@linkcode prepareWebModules} found another text there, or
+ * in what it imports. Hooks are not asked again about the imports of a module that is loaded.
  *
  * @param pins Those of the importer's job. Default: of the last job that can reach the importer.
  */
@@ -136,9 +135,12 @@ export function checkImport(
   pins: WebPins | undefined = lastPins.get(importer),
 ): void {
   if (pins === undefined) return;
-  const at = pins.redirects[url] ?? url;
-  const text = texts.get(at)?.text;
-  if (text !== undefined && Object.hasOwn(pins.remote, at)) checkText(at, text, pins.remote);
+  const reached = new Set([pins.redirects[url] ?? url]);
+  for (const at of reached) {
+    const text = texts.get(at)?.text;
+    if (text !== undefined && Object.hasOwn(pins.remote, at)) checkText(at, text, pins.remote);
+    for (const found of imported.get(at)?.values() ?? []) reached.add(found);
+  }
 }
 
 /**
