@@ -21,12 +21,7 @@ const REFUSAL_COST = 20;
 /** Milliseconds that a refused handshake may take at that price. */
 const REFUSAL_MS = 1;
 /**
- * Highest price, in refusals. What takes longer than ten milliseconds is not the peer's doing: another
- * process had the processor.
- */
-const REFUSAL_MOST = 10;
-/**
- * The same for a host that had a good one: who is refused may not be who is known, as with many behind one
+ * The price for a host that had a good one: who is refused may not be who is known, as with many behind one
  * address. It may owe half as much, so that its good peers have a chance every other second at least.
  */
 const REFUSAL_COST_KNOWN = 5;
@@ -115,10 +110,10 @@ export class Admission {
    */
   refused(host: string, now: number, costMs: number = REFUSAL_MS): void {
     const entry = this.#entry(host, now);
-    const refusals = Math.min(Math.max(costMs / REFUSAL_MS, 1), REFUSAL_MOST);
+    const refusals = Math.max(costMs / REFUSAL_MS, 1);
     const [cost, debts] = entry.isKnown ? [REFUSAL_COST_KNOWN, this.#burst / 2] : [REFUSAL_COST, this.#burst];
     entry.tokens = Math.max(entry.tokens - cost * refusals, -debts);
-    if (!entry.isKnown) this.#strangers = this.#strangersLeft(now) - refusals;
+    if (!entry.isKnown) this.#strangers = Math.max(this.#strangersLeft(now) - refusals, -STRANGERS_BURST);
   }
 
   #strangersLeft(now: number): number {

@@ -54,10 +54,10 @@ Deno.test("Admission gives a host whose refusals take long no more time than oth
   };
   const usual = refusals();
   assertEquals([refusals(0.2), refusals(1)], [usual, usual]);
-  const [five, ten] = [refusals(5), refusals(10)];
-  assertEquals(Math.abs(five * 5 - usual) < usual / 10, true, `${usual} and ${five} refusals`);
-  // What took longer was not the peer's doing alone.
-  assertEquals(refusals(1000), ten);
+  for (const costMs of [5, 30]) {
+    const count = refusals(costMs);
+    assertEquals(Math.abs(count * costMs - usual) < usual / 10, true, `${usual} and ${count} refusals`);
+  }
 });
 
 Deno.test("Admission counts refusals of strangers by what they take", () => {

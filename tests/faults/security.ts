@@ -41,6 +41,7 @@ export const SECURITY: Faults = {
       "A stranger's certificate of 57 KB took 17 ms, most of it to word the log line, and counted as a small one.",
     tests: [
       ["transport/tls/refusal_test.ts", "nodeTls.listen does not read a stranger's certificate of 57 KB"],
+      ["transport/tls/refusal_test.ts", "nodeTls.listen counts the time in which TLS looks for a way"],
       ["comm/limits/admission_test.ts", "Admission gives a host whose refusals take long no more time"],
       ["security/x509/diagnosis_test.ts", "diagnose checks few signatures for a stranger"],
     ],

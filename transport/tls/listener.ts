@@ -15,8 +15,10 @@ import type { TlsPeer } from "../../security/verdict.ts";
 import type { ShownCertificates } from "../../security/x509/peer_chain.ts";
 import type { SocketAddress } from "../byte_stream.ts";
 import { found, handOut, handOutStranger, hostPort, own, tlsOptions } from "./hand_out.ts";
+import { HandshakeCost } from "./handshake_cost.ts";
 import { Inbox } from "./inbox.ts";
 import {
+  aroundReceiving,
   bytesRead,
   guardCertificates,
   lacksKey,
@@ -31,12 +33,6 @@ import type { TlsListener, TlsListenOptions } from "./tls_transport.ts";
 
 /** Time a peer has for the TLS handshake unless the listener says otherwise. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
-
-/**
- * Milliseconds that TLS takes for a KiB of a peer's handshake, at the least. That work is done outside of any
- * function that could be timed.
- */
-const MS_PER_KIB = 0.02;
 
 /** Code of the alert of a peer that did not wait for the answer; see `cancelHandshake`. */
 const CANCELED = "ERR_SSL_TLSV1_ALERT_USER_CANCELLED";
@@ -67,26 +63,19 @@ class Handshake {
   shown: ShownCertificates | undefined;
   /** Whether its handshake failed because the peer does not have its certificate's key. */
   isKeyWrong: (error: Error) => boolean = () => false;
-  #busyMs = 0;
+  /** Work that the peer causes is done by way of this. */
+  readonly cost: HandshakeCost = new HandshakeCost();
+  /** Ends the timing of what TLS does with the peer's bytes. */
+  stopTiming: () => void = () => {};
 
   constructor(raw: Socket) {
     this.raw = raw;
     this.address = hostPort(raw.remoteAddress ?? "unknown", raw.remotePort ?? 0);
   }
 
-  /** Runs a part of the work that the peer causes, and adds its duration to the total. */
-  spend<T>(work: () => T): T {
-    const begin = performance.now();
-    try {
-      return work();
-    } finally {
-      this.#busyMs += performance.now() - begin;
-    }
-  }
-
   /** Milliseconds of this thread that the peer took until now. */
   get costMs(): number {
-    return this.#busyMs + bytesRead(this.raw) / 1024 * MS_PER_KIB;
+    return this.cost.total(bytesRead(this.raw));
   }
 }
 
@@ -154,10 +143,11 @@ class NodeListener implements TlsListener {
     if (socket === undefined) return;
     guardCertificates(socket);
     handshake.isKeyWrong = lacksKey(socket);
+    handshake.stopTiming = aroundReceiving(socket, (receive) => handshake.cost.spend(receive));
     // Before the verdict on it.
     socket.prependOnceListener(
       "secure",
-      () => handshake.spend(() => handshake.shown = shownCertificates(socket)),
+      () => handshake.cost.spend(() => handshake.shown = shownCertificates(socket)),
     );
   }
 
@@ -165,6 +155,7 @@ class NodeListener implements TlsListener {
     const raw = rawOf(socket);
     const handshake = this.#handshakes.get(raw);
     this.#handshakes.delete(raw);
+    handshake?.stopTiming();
     const address = hostPort(socket.remoteAddress ?? "unknown", socket.remotePort ?? 0);
     const inbox = new Inbox();
     const { context, onConnection } = this.#options;
@@ -175,7 +166,7 @@ class NodeListener implements TlsListener {
         : handOut(socket, inbox, context, peer, undefined);
     let stream: NodeStream;
     try {
-      stream = handshake === undefined ? make() : handshake.spend(make);
+      stream = handshake === undefined ? make() : handshake.cost.spend(make);
     } catch (error) {
       socket.on("error", () => {}); // it is gone, whatever it still says
       socket.destroy();
@@ -208,7 +199,7 @@ class NodeListener implements TlsListener {
     }
     const peer = this.#peerOf(address);
     const find = (): Error => this.#reason(error, refused, handshake, peer);
-    this.#refuse(handshake === undefined ? find() : handshake.spend(find), address, handshake);
+    this.#refuse(handshake === undefined ? find() : handshake.cost.spend(find), address, handshake);
   }
 
   /**

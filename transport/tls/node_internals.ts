@@ -50,6 +50,19 @@ export function bytesFrom(socket: TLSSocket): () => unknown {
   return () => field(below, "bytesRead");
 }
 
+/**
+ * Has `around` call TLS with each piece that comes from below: there TLS does its part of a handshake.
+ * Returns a function that ends this. Without it that work is not charged to a peer that is refused.
+ */
+export function aroundReceiving(socket: TLSSocket, around: (receive: () => unknown) => unknown): () => void {
+  const handle = field(socket, "_handle");
+  const receive = field(handle, "receive");
+  if (typeof receive !== "function") return () => {};
+  const use = (fn: unknown) => void Reflect.set(handle as object, "receive", fn);
+  use((...args: unknown[]) => around(() => Reflect.apply(receive, handle, args)));
+  return () => use(receive);
+}
+
 /** The alert `user_canceled` (RFC 8446, 6.1) in a record of plain text; fatal, or the peer would read on. */
 const CANCELED = Uint8Array.of(21, 3, 3, 0, 2, 2, 90);
 

@@ -217,6 +217,22 @@ Deno.test("nodeTls.listen does not read a stranger's certificate of 57 KB, and s
   }
 });
 
+Deno.test("nodeTls.listen counts the time in which TLS looks for a way through a stranger's CAs", async () => {
+  // Each seems to be the signer of all others, so TLS checks a hundred signatures.
+  const maze = await Promise.all(Array.from({ length: 6 }, () => OddCa.make("maze")));
+  const { cert, keys } = await (maze[0] as OddCa).issue();
+  const pair = {
+    cert: [cert, ...maze.map((one) => one.cert)].map(certificatePem).join(""),
+    key: await keyPem(keys),
+  };
+  await using listener = await TestListener.start(await (await OddCa.make("maze")).security());
+  for (let i = 0; i < 10; i++) { // the first ones take long anyway
+    await strangerDials(listener.port, pair, "TLSv1.3");
+    const { costMs } = await listener.refusals.next();
+    assert(costMs > 3, `${costMs} ms`);
+  }
+});
+
 /** What two records with other TLS options agree on, or the dialler's refusal. */
 async function between(server: Partial<Security>, client: Partial<Security>): Promise<string> {
   await using listener = await TestListener.start({ ...security, ...server });
