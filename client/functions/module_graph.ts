@@ -16,6 +16,7 @@ import { isRequiredPath } from "../../internal/required_path.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../internal/syntax/node.ts";
 import { adviceFor, exactPackage } from "./exact_packages.ts";
+import { absolute, readScopes } from "./import_map.ts";
 import { readBytes, readText, textFrom, type Unread } from "./local_text.ts";
 import { guessRequired, requiredIn } from "./required_names.ts";
 import { isFromWeb, type WebPins, webPins } from "./web_modules.ts";
@@ -39,6 +40,8 @@ export interface ModuleGraph {
   readonly files: Readonly<Record<string, readonly [version: string, content: string]>>;
   /** URLs by name, from the program's import map; packages with their exact versions. */
   readonly imports: Readonly<Record<string, string>>;
+  /** By the URL of a file: the names that mean something else there, and paths that lead elsewhere. */
+  readonly scopes?: Readonly<Record<string, Readonly<Record<string, string>>>>;
   /** By the URL of each file: its text in JavaScript or JSON, for workers that don't have the file. */
   readonly texts?: Readonly<Record<string, string>>;
   /** What the program's lock file has of modules from the Web, if one is imported. */
@@ -90,6 +93,8 @@ export function readModuleGraph(
   if (!url.startsWith("file:")) return undefined;
   const files = new Map<string, File>();
   const imports: Record<string, string> = {};
+  const scopes: Record<string, Record<string, string>> = {};
+  const scoped = readScopes(url);
   const fromWeb = new Map<string, string>();
   const stack = [url];
   for (let at = stack.pop(); at !== undefined && files.size < FILES_MAX; at = stack.pop()) {
@@ -113,9 +118,11 @@ export function readModuleGraph(
       stack.push(target.url);
     }
     for (const name of names) {
-      const target = resolveFrom(at, name, imports, resolve);
-      pinPackage(at, name, imports, areSure);
-      const mapped = Object.hasOwn(imports, name) ? imports[name] : undefined;
+      const own = scoped(name, at) ?? remapped(absolute(name, at));
+      const table = own === undefined ? imports : Object.assign(scopes[at] ??= {}, { [name]: own });
+      const target = own === undefined ? resolveFrom(at, name, imports, resolve) : localFile(own);
+      pinPackage(at, name, table, areSure);
+      const mapped = Object.hasOwn(table, name) ? table[name] : undefined;
       if (mapped !== undefined) file.needs += ` ${name} ${mapped}`;
       if (isFromWeb(mapped ?? name)) fromWeb.set(mapped ?? name, at);
       if (target === undefined) continue;
@@ -130,6 +137,7 @@ export function readModuleGraph(
   return {
     files: versionsOf(files),
     imports,
+    ...Object.keys(scopes).length > 0 && { scopes },
     ...texts && { texts },
     ...pins.length > 0 && { web: joined(pins) },
   };
@@ -297,8 +305,7 @@ function resolveFrom(
   try {
     const target = resolve(name);
     imports[name] = target;
-    // Packages that npm installed don't change with the program.
-    return target.startsWith("file:") && !target.includes("/node_modules/") ? target : undefined;
+    return localFile(target);
   } catch {
     logger.warning(
       `"${importer}" imports "${name}", which the import map of this program does not have: tasks will fail ` +
@@ -306,6 +313,22 @@ function resolveFrom(
     );
     return undefined;
   }
+}
+
+/** Returns what the import map of this program puts in the place of a URL, if anything. */
+function remapped(url: string): string | undefined {
+  if (runtime.name !== "Deno" || !/^(?:file|https?):/.test(url)) return undefined;
+  try {
+    const target = resolveHere(url);
+    return target === new URL(url).href ? undefined : target;
+  } catch {
+    return undefined; // a mistake, which the worker will report
+  }
+}
+
+/** Returns `url` if it is of a file of the program. Packages that npm installed don't change with it. */
+function localFile(url: string): string | undefined {
+  return url.startsWith("file:") && !url.includes("/node_modules/") ? url : undefined;
 }
 
 /** A file's version is the hash of all files that can be reached from it, itself included. */

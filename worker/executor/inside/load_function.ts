@@ -133,7 +133,7 @@ export function callImportedBy(later: typeof callLater): void {
 
 /** Imports the module when it is called first; every call after that is direct. */
 function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
-  const { url, export: name, files, imports, texts, web } = body;
+  const { url, export: name, files, imports, scopes, texts, web } = body;
   if (typeof url !== "string" || typeof name !== "string") {
     throw new FunctionLoadError(`Cannot load a function: "url" and "export" of its body must be texts`);
   }
@@ -146,7 +146,13 @@ function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
     );
   }
   const versions = hasVersions
-    ? { files, imports, ...isRecord(texts) && { texts }, ...web !== undefined && { web } } as ModuleVersions
+    ? {
+      files,
+      imports,
+      ...isRecord(scopes) && { scopes },
+      ...isRecord(texts) && { texts },
+      ...web !== undefined && { web },
+    } as ModuleVersions
     : undefined;
   const reads = new ReadArguments();
   let fn: TaskFunction | undefined;

@@ -23,6 +23,8 @@ export interface ModuleVersions {
   readonly files: Readonly<Record<string, readonly [version: string, content: string]>>;
   /** The client's import map. */
   readonly imports: Readonly<Record<string, string>>;
+  /** By the URL of a file: what counts there before `imports`. */
+  readonly scopes?: Readonly<Record<string, Readonly<Record<string, string>>>>;
   /** Texts of the files, if the client sent them. */
   readonly texts?: Readonly<Record<string, string>>;
   /** Texts that modules from the Web must have. */
@@ -51,7 +53,7 @@ export async function versionedUrl(url: string, versions: ModuleVersions): Promi
   if (known.has(versioned)) return versioned;
   setHooks();
   // Hooks can't fetch packages, so they are here before.
-  for (const target of Object.values(versions.imports)) {
+  for (const target of [versions.imports, ...Object.values(versions.scopes ?? {})].flatMap(Object.values)) {
     if (target.startsWith("file:")) continue;
     await fetchModule(target).catch((failure) => {
       if (!/^https?:/.test(target)) throw failure; // one from the Web is refused when it is imported
@@ -111,8 +113,8 @@ export function setHooks(): void {
   modules.registerHooks({
     resolve: (name, context, next) => {
       const { parentURL = "" } = context;
-      const versions = known.get(parentURL)?.versions;
-      if (versions === undefined) {
+      const parent = known.get(parentURL);
+      if (parent === undefined) {
         const found = next(pinnedName(parentURL, name), context);
         noteResolved(name, parentURL, found.url);
         if (/^https?:/.test(parentURL)) {
@@ -121,7 +123,8 @@ export function setHooks(): void {
         }
         return found;
       }
-      const wanted = Object.hasOwn(versions.imports, name) ? versions.imports[name] ?? name : name;
+      const { versions } = parent;
+      const wanted = mappedName(name, parent);
       const found = next(wanted, context);
       noteResolved(wanted, parentURL, found.url);
       const url = withVersion(found.url, versions);
@@ -147,6 +150,11 @@ export function setHooks(): void {
       return read();
     },
   });
+}
+
+/** Returns what the client's import map makes of a name that a module imports. */
+function mappedName(name: string, { url, versions: { imports, scopes } }: Known): string {
+  return [scopes?.[url] ?? {}, imports].find((table) => Object.hasOwn(table, name))?.[name] ?? name;
 }
 
 function requiredFile(url: string, asker: string): VersionedFile | undefined {
