@@ -16,7 +16,7 @@ import type { FullLinkLimits } from "./limits/limits.ts";
 import type { ByteStream, SocketAddress } from "../transport/byte_stream.ts";
 import type { Listener } from "./comm.ts";
 import { AddressError } from "./errors.ts";
-import { messageOf } from "../internal/errors.ts";
+import { marked, messageOf } from "../internal/errors.ts";
 import { type CommTaker, greet, handOver, onLeft } from "./greet.ts";
 import { contactHost, isLoopback } from "./host.ts";
 import { listenInproc } from "./inproc.ts";
@@ -196,6 +196,11 @@ async function listenBy(
   return new StreamListener(scheme, { addr, close: () => bound.close() }, handshakes, options.contactHost);
 }
 
+/** Returns the error for a port that is taken. */
+export function addressInUse(message: string, cause: unknown): Error {
+  return marked(new Deno.errors.AddrInUse(message, { cause }), "EADDRINUSE");
+}
+
 /** What systems say of an address of another machine; Deno's TLS calls it an invalid argument. */
 const NO_ADDRESS: ReadonlySet<unknown> = new Set(["EADDRNOTAVAIL", "EINVAL"]);
 
@@ -204,9 +209,9 @@ function refuseAddress(address: string, error: unknown): never {
   const fault = runtime.faultOf(error);
   if (fault === "unpermitted" || error instanceof SecurityError) throw error;
   if (fault === "in use" || systemCode(error) === "EADDRINUSE") {
-    throw new Deno.errors.AddrInUse(
+    throw addressInUse(
       `Cannot listen on "${address}": another program uses this port; choose another, or 0 for any`,
-      { cause: error },
+      error,
     );
   }
   const parsed = parseAddress(address);

@@ -68,17 +68,18 @@ export class TimeoutError extends DistributedError {
  * {@linkcode DistributedError}, too.
  */
 export function wrongArgument(message: string, options?: ErrorOptions): TypeError {
-  return marked(new TypeError(message, options));
+  return marked(new TypeError(message, options), "BAD_ARGUMENT");
 }
 
 /** As {@linkcode wrongArgument}, for a number that is out of range. */
 export function outOfRange(message: string, options?: ErrorOptions): RangeError {
-  return marked(new RangeError(message, options));
+  return marked(new RangeError(message, options), "BAD_ARGUMENT");
 }
 
-function marked<E extends Error>(error: E): E {
+/** Makes an error of a class of the platform a {@linkcode DistributedError}, too. */
+export function marked<E extends Error>(error: E, code: string): E {
   Object.defineProperty(error, DISTRIBUTED, { value: true });
-  return Object.assign(error, { code: "BAD_ARGUMENT" });
+  return Object.assign(error, { code });
 }
 
 /** A class of errors of this package, and the `code` that its errors have, if that is always the same. */

@@ -15,6 +15,7 @@ import { joinFrames } from "./payload.ts";
 import { PYTHON_CLASS } from "./python_error_classes.ts";
 import { tracebackIn } from "./python_traceback.ts";
 import { pythonNameOf } from "./python_values.ts";
+import { sendable, sizeOf } from "./sendable.ts";
 import { Pickled, SerializationError, Serialized } from "./serialized.ts";
 import { encodeClone } from "./structured_clone.ts";
 import { decodeClone } from "./structured_clone_decode.ts";
@@ -194,12 +195,12 @@ class Describer {
       if (read(error, "name") === "RunError") names.add("errors"); // by worker, not a list
       if (read(error, "name") === "QuotaExceededError") names.add("quota").add("requested");
       for (const name of names) {
-        const value = read(error, name);
-        if (isError(value)) {
-          if (this.#goesOn(depth)) errorFields[name] = this.describe(value, depth + 1);
+        const given = read(error, name);
+        if (isError(given)) {
+          if (this.#goesOn(depth)) errorFields[name] = this.describe(given, depth + 1);
           continue;
         }
-        const size = sizeOf(value);
+        const [value, size] = sendable(given);
         if (bytes + size <= most) {
           fields[name] = value;
           bytes += size;
@@ -274,16 +275,6 @@ function isError(value: unknown): value is Error {
     return value instanceof Error;
   } catch {
     return false;
-  }
-}
-
-/** Returns the bytes of a value, `Infinity` if it can't be sent. */
-function sizeOf(value: unknown): number {
-  try {
-    const { body, buffers } = encodeClone(value, "field");
-    return buffers.reduce((sum, buffer) => sum + buffer.byteLength, body.byteLength);
-  } catch {
-    return Infinity;
   }
 }
 

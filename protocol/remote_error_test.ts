@@ -506,3 +506,11 @@ Deno.test("errorInfo keeps a cause that is no error up to 100,000 bytes", () => 
     errorInfo(new Error("m", { cause: "x".repeat(bytes - around) })).cause?.thrown !== undefined;
   assertEquals([isKept(100_000), isKept(100_001)], [true, false]);
 });
+
+Deno.test("errorInfo has instances of classes in fields as structuredClone gives them", () => {
+  const point = new class Point {
+    x = 1;
+  }();
+  const { fields } = errorInfo(Object.assign(new Error("m"), { point, path: [point], held: new WeakMap() }));
+  assertEquals(fields, { point: { x: 1 }, path: [{ x: 1 }] });
+});

@@ -8,14 +8,17 @@ import { getLogger } from "../config/logging.ts";
 import { isRecord } from "../messages/common.ts";
 import { isNative, type RunSpec } from "../messages/run_spec.ts";
 import { decodeMsgpack } from "../protocol/msgpack.ts";
+import type { Serialized } from "../protocol/serialized.ts";
+import { deserializeArguments, typenameOf } from "../protocol/values.ts";
 import type { ExecutionFailure, Executor } from "./executor/executor.ts";
 
 const logger = getLogger("distributed.worker");
 
 /** Characters of the arguments that are shown. */
 const ARGUMENTS_MAX = 1000;
-/** Larger arguments are not decoded. */
+/** Larger arguments are not decoded. Their typed arrays don't count: these are copied at the most. */
 const BYTES_MAX = 100_000;
+const BUFFER_BYTES_MAX = 16_000_000;
 
 /** A failed task. */
 export interface FailedTask {
@@ -59,7 +62,7 @@ export function describeFunction(body: Uint8Array | undefined): string {
   return isRecord(fields) && typeof fields["name"] === "string" ? fields["name"] : "unknown";
 }
 
-/** Returns undefined for what can't be decoded: that may be why the task failed. */
+/** Returns undefined for what can't be decoded. */
 function readable(bytes: Uint8Array): unknown {
   try {
     return decodeMsgpack(bytes);
@@ -68,15 +71,38 @@ function readable(bytes: Uint8Array): unknown {
   }
 }
 
-function argumentsText(args: unknown, dependencies: readonly string[]): string {
-  const isSmall = args instanceof Uint8Array && args.byteLength <= BYTES_MAX;
-  const text = isSmall ? JSON.stringify(readable(args) ?? "(unreadable)", withoutBigInts) : "(large)";
+function argumentsText(args: Uint8Array | Serialized, dependencies: readonly string[]): string {
+  const text = describeArguments(args);
   const shown = text.length > ARGUMENTS_MAX ? `${text.slice(0, ARGUMENTS_MAX)}…` : text;
   return dependencies.length === 0
     ? shown
     : `${shown}, with the results of ${dependencies.slice(0, 10).join(", ")}`;
 }
 
-function withoutBigInts(_: string, value: unknown): unknown {
-  return typeof value === "bigint" ? `${value}n` : value;
+function describeArguments(args: Uint8Array | Serialized): string {
+  const [body, all] = args instanceof Uint8Array ? [args, args.length] : [args.frames[0], args.nbytes];
+  if ((body?.length ?? 0) > BYTES_MAX || all > BUFFER_BYTES_MAX) return `(${all} bytes)`;
+  try {
+    const seen = new Set<unknown>();
+    return JSON.stringify(deserializeArguments(args), (_, value) => forJson(value, seen));
+  } catch {
+    return "(unreadable)"; // that may be why the task failed
+  }
+}
+
+/** Returns what JSON shows for a value. Each object is shown once, so the work is bounded by the bytes. */
+function forJson(value: unknown, seen: Set<unknown>): unknown {
+  if (typeof value === "bigint") return `${value}n`;
+  if (typeof value === "string") return value.slice(0, ARGUMENTS_MAX);
+  if (value === undefined || (typeof value === "number" && !Number.isFinite(value))) return String(value);
+  if (typeof value !== "object" || value === null) return value;
+  if (seen.has(value)) return "(as before)";
+  seen.add(value);
+  if (value instanceof RegExp || value instanceof Error) return String(value).slice(0, ARGUMENTS_MAX);
+  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) {
+    return `(${typenameOf(value)} of ${value.byteLength} bytes)`;
+  }
+  if (value instanceof Map || value instanceof Set) return { [typenameOf(value)]: [...value] };
+  // A sparse array can be long, and yet have few bytes.
+  return Array.isArray(value) ? Object.values(value) : value;
 }

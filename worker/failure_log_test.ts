@@ -1,12 +1,14 @@
 import { assertStringIncludes } from "@std/assert";
 import type { FunctionHash, Key } from "../messages/common.ts";
+import type { Serialized } from "../protocol/serialized.ts";
 import { serializeValue } from "../protocol/values.ts";
 import { captureLog } from "../testing/logs.ts";
 import type { ExecutionFailure, Executor } from "./executor/executor.ts";
 import { logFailure } from "./failure_log.ts";
 
-Deno.test("logFailure bears functions and arguments that can't be read: a worker outlives them", () => {
-  const broken = Uint8Array.of(0xdf, 1);
+const broken = Uint8Array.of(0xdf, 1);
+
+function logOf(args: Uint8Array | Serialized): string {
   const failure: ExecutionFailure = {
     kind: "failure",
     key: "x" as Key,
@@ -19,8 +21,26 @@ Deno.test("logFailure bears functions and arguments that can't be read: a worker
     thread: 1,
   };
   const executor = { functionBody: () => broken } as Partial<Executor> as Executor;
-  const task = { runSpec: ["f" as FunctionHash, broken, []], attempt: 1 } as const;
-  const text = captureLog(() => logFailure(failure, task, executor, true)).join("\n");
+  const task = { runSpec: ["f" as FunctionHash, args, []], attempt: 1 } as const;
+  return captureLog(() => logFailure(failure, task, executor, true)).join("\n");
+}
+
+Deno.test("logFailure bears functions and arguments that can't be read: a worker outlives them", () => {
+  const text = logOf(broken);
   assertStringIncludes(text, "Function:  unknown");
   assertStringIncludes(text, "(unreadable)");
+});
+
+Deno.test("logFailure shows arguments that JSON has no form for", () => {
+  const circle: unknown[] = [];
+  circle.push(circle);
+  const sparse = Object.assign([], { 4_000_000_000: 1 });
+  const cases: readonly (readonly [unknown[], string])[] = [
+    [[NaN, undefined, 5n, /a/], '["NaN","undefined","5n","/a/"]'],
+    [[new Map([["day", new Date(0)]])], '[{"Map":[["day","1970-01-01T00:00:00.000Z"]]}]'],
+    [["name", new Uint8Array(200_000)], '["name","(Uint8Array of 200000 bytes)"]'],
+    [[circle, sparse], '[["(as before)"],[1]]'],
+    [["x".repeat(200_000)], "(200006 bytes)"],
+  ];
+  for (const [args, text] of cases) assertStringIncludes(logOf(serializeValue(args)), `Arguments: ${text}\n`);
 });

@@ -7,6 +7,7 @@
 import { addressHost, formatHostPort, parseAddress, splitAddress } from "../comm/address.ts";
 import type { Comm, Listener } from "../comm/comm.ts";
 import { AddressError } from "../comm/errors.ts";
+import { addressInUse } from "../comm/listen.ts";
 import { resolveAddress } from "../comm/host.ts";
 import { checkLink, type LinkOptions } from "../comm/link_options.ts";
 import {
@@ -137,10 +138,10 @@ function ownPlace({ scheduler, options, config }: AddressWishes, port: number, c
 }
 
 function allInUse(first: string, last: number, cause: unknown): Error {
-  return new Deno.errors.AddrInUse(
+  return addressInUse(
     `Cannot listen on "${first}", nor on the next ports up to ${last}: other programs use all of them; choose ` +
       `other ports, or 0 for any`,
-    { cause },
+    cause,
   );
 }
 

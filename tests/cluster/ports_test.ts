@@ -1,5 +1,5 @@
-import { assertRejects } from "@std/assert";
-import { Scheduler, Worker } from "../../mod.ts";
+import { assertEquals, assertRejects } from "@std/assert";
+import { DistributedError, Scheduler, Worker } from "../../mod.ts";
 
 /** Takes two ports that follow each other. */
 function takePorts(): { readonly first: number } & Disposable {
@@ -20,9 +20,10 @@ Deno.test("Worker.start names the whole range if all of its ports are in use", a
   await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
   using taken = takePorts();
   const { first } = taken;
-  await assertRejects(
+  const error = await assertRejects(
     () => Worker.start(scheduler.address, { host: "127.0.0.1", port: [first, first + 1] }),
     Deno.errors.AddrInUse,
     `Cannot listen on "tcp://127.0.0.1:${first}", nor on the next ports up to ${first + 1}`,
   );
+  assertEquals(error instanceof DistributedError && error.code, "EADDRINUSE");
 });
