@@ -98,11 +98,12 @@ function forJson(value: unknown, seen: Set<unknown>): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (seen.has(value)) return "(as before)";
   seen.add(value);
-  if (value instanceof RegExp || value instanceof Error) return String(value).slice(0, ARGUMENTS_MAX);
+  if (value instanceof RegExp) return String(value).slice(0, ARGUMENTS_MAX);
+  if (value instanceof Error) return { name: value.name, message: value.message }; // they need not be texts
   if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) {
     return `(${typenameOf(value)} of ${value.byteLength} bytes)`;
   }
   if (value instanceof Map || value instanceof Set) return { [typenameOf(value)]: [...value] };
   // A sparse array can be long, and yet have few bytes.
-  return Array.isArray(value) ? Object.values(value) : value;
+  return Array.isArray(value) && Object.keys(value).length !== value.length ? { ...value } : value;
 }

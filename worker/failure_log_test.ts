@@ -39,7 +39,8 @@ Deno.test("logFailure shows arguments that JSON has no form for", () => {
     [[NaN, undefined, 5n, /a/], '["NaN","undefined","5n","/a/"]'],
     [[new Map([["day", new Date(0)]])], '[{"Map":[["day","1970-01-01T00:00:00.000Z"]]}]'],
     [["name", new Uint8Array(200_000)], '["name","(Uint8Array of 200000 bytes)"]'],
-    [[circle, sparse], '[["(as before)"],[1]]'],
+    [[circle, sparse], '[["(as before)"],{"4000000000":1}]'],
+    [[Object.assign(new Error(), { message: circle })], '[{"name":"Error","message":["(as before)"]}]'],
     [["x".repeat(200_000)], "(200006 bytes)"],
   ];
   for (const [args, text] of cases) assertStringIncludes(logOf(serializeValue(args)), `Arguments: ${text}\n`);

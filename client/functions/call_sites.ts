@@ -14,7 +14,8 @@ import { isAbsolute } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { type RawFrame, type Stack, withRawStacks } from "../../internal/raw_stacks.ts";
 import { runtime } from "../../internal/runtime.ts";
-import { localTexts, resolveHere } from "./module_graph.ts";
+import { resolveHere } from "./import_map.ts";
+import { localTexts } from "./module_graph.ts";
 
 /** Number of functions that are remembered. */
 const SITES_MAX = 10_000;

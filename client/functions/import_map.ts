@@ -31,15 +31,19 @@ interface Scope {
 const COMMENT = /("(?:[^"\\]|\\.)*")|\/\/.*|\/\*[^]*?\*\//g;
 const LAST_COMMA = /("(?:[^"\\]|\\.)*")|,(?=\s*[\]}])/g;
 
-/**
- * Reads the scopes of this program.
- *
- * @param module URL of a module. Its `deno.json` counts if the program has none.
- */
-export function readScopes(module: string): ScopedNames {
+/** JSR looks for calls of `import.meta.resolve` with a name that it knows, and warns of others. */
+const here = import.meta;
+
+/** Resolves a name by the import map of this program; throws if it is not there. */
+export function resolveHere(name: string): string {
+  return here.resolve(name);
+}
+
+/** Reads the scopes of this program. */
+export function readScopes(): ScopedNames {
   const program = pathToFileURL(process.argv[1] ?? "program").href;
-  const root = runtime.name === "Deno" ? rootOf(program) ?? rootOf(module) : undefined;
-  if (root === undefined) return () => undefined;
+  const root = runtime.name === "Deno" ? rootOf(program) : undefined;
+  if (root === undefined || !isInUse(root)) return () => undefined;
   const shared = scopesOf(root);
   const byFolder = new Map<string, readonly Scope[]>();
   return (name, importer) => {
@@ -50,11 +54,37 @@ export function readScopes(module: string): ScopedNames {
       scopes = [...members.map(scopeOfMember), ...shared].sort((a, b) => b.prefix.length - a.prefix.length);
       byFolder.set(folder, scopes);
     }
-    return scopes
+    const target = scopes
       .filter(({ prefix }) => prefix.endsWith("/") ? importer.startsWith(prefix) : importer === prefix)
       .map((scope) => lookUp(absolute(name, importer), scope))
-      .find((target) => target !== undefined);
+      .find((found) => found !== undefined);
+    // A package of JSR may be a member of the workspace.
+    const member = target?.startsWith("jsr:") === true ? resolvedHere(target) : undefined;
+    return member?.startsWith("file:") === true ? member : target;
   };
+}
+
+/** Returns what the import map of this program puts in the place of a URL, if anything. */
+export function remapped(url: string): string | undefined {
+  const target = runtime.name === "Deno" && /^(?:file|https?):/.test(url) ? resolvedHere(url) : undefined;
+  return target === URL.parse(url)?.href ? undefined : target;
+}
+
+function resolvedHere(name: string): string | undefined {
+  try {
+    return resolveHere(name);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether the program has the local names of this configuration. A flag may have named another one. */
+function isInUse(config: Config): boolean {
+  const { url, fields: { imports } } = mapOf(config);
+  return Object.entries(isRecord(imports) ? imports : {}).every(([name, written]) => {
+    const target = absolute(String(written), url);
+    return name.endsWith("/") || !target.startsWith("file:") || resolvedHere(absolute(name, url)) === target;
+  });
 }
 
 /** Returns the configuration of a module; of a member of a workspace, that of the workspace. */
@@ -84,8 +114,9 @@ function readConfig(url: string): Config | undefined {
   }
 }
 
-function membersOf({ fields: { workspace } }: Config): unknown {
-  return isRecord(workspace) ? workspace["members"] : workspace;
+function membersOf({ url, fields: { workspace } }: Config): unknown {
+  const ofNpm = readConfig(new URL("package.json", url).href)?.fields["workspaces"];
+  return [isRecord(workspace) ? workspace["members"] : workspace, ofNpm].filter(Array.isArray).flat();
 }
 
 /** Whether `config` is of a member of the workspace, or of a linked package. Deno ignores all others. */

@@ -16,7 +16,7 @@ import { isRequiredPath } from "../../internal/required_path.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../internal/syntax/node.ts";
 import { adviceFor, exactPackage } from "./exact_packages.ts";
-import { absolute, readScopes } from "./import_map.ts";
+import { absolute, readScopes, remapped, resolveHere } from "./import_map.ts";
 import { readBytes, readText, textFrom, type Unread } from "./local_text.ts";
 import { guessRequired, requiredIn } from "./required_names.ts";
 import { isFromWeb, type WebPins, webPins } from "./web_modules.ts";
@@ -68,14 +68,6 @@ interface File {
 
 const ABSENT: File = { text: "", content: "", imported: new Set(), needs: "" };
 
-/** JSR looks for calls of `import.meta.resolve` with a name that it knows, and warns of others. */
-const here = import.meta;
-
-/** Resolves a name by the import map of this program; throws if it is not there. */
-export function resolveHere(name: string): string {
-  return here.resolve(name);
-}
-
 /**
  * Reads the module at `url` and the local modules that it imports. Returns undefined if the module is neither
  * from the Web nor a file, or can't be read here: then workers import whatever they find.
@@ -94,7 +86,7 @@ export function readModuleGraph(
   const files = new Map<string, File>();
   const imports: Record<string, string> = {};
   const scopes: Record<string, Record<string, string>> = {};
-  const scoped = readScopes(url);
+  const scoped = readScopes();
   const fromWeb = new Map<string, string>();
   const stack = [url];
   for (let at = stack.pop(); at !== undefined && files.size < FILES_MAX; at = stack.pop()) {
@@ -312,17 +304,6 @@ function resolveFrom(
         `unless that of the workers does. Import "npm:${name}" or a URL, or add it to "imports" in deno.json`,
     );
     return undefined;
-  }
-}
-
-/** Returns what the import map of this program puts in the place of a URL, if anything. */
-function remapped(url: string): string | undefined {
-  if (runtime.name !== "Deno" || !/^(?:file|https?):/.test(url)) return undefined;
-  try {
-    const target = resolveHere(url);
-    return target === new URL(url).href ? undefined : target;
-  } catch {
-    return undefined; // a mistake, which the worker will report
   }
 }
 

@@ -111,9 +111,16 @@ export class Admission {
   refused(host: string, now: number, costMs: number = REFUSAL_MS): void {
     const entry = this.#entry(host, now);
     const refusals = Math.max(costMs / REFUSAL_MS, 1);
-    const [cost, debts] = entry.isKnown ? [REFUSAL_COST_KNOWN, this.#burst / 2] : [REFUSAL_COST, this.#burst];
-    entry.tokens = Math.max(entry.tokens - cost * refusals, -debts);
-    if (!entry.isKnown) this.#strangers = Math.max(this.#strangersLeft(now) - refusals, -STRANGERS_BURST);
+    const before = entry.tokens;
+    if (entry.isKnown) {
+      entry.tokens = Math.max(before - REFUSAL_COST_KNOWN * refusals, -this.#burst / 2);
+      return;
+    }
+    // It may have many links that were admitted before. The more these cost, the more it can owe.
+    entry.tokens = Math.max(before - REFUSAL_COST * refusals, Math.min(before, -this.#burst * refusals));
+    // One host alone must not use up what all strangers may cause.
+    const paid = Math.max(0, before - Math.max(entry.tokens, -this.#burst));
+    this.#strangers = this.#strangersLeft(now) - paid / REFUSAL_COST;
   }
 
   #strangersLeft(now: number): number {

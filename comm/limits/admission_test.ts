@@ -153,3 +153,22 @@ Deno.test("Admission forgets hosts rather than growing for ever", () => {
   }
   assertEquals(admission.admit("first", 0), true);
 });
+
+Deno.test("Admission: one host that opens many links, and then is refused on all, keeps no other out", () => {
+  const admission = new Admission({ acceptsPerSecond: 500, handshakesPerHost: 256 });
+  const costMs = 27;
+  let [now, taken] = [0, 0];
+  while (now < 600_000) {
+    let open = 0;
+    while (admission.admit("a", now)) open++;
+    for (; open > 0; open--) {
+      admission.settled("a");
+      admission.refused("a", now += costMs, costMs);
+      taken += costMs;
+      assertEquals(admission.admit("honest", now), true, `at ${now} ms`);
+      admission.settled("honest");
+    }
+    now += 100;
+  }
+  assertEquals(taken < now / 10, true, `${taken} of ${now} ms`);
+});

@@ -20,6 +20,8 @@ const MODULES: Readonly<Record<string, readonly [name: string, said: string]>> =
   "packages/a/own.ts": ["flavour", "member"],
   "packages/a/alone.ts": ["only-member", "member"],
   "packages/a/outer.ts": ["only-top", "top"],
+  "packages/a/sibling.ts": ["sibling", "sibling"],
+  "of_npm/own.ts": ["flavour", "member"],
   "member.ts": ["@maps/a", "member"],
   "no_member/own.ts": ["flavour", "top"],
 };
@@ -36,16 +38,26 @@ function filesOf(program: string): Record<string, string> {
     "./stub.ts": "./lib/real.ts",
     "https://nowhere.invalid/lib.ts": "./lib/real.ts",
   };
-  const member = { "flavour": "../../lib/member.ts", "only-member": "../../lib/member.ts" };
+  const member = {
+    "flavour": "../../lib/member.ts",
+    "only-member": "../../lib/member.ts",
+    "sibling": "jsr:@maps/b@^1",
+  };
   return {
     "deno.jsonc": `{ // with "comments", and last commas
-      "workspace": ["./packages/*"], "links": ${JSON.stringify(links)}, "imports": ${JSON.stringify(imports)},
+      "workspace": ["./packages/*"], "nodeModulesDir": "none",
+      "links": ${JSON.stringify(links)}, "imports": ${JSON.stringify(imports)},
       "scopes": { /* the longest counts */
         "./old/": { "flavour": "./lib/scoped.ts", "lib/": "./lib/", "./lib/top.ts": "./lib/deep.ts", },
         "./old/deep/": { "flavour": "./lib/deep.ts" },
       },
     }`,
     "packages/a/deno.json": JSON.stringify({ name: "@maps/a", exports: "./own.ts", imports: member }),
+    "packages/b/deno.json": JSON.stringify({ name: "@maps/b", version: "1.0.0", exports: "./mod.ts" }),
+    "packages/b/mod.ts": says("sibling"),
+    "package.json": JSON.stringify({ workspaces: ["of_npm"] }),
+    "of_npm/package.json": "{}",
+    "of_npm/deno.json": JSON.stringify({ imports: { flavour: "../lib/member.ts" } }),
     "no_member/deno.json": JSON.stringify({ imports: { flavour: "../lib/member.ts" } }),
     "stub.ts": says("stub"),
     ...Object.fromEntries(

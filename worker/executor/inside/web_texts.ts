@@ -98,7 +98,8 @@ export async function prepareWebModules(pins: WebPins): Promise<void> {
       tried.add(url);
       texts.delete(url);
     }
-    await Promise.allSettled(fresh.map(fetchModule));
+    // One after the other: the first loads most of them.
+    for (const url of fresh) if (!loaded.has(url)) await fetchModule(url).catch(() => {});
   }
 }
 
