@@ -52,8 +52,8 @@ const THREAD_BYTES = 64 * 1024;
 const PIECES_AT_ONCE = 4;
 
 /**
- * Token of a large scattered value: a hash of the hashes of its pieces. Those are of SHA-512, which is fast
- * on all processors. SHA-256 is faster where they have instructions for it, and much slower elsewhere.
+ * Token of a large scattered value: a hash of the hashes of its pieces. Most processors have instructions
+ * for SHA-256, which make it three times as fast as SHA-512.
  *
  * @param inThreads Whether other threads do the work, while the program goes on. The token is the same.
  */
@@ -64,8 +64,8 @@ export async function largeValueToken(
 ): Promise<string> {
   const digest = async (piece: Uint8Array) =>
     inThreads && piece.length >= THREAD_BYTES
-      ? new Uint8Array(await crypto.subtle.digest("SHA-512", piece as Uint8Array<ArrayBuffer>))
-      : createHash("sha512").update(piece).digest();
+      ? new Uint8Array(await crypto.subtle.digest("SHA-256", piece as Uint8Array<ArrayBuffer>))
+      : createHash("sha256").update(piece).digest();
   const pieces: Uint8Array[] = [];
   for (const frame of value.frames) {
     for (let at = 0; at < frame.length; at += PIECE_BYTES) pieces.push(frame.subarray(at, at + PIECE_BYTES));
