@@ -45,23 +45,32 @@ export function readScopes(): ScopedNames {
   const root = runtime.name === "Deno" ? rootOf(program) : undefined;
   if (root === undefined || !isInUse(root)) return () => undefined;
   const shared = scopesOf(root);
+  const general = scopeOfImports(root);
   const byFolder = new Map<string, readonly Scope[]>();
   return (name, importer) => {
     const folder = new URL(".", importer).href;
     let scopes = byFolder.get(folder);
     if (scopes === undefined) {
       const members = configsAbove(folder).filter((config) => isPartOf(root, config));
-      scopes = [...members.map(scopeOfMember), ...shared].sort((a, b) => b.prefix.length - a.prefix.length);
+      scopes = [...members.map(scopeOfImports), ...shared].sort((a, b) => b.prefix.length - a.prefix.length);
       byFolder.set(folder, scopes);
     }
     const target = scopes
       .filter(({ prefix }) => prefix.endsWith("/") ? importer.startsWith(prefix) : importer === prefix)
       .map((scope) => lookUp(absolute(name, importer), scope))
       .find((found) => found !== undefined);
+    if (target === undefined) return cachedPackage(name, general);
     // A package of JSR may be a member of the workspace.
-    const member = target?.startsWith("jsr:") === true ? resolvedHere(target) : undefined;
+    const member = target.startsWith("jsr:") ? resolvedHere(target) : undefined;
     return member?.startsWith("file:") === true ? member : target;
   };
+}
+
+/** Returns the package of npm that `name` means, if Deno says a file in its cache: other machines lack it. */
+function cachedPackage(name: string, scope: Scope): string | undefined {
+  const target = lookUp(name, scope);
+  const found = target?.startsWith("npm:") === true ? resolvedHere(name) ?? "" : "";
+  return found.startsWith("file:") && !found.includes("/node_modules/") ? target : undefined;
 }
 
 /** Returns what the import map of this program puts in the place of a URL, if anything. */
@@ -149,7 +158,7 @@ function scopesOf(config: Config): Scope[] {
     .map(([prefix, names]) => ({ prefix: URL.parse(prefix, base)?.href ?? prefix, names, base }));
 }
 
-function scopeOfMember(config: Config): Scope {
+function scopeOfImports(config: Config): Scope {
   const { url: base, fields } = mapOf(config);
   return { prefix: new URL(".", config.url).href, names: fields["imports"], base };
 }

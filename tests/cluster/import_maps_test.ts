@@ -1,7 +1,8 @@
 /** A worker that has no import map runs what the program's own import of a module gives. */
 
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { dirname } from "node:path";
+import { readModuleGraph } from "../../client/functions/module_graph.ts";
 import { Scheduler, Worker } from "../../mod.ts";
 import { runToEnd } from "../../testing/processes.ts";
 
@@ -95,4 +96,14 @@ for (const path of ${JSON.stringify(Object.keys(MODULES))}) {
       Object.entries(MODULES).map(([path, [, said]]) => `${path} ${said} ${said}`),
     );
   }
+});
+
+Deno.test("remoteModule: a name for a package of npm is sent as that, and not as its place in the cache", async () => {
+  const folder = await Deno.makeTempDir({ prefix: "import-maps-" });
+  await using _folder = { [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
+  await Deno.writeTextFile(`${folder}/tasks.js`, 'export { parse } from "acorn";');
+  const url = `file://${folder}/tasks.js`;
+  const { imports, scopes, files = {} } = readModuleGraph(url) ?? {};
+  assertEquals(Object.keys(files), [url]);
+  assertMatch({ ...imports, ...scopes?.[url] }["acorn"] ?? "", /^npm:acorn@\d+\.\d+\.\d+$/);
 });
