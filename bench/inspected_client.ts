@@ -7,7 +7,7 @@
  * @module
  */
 
-import { Client, type Future, TaskError } from "../mod.ts";
+import { Client, delayed, type Future, TaskError } from "../mod.ts";
 
 const [address = "", ca = "", cert = "", key = ""] = Deno.args;
 const security = { tlsCaFile: ca, tlsClientCert: cert, tlsClientKey: key };
@@ -41,6 +41,17 @@ async function mapGather(count: number): Promise<number> {
   check(values.every((value, i) => value === (inputs[i] ?? NaN) + 1));
   release(futures);
   return ms;
+}
+
+const increment = delayed((x: number) => x + 1, { pure: false });
+const countOf = delayed((values: readonly number[]) => values.length, { pure: false });
+
+/** Runs independent tasks, and one that takes all their results. Returns milliseconds. */
+async function merge(count: number): Promise<number> {
+  const start = performance.now();
+  using future = client.compute(countOf(distinct(count).map((x) => increment(x))));
+  check(await future.result() === count);
+  return performance.now() - start;
 }
 
 /** Runs tasks one after the other. Returns milliseconds. */
@@ -134,6 +145,6 @@ function drop(): void {
 }
 
 Object.assign(globalThis, {
-  bench: { mapGather, latency, newFunction, rpc, bulk, scatter, mixed, hold, drop },
+  bench: { merge, mapGather, latency, newFunction, rpc, bulk, scatter, mixed, hold, drop },
 });
 Deno.stdout.writeSync(new TextEncoder().encode("Ready\n"));
