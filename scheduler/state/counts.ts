@@ -49,7 +49,8 @@ export class Counts<Kind> implements Iterable<readonly [kind: Kind, count: numbe
     this.ofFirst = left;
     if (left > 0) return;
     this.first = undefined;
-    for (const [next, count] of this.others ?? []) {
+    if (this.others === null) return;
+    for (const [next, count] of this.others) {
       this.first = next;
       this.ofFirst = count;
       return this.#drop(next);

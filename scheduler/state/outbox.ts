@@ -53,7 +53,7 @@ export class OutboxBuilder {
   /** Tells a worker to free a key. Consecutive keys of one stimulus share a message. */
   freeKey(ws: WorkerState, key: Key, stimulusId: string): void { // hot: per task
     ws.frees++;
-    const last = ws.outbox[ws.outbox.length - 1];
+    const last = ws.outbox.at(-1);
     if (last !== undefined && last.op === "free-keys" && last.stimulus_id === stimulusId) {
       (last as FreeKeys & { readonly keys: Key[] }).keys.push(key);
     } else {
@@ -66,7 +66,7 @@ export class OutboxBuilder {
    */
   cancelKey(cs: ClientState, key: Key, reason: string): void {
     this.confirm(cs);
-    const last = cs.outbox[cs.outbox.length - 1];
+    const last = cs.outbox.at(-1);
     if (last !== undefined && last.op === "cancelled-keys" && last.reason === reason) {
       (last as CancelledKeys & { readonly keys: Key[] }).keys.push(key);
     } else {

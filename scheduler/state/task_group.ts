@@ -106,7 +106,7 @@ export class TaskGroup {
   reset(): void {
     assert(this.taskCount === 0, () => `Group ${this.name} begins anew, and has ${this.taskCount} tasks`);
     assert(this.waitedFor === 0, "A group without tasks is waited for");
-    this.counts.fill(0);
+    this.counts[State.FORGOTTEN] = 0; // all tasks are there
     this.size = 0;
     this.heldBytes = 0;
     this.dependencies = NO_GROUPS;

@@ -41,7 +41,7 @@ export abstract class Line implements Iterable<TaskState> {
 
   /** The task that came last; undefined if there is none. */
   get last(): TaskState | undefined { // hot: per task
-    return this.#places[this.#places.length - 1];
+    return this.#places.at(-1);
   }
 
   /** Whether a task is here. */
