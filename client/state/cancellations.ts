@@ -40,6 +40,7 @@ export class Cancellations {
   doubt(want: Want, inputs: readonly Want[]): void {
     assert(this.last > 0, "A task may take something cancelled, and nothing was");
     for (const input of inputs) {
+      assert(input !== want, "A task takes its own result");
       const doubt = { number: this.last, want, input };
       const others = this.#doubts.get(input.key);
       if (others === undefined) this.#doubts.set(input.key, [doubt]);

@@ -360,6 +360,7 @@ export class ClientState {
 
   /** Cancels a want, and not the others of its key. */
   #cancelAlone(want: Want, reason: string | undefined): void {
+    assert(this.#keys.get(want.key) !== want.record, "A want is cancelled alone, and was not given up");
     const hadEnded = want.ended;
     if (want.status === "finished") (this.#changed ??= []).push(want);
     want.record = new KeyRecord(want.key, want.since);
@@ -407,6 +408,7 @@ export class ClientState {
   #lack(ref: WantRef): void {
     const want = this.#current(ref);
     if (want?.status !== "finished") return; // a newer report has arrived, or will
+    assert(this.#keys.get(want.key) === want.record, "A want has another record than its key");
     this.#changing(want.record)?.lose();
     this.#outbox.push({ op: "report-key", key: want.key });
   }
@@ -443,6 +445,7 @@ export class ClientState {
    */
   #resume(heard: number): void {
     assert(this.#isCutOff, "A link is there again that did not break");
+    assert(this.#unnamed === undefined, "Keys are still to be named on a link that broke");
     this.#isCutOff = false;
     this.#nextHeartbeat = this.#now + this.#heartbeat;
     if (!this.#mayResume) return;
@@ -528,6 +531,7 @@ export class ClientState {
     const [first] = wants;
     assert(first !== undefined, "A key begins anew, and nobody wants it");
     assert(last >= first.since, "A key was asked for last before it was asked for first");
+    assert(!this.#keys.has(first.key), "A key begins anew, and its old record is kept");
     const record = new KeyRecord(first.key, first.since);
     record.last = last;
     record.wants = wants;

@@ -36,6 +36,7 @@ export function clientAway(m: SchedulerMachine, { client }: ClientAway): Afterwa
 function makeRoom(m: SchedulerMachine, host: string): void {
   const ofHost = [...m.away].filter(({ session }) => session?.host === host);
   for (const cs of ofHost.slice(0, Math.max(ofHost.length - m.awayPerHost, 0))) {
+    assert(cs.awayUntil !== null, "A client is among those that are away, and its link is up");
     cs.awayUntil = m.now; // those that went first
   }
 }
@@ -51,6 +52,7 @@ export function resumeClient(m: SchedulerMachine, { ask, client, proof, owner }:
     const refusal = `Cannot take up client "${client}": it is not known, or was given up meanwhile`;
     return m.answer(ask, { op: "resume-client", heard: 0, refusal });
   }
+  assert(m.away.has(cs) === (cs.awayUntil !== null), "A client is back that was both away and there");
   cs.awayUntil = null;
   cs.lastSeen = m.now;
   cs.returns++;
@@ -65,6 +67,7 @@ export function resumeClient(m: SchedulerMachine, { ask, client, proof, owner }:
 
 /** Names all that a client wants, by how far it is: reports on the old link may have been lost. */
 function tellWants(m: SchedulerMachine, cs: ClientState): void {
+  assert(cs.awayUntil === null, "A client is told what it wants while it is away");
   const byStatus = Map.groupBy(cs.wantsWhat, statusOf);
   for (const [status, tasks] of byStatus) {
     for (let i = 0; i < tasks.length; i += KEYS_AT_ONCE) {
@@ -100,6 +103,7 @@ export function clientsGone(m: SchedulerMachine, now: number): readonly ClientSt
  * deadline stays in the past until then, so others have their turn in between.
  */
 export function letGo(m: SchedulerMachine, cs: ClientState, now: number): Afterwards {
+  assert(cs.awayUntil !== null, "A client is given up whose link is up");
   m.begin(`client-gone-${now}`, now);
   cs.session = null; // too late to come back
   const keys: Key[] = [];

@@ -33,6 +33,8 @@ export function registerClient(m: SchedulerMachine, { ask, client, session }: Ad
 export function removeClient(m: SchedulerMachine, id: ClientId): Afterwards {
   const cs = m.clients.get(id);
   if (cs === undefined) return;
+  assert(!cs.hasLeft, "A client has left, and is still registered");
+  assert(m.away.has(cs) === (cs.awayUntil !== null), "A client leaves that is both away and there");
   m.clients.delete(id);
   if (m.away.delete(cs)) m.awayAt = null;
   m.stranded.graphs.delete(cs);

@@ -89,6 +89,7 @@ function keep(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[
  * the task's result.
  */
 function keepNot(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[]): void {
+  assert(ts.whoHas.size === 0, "A task is not done, and a worker has its result");
   if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);
   for (const ws of workers) {
     if (ts.processingOn === ws) continue;

@@ -41,6 +41,10 @@ export function findDetour(m: SchedulerMachine, ts: TaskState): Detour | null {
   if (others.some(hasFreeThread) || (others.length > 0 && !isOtherFree)) return { workers: new Set(others) };
   if (able.length > 0 && !isOtherFree) return { workers: new Set(able) };
   const again = inputsToComputeAgain(m, ts, allowed);
+  assert(
+    again === null || again.length > 0,
+    "A task is to wait for inputs to be computed again, and none is",
+  );
   if (again !== null && !again.some(isInUse)) return { again };
   if (able.length > 0) return { workers: new Set(others.length > 0 ? others : able) };
   return again === null ? { worker: first, error: errorOf(m, ts, first) } : { again };
@@ -112,6 +116,7 @@ function hasFreeThread({ busy, nthreads }: WorkerState): boolean {
  * Returns the workers that may run a task now; if possible, none that could not give its result to others.
  */
 function makersOf(m: SchedulerMachine, ts: TaskState): WorkerState[] {
+  assert(!ts.isData, "Workers are looked for that could compute a value");
   const allowed = [...possibleWorkers(m, ts) ?? poolOf(ts).running];
   const others = allowed.filter(({ address }) => ts.shunned?.has(address) !== true);
   return others.length > 0 ? others : allowed;

@@ -83,6 +83,7 @@ export function promoteFollower(m: SchedulerMachine, ts: TaskState): boolean { /
 export function takeBack(m: SchedulerMachine, ts: TaskState): void {
   const ws = m.followers.get(ts);
   if (ws === undefined) return;
+  assert(ts.state === State.WAITING, "A task counts as sent ahead, and does not wait");
   takeBackFollowers(m, ts); // before it, so that none of them misses its input
   m.followers.delete(ts);
   if (!ws.hasLeft) m.outbox.freeKey(ws, ts.key, m.stimulusId);

@@ -34,6 +34,7 @@ export function addWorker(m: SchedulerMachine, { ask, worker }: AddWorker): void
   m.workers.set(ws.address, ws);
   ws.pool.add(ws);
   assert(ws.pool.nthreads >= ws.nthreads, "A worker joined a pool with fewer threads than it has");
+  assert(ws.pool.workers.length <= m.workers.size, "A pool has more workers than are registered");
   m.workersByName.add(ws);
   m.hasReplicaNews = true;
   m.tell({ event: "worker-added", worker: ws.address, name: ws.name });
@@ -79,6 +80,7 @@ export function removeWorker(
   ws: WorkerState,
   options: Pick<RemoveWorker, "expected" | "close">,
 ): Afterwards {
+  assert(m.workers.get(ws.address) === ws, "A worker is removed that is not the one at its address");
   const { stimulusId } = m;
   const { expected = false } = options;
   const givenUp: { key: Key; deaths: number }[] = [];
@@ -106,6 +108,8 @@ export function removeWorker(
   m.tell({ event: "worker-removed", worker: ws.address, name: ws.name, expected, stimulusId, loss });
   return () => {
     assert(ws.processing.size === 0, "A worker left, and tasks are still with it");
+    assert(ws.longRunning.size === 0, "A worker left, and still runs tasks beside its threads");
+    assert(ws.recalled.size === 0, "A worker left, and is still to give tasks back");
     assert(ws.hasWhat.size === 0, "A worker left, and still has results");
     assert(ws.networkBytes === 0, "A worker left, and still fetches results");
     sortLosses(unique, loss); // not before the transitions have shown what can be computed again

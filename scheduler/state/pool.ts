@@ -61,6 +61,7 @@ export class Pool {
 
   /** A worker has another number of threads now. */
   setThreads(ws: WorkerState, nthreads: number): void {
+    assert(!ws.hasLeft, "The threads of a worker are counted after it has left");
     assert(nthreads >= 0, () => `Worker ${ws.address} has fewer threads than none`);
     this.nthreads += nthreads - ws.nthreads;
     assert(this.nthreads >= nthreads, "A pool has fewer threads than one of its workers");
@@ -72,6 +73,7 @@ export class Pool {
     assert(!this.running.has(ws), () => `Worker ${ws.address} leaves its pool, and takes tasks`);
     this.nthreads -= ws.nthreads;
     this.workers = this.workers.filter((other) => other !== ws);
+    assert(this.running.size <= this.workers.length, "More workers take tasks than a pool has");
     assert(this.workers.length > 0 || this.nthreads === 0, "A pool without workers has threads");
   }
 }

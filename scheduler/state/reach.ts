@@ -63,6 +63,7 @@ export class Reach {
   failure(reader: Reader, holder: WorkerState): string | undefined {
     const failures = this.#failures.get(holder);
     if (failures === undefined || reader === holder) return undefined;
+    assert(failures.size > 0, "A worker is doubted, and nobody fails to reach it");
     const own = failures.get(reader);
     if (own !== undefined) return own.reason;
     const blamed = this.#count(holder);
@@ -118,6 +119,7 @@ export class Reach {
         else this.#end = Math.min(this.#end, until);
       }
     }
+    assert(this.#end > now, "A failure counts after its end");
   }
 
   #remove(holder: WorkerState, reader: Reader): void {
@@ -131,6 +133,7 @@ export class Reach {
  * number of them; but if the holder has that certificate too, nobody can tell them apart.
  */
 function speakerOf(reader: Reader, holder: WorkerState): Reader | string {
+  assert(reader !== holder, "A worker blames itself");
   const owner = reader?.info.owner ?? null;
   return owner === null || owner === holder.info.owner ? reader : owner;
 }

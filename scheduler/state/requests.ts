@@ -149,7 +149,7 @@ export class OpenRequests {
       if (now >= deadline) due.push([ask, giveUp]);
       else this.#next = Math.min(this.#next, deadline);
     }
-    for (const [ask] of due) this.#open.delete(ask);
+    for (const [ask] of due) assert(this.#open.delete(ask), "A request is given up that does not wait");
     return due;
   }
 

@@ -49,6 +49,7 @@ export function retire(m: SchedulerMachine, { ask, options, stimulusId }: Retire
 
 /** Lets a worker take no more tasks, and others copy its results. */
 export function emptyWorker(m: SchedulerMachine, ws: WorkerState, stimulusId: string): void {
+  assert(m.workers.get(ws.address) === ws, "A worker is to be emptied that is not registered");
   if (m.retirements.has(ws)) return;
   m.retirements.set(ws, {
     worker: ws,
@@ -60,6 +61,7 @@ export function emptyWorker(m: SchedulerMachine, ws: WorkerState, stimulusId: st
     renewAt: 0,
   });
   changeStatus(m, ws, "closing_gracefully");
+  assert(!ws.pool.running.has(ws), "A worker is to be emptied, and goes on taking tasks");
   tellStatus(m, ws, "closing_gracefully", stimulusId);
 }
 
@@ -99,6 +101,8 @@ export function* emptiedWorkers(m: SchedulerMachine, now: number): IterableItera
 function look(m: SchedulerMachine, retirement: Retirement, now: number): number | null {
   const { worker, asked, stimulusId } = retirement;
   assert(!worker.hasLeft, () => `Worker ${worker.address} has left, and is to be emptied`);
+  assert(m.retirements.get(worker) === retirement, "A worker is emptied after its retirement has ended");
+  assert(!worker.pool.running.has(worker), "A worker takes tasks again while it is being emptied");
   const isRenewal = now >= retirement.renewAt;
   m.reach.isWhole(now); // forgets what has ended
   const planned = new Map<WorkerState, number>();
@@ -107,6 +111,7 @@ function look(m: SchedulerMachine, retirement: Retirement, now: number): number 
   let unsafe = 0;
   let stuck = 0;
   for (const ts of worker.hasWhat) {
+    assert(ts.whoHas.has(worker), "A worker is to hand over a copy that the task does not know of");
     if (isActorOf(ts, worker)) {
       unsafe++;
       stuck++;
@@ -124,6 +129,7 @@ function look(m: SchedulerMachine, retirement: Retirement, now: number): number 
       stuck++;
       continue;
     }
+    assert(!ts.whoHas.has(receiver), "A worker is asked to take a result that it has");
     asked.set(ts, receiver);
     if (isAsked && !isRenewal) continue;
     if (!isAsked) planned.set(receiver, (planned.get(receiver) ?? 0) + ts.size);
@@ -207,6 +213,7 @@ export function askFor(
   const whoHas: Record<string, readonly Address[]> = Object.create(null);
   const nbytes: Record<string, number> = Object.create(null);
   for (const ts of tasks) {
+    assert(ts.whoHas.size > 0, "A worker is asked to copy a result that nobody has");
     whoHas[ts.key] = holders(ts);
     nbytes[ts.key] = ts.nbytes;
   }

@@ -51,6 +51,7 @@ export class Pauses {
     const pause = { ts, at, heapIndex: -1 };
     this.#byTask.set(ts, pause);
     this.#byTime.push(pause);
+    assert(this.#byTime.size === this.#byTask.size, "Other tasks wait to run again than have a time for it");
     this.#findDeadline();
   }
 
@@ -59,7 +60,7 @@ export class Pauses {
     const pause = this.#byTask.get(ts);
     if (pause === undefined) return;
     this.#byTask.delete(ts);
-    this.#byTime.remove(pause);
+    assert(this.#byTime.remove(pause), "A task waited to run again, and had no time for it");
     this.#findDeadline();
   }
 
@@ -88,6 +89,7 @@ export class Pauses {
  * @param text The error as workers write it: `RangeError("Invalid array length")`.
  */
 export function mayRetry(m: SchedulerMachine, ts: TaskState, text: unknown): boolean {
+  assert(ts.state === State.PROCESSING, "A task is to be tried again that did not run");
   if (ts.retries === 0) return false;
   const { retryPolicy: policy } = ts;
   if (policy !== null) {

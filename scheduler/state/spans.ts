@@ -48,6 +48,7 @@ export class Span implements SpanAnnotation {
   #actions = 0;
 
   constructor({ name, ids }: SpanAnnotation, enqueued: number) {
+    assert(ids.length > 0, "A span has no id");
     this.name = name;
     this.ids = ids;
     this.enqueued = enqueued;

@@ -90,6 +90,7 @@ function stealWithin(m: SchedulerMachine, pool: Pool): number {
     const keys = tasksToMove(m, victim, thieves, left);
     if (keys.length === 0) continue;
     left -= keys.length;
+    assert(left >= 0, "More tasks are recalled in one look than may be");
     if (pool.runtime === "deno") {
       m.outbox.tellWorker(worker, { op: "recall-tasks", keys, stimulus_id: m.stimulusId });
     } else {
@@ -106,6 +107,7 @@ function stealWithin(m: SchedulerMachine, pool: Pool): number {
 function foresee(m: SchedulerMachine, victim: Victim, thieves: Thieves): void {
   const { worker } = victim;
   for (const [ts, { to, look }] of worker.recalled) {
+    assert(ts.processingOn === worker, "A task has left its worker, and is still recalled from it");
     if (to === null || (worker.pool.runtime === "deno" && m.looks - look >= LOOKS_UNTIL_KEPT)) continue;
     victim.give(ts.group.prefix.duration + secondsToFetch(m, ts, worker));
     thieves.expect(to, ts);
@@ -123,6 +125,7 @@ class Victim {
   #waiting: number;
 
   constructor(m: SchedulerMachine, worker: WorkerState) {
+    assert(!worker.hasLeft, "Tasks are to be taken from a worker that has left");
     this.worker = worker;
     this.threads = threadsInUse(worker);
     this.#seconds = occupancy(m, worker);
@@ -170,6 +173,7 @@ function tasksToMove(m: SchedulerMachine, victim: Victim, thieves: Thieves, most
     }
     if (!m.reach.isWhole(m.now) && !canRunElsewhere(m, ts, worker)) continue;
     assert(ts.processingOn === worker, "A task is recalled from a worker that does not have it");
+    assert(!worker.recalled.has(ts), "A task is recalled twice");
     worker.addRecalled(ts, { to: thief.worker, look: m.looks });
     chosen.add(ts);
     m.moves.add(levelOf(m, ts), cost);

@@ -15,7 +15,7 @@ import type { ClientState } from "./client_state.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import type { Pool } from "./pool.ts";
 import type { GraphsWait } from "./stimulus.ts";
-import type { TaskState } from "./task_state.ts";
+import { State, type TaskState } from "./task_state.ts";
 
 /** Seconds after which a client is told. */
 const PATIENCE = 3;
@@ -110,6 +110,7 @@ function noticesOf(m: SchedulerMachine, tasks: Iterable<TaskState>): Map<ClientS
     else if (!notice.has(reason)) notice.set(reason, what);
   };
   for (const [cs, count] of m.stranded.graphs) {
+    assert(!cs.hasLeft, "Graphs wait of a client that has left");
     note(
       cs,
       missing("python"),
@@ -135,6 +136,10 @@ function whoWaits(ts: TaskState): Iterable<ClientState> {
 
 /** Says why no worker may run a task. */
 export function reasonOf(m: SchedulerMachine, ts: TaskState): string {
+  assert(
+    ts.state === State.NO_WORKER || ts.state === State.QUEUED,
+    "A task is said to lack a worker, and waits for none",
+  );
   const { pool, restrictions, resources, looseRestrictions } = ts;
   if (pool === null || pool.workers.length === 0) return missing(pool?.runtime);
   const only = restrictions === null || looseRestrictions ? [] : restrictions.slice(0, 5);

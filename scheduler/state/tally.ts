@@ -4,6 +4,7 @@
  * @module
  */
 
+import { assert } from "../../internal/assert.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import type { MoveTotals } from "./moving_costs.ts";
 import { State } from "./task_state.ts";
@@ -64,12 +65,14 @@ export function tallyOf(m: SchedulerMachine): SchedulerTally {
     idle += pool.idle.size;
     saturated += pool.saturated.size;
   }
+  assert(idle + saturated <= running, "More workers are idle or have more than their share than take tasks");
   let [held, heldBytes, unrunnable] = [0, 0, 0];
   for (const { status, hasWhat, nbytes } of m.workers.values()) {
     if (status === "paused") paused++;
     held += hasWhat.size;
     heldBytes += nbytes;
   }
+  assert(running + paused <= m.workers.size, "More workers run or pause than are registered");
   for (const pool of m.pools) unrunnable += pool.unrunnable.size;
   let [erred, processing, released, waiting, waitedFor] = [0, 0, 0, 0, 0];
   for (const group of m.groups.values()) {

@@ -88,6 +88,7 @@ export class TaskGroups {
   noteDeath({ name }: TaskGroup): void {
     const known = this.#deaths.has(name) || this.#deaths.size < REMEMBERED ? name : OTHERS;
     this.#deaths.set(known, (this.#deaths.get(known) ?? 0) + 1);
+    assert(this.#deaths.size <= REMEMBERED + 1, "Deaths are counted for more names than there is room for");
   }
 
   /** How long tasks took, also of groups that have none any more; several can have one name. */

@@ -31,6 +31,7 @@ export class Thief implements HeapItem {
   #fetches = NOTHING;
 
   constructor(m: SchedulerMachine, worker: WorkerState) {
+    assert(worker.pool.running.has(worker), "A worker is to take over tasks, and takes none");
     this.worker = worker;
     this.#busy = worker.busy;
     this.#seconds = occupancy(m, worker);
@@ -100,6 +101,7 @@ export class Thieves {
     this.#m = m;
     for (const ws of workers) {
       const thief = new Thief(m, ws);
+      assert(!this.#byWorker.has(ws), "A worker counts twice among those that could take over tasks");
       this.#byWorker.set(ws, thief);
       this.#byDelay.push(thief);
     }
@@ -117,6 +119,7 @@ export class Thieves {
 
   /** A task is to go to one of them. */
   give(thief: Thief, ts: TaskState): void {
+    assert(ts.pool === thief.worker.pool, "A task is to move to a worker that can't run it");
     assert(this.#byDelay.remove(thief), "A task is to go to a worker that is not there");
     thief.give(ts);
     this.#byDelay.push(thief);
@@ -199,6 +202,7 @@ function earliest(ts: TaskState, thieves: Iterable<Thief>): Thief | undefined {
  */
 export function decideOtherWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): WorkerState | null {
   assert(ts.pool === ws.pool, "A task is given back by a worker that could not run it");
+  assert(ts.processingOn === ws, "A task is given back by a worker that does not have it");
   const others = Array.from(othersFor(m, ts, ws), (other) => new Thief(m, other));
   return earliest(ts, others)?.worker ?? null;
 }

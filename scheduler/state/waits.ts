@@ -16,6 +16,7 @@ import type { WaitForWorkers, WaitUntilFreed } from "./stimulus.ts";
 export function waitForWorkers(m: SchedulerMachine, stimulus: WaitForWorkers, now: number): void {
   const { ask, count, among, timeout, runtime } = stimulus;
   assert(!m.waits.has(ask), () => `Two wait for workers under the number ${ask}`);
+  assert(!m.freeWaits.has(ask), "A wait for workers has the number of a wait for values to be freed");
   const deadline = timeout === null ? Infinity : now + timeout;
   const wait: Wait = { count, among: among === null ? null : new TextSet(among), runtime, deadline };
   if (!answered(m, ask, wait, now)) m.waits.set(ask, wait);
@@ -25,6 +26,7 @@ export function waitForWorkers(m: SchedulerMachine, stimulus: WaitForWorkers, no
 export function waitUntilFreed(m: SchedulerMachine, stimulus: WaitUntilFreed, now: number): void {
   const { ask, worker, keys } = stimulus;
   assert(!m.freeWaits.has(ask), () => `Two wait for values to be freed under the number ${ask}`);
+  assert(!m.waits.has(ask), "A wait for values to be freed has the number of a wait for workers");
   const wait: FreeWait = { worker, keys, deadline: now + FREED_SECONDS };
   if (!answeredFree(m, ask, wait, now)) m.freeWaits.set(ask, wait);
 }
@@ -75,6 +77,7 @@ function answeredFree(
 function runningAmong(m: SchedulerMachine, { among, runtime }: Wait): Address[] {
   const found: Address[] = [];
   for (const ws of among === null ? m.workers.values() : m.workersByName.among(among)) {
+    assert(!ws.hasLeft, "A worker is found after it has left");
     if (ws.pool.running.has(ws) && ws.pool.runtime === (runtime ?? ws.pool.runtime)) found.push(ws.address);
   }
   return found;

@@ -20,6 +20,7 @@ export class WorkerNames extends TextMap<string, Set<WorkerState>> {
   add(ws: WorkerState): void {
     for (const name of namesOf(ws)) {
       const named = super.get(name);
+      assert(named?.has(ws) !== true, "A worker is entered twice under one name");
       if (named === undefined) this.set(name, new Set([ws]));
       else named.add(ws);
     }

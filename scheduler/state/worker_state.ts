@@ -4,6 +4,7 @@
  * @module
  */
 
+import { assert } from "../../internal/assert.ts";
 import { TextMap } from "../../internal/text_map.ts";
 import { workerLabel } from "../../internal/worker_label.ts";
 import { hostOf } from "../../messages/address.ts";
@@ -186,12 +187,14 @@ export class WorkerState {
 
   /** A task left the thread pool. */
   addLongRunning(ts: TaskState): void {
+    assert(!this.longRunning.has(ts), "A task leaves the thread pool twice");
     if (this.longRunning === NO_TASKS) this.longRunning = new Set();
     this.longRunning.add(ts);
   }
 
   /** It was asked to give a task back. */
   addRecalled(ts: TaskState, move: Move): void {
+    assert(this.processing.has(ts), "A worker is asked for a task that it was not given");
     if (this.recalled === NO_MOVES) this.recalled = new Map();
     this.recalled.set(ts, move);
   }

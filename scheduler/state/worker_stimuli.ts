@@ -227,6 +227,7 @@ function reschedule(m: SchedulerMachine, ws: WorkerState, message: Reschedule): 
   const ts = m.tasks.get(message.key);
   if (ts !== undefined && m.followers.get(ts) === ws) return takeBack(m, ts);
   if (ts === undefined || ts.processingOn !== ws) return;
+  assert(ts.state === State.PROCESSING, "A worker gives back a task that it has, and that is not to run");
   const isRecalled = message.run_id !== undefined;
   if (isRecalled && message.run_id !== ts.runId) return;
   const other = isRecalled ? decideOtherWorker(m, ts, ws) : null;
@@ -265,6 +266,7 @@ function stealResponse(
 function longRunning(m: SchedulerMachine, ws: WorkerState, message: LongRunning): void {
   const ts = m.tasks.get(message.key);
   if (ts === undefined || ts.processingOn !== ws || ts.runId !== message.run_id) return;
+  assert(ts.state === State.PROCESSING, "A task leaves the thread pool of its worker, and is not to run");
   if (message.compute_duration !== null) ts.group.prefix.addDuration(message.compute_duration);
   addToLongRunning(m, ts, ws);
 }
@@ -333,6 +335,7 @@ function refreshWhoHas(
 
 /** A worker can't have a result: tasks that need it go elsewhere, and so does a copy that it was to take. */
 function moveDependents(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
+  assert(!ts.whoHas.has(ws), "A worker is cut off from a result that it has");
   for (const dts of ts.waiters) if (dts.processingOn === ws) m.recommendations.add(dts, State.RELEASED);
   m.outbox.freeKey(ws, ts.key, m.stimulusId);
   const isLeaving = [...ts.whoHas].every((holder) => m.retirements.has(holder));
@@ -354,6 +357,11 @@ function heardStatus(m: SchedulerMachine, ws: WorkerState, status: WorkerStatus)
 export function changeStatus(m: SchedulerMachine, ws: WorkerState, status: WorkerStatus): void {
   if (ws.status === status) return;
   assert(!ws.hasLeft, "A worker changes its status after it has left");
+  assert(
+    (ws.status === "running") === ws.pool.running.has(ws),
+    "A worker has another status than its pool knows",
+  );
+  assert(status !== "running" || !m.retirements.has(ws), "A worker resumes while it is being emptied");
   m.extensions.logEvent(m, [ws.address], {
     "action": "worker-status-change",
     "prev-status": ws.status,
