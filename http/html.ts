@@ -4,50 +4,19 @@
  * @module
  */
 
+import { type Content, Markup, markup } from "../internal/markup.ts";
 import type { Routes } from "./http_side.ts";
 
-/** Text that is HTML already. */
-export class Html {
-  /** The text. */
-  readonly text: string;
-
-  constructor(text: string) {
-    this.text = text;
-  }
-}
-
-/** What can stand in a page: texts, which are escaped, and HTML. */
-export type Content = Html | string | number | null | undefined | readonly Content[];
-
-const ENTITIES: Readonly<Record<string, string>> = {
-  "&": "&amp;",
-  "<": "&lt;",
-  ">": "&gt;",
-  '"': "&quot;",
-  "'": "&#39;",
-};
-
-/** Returns HTML. What is filled in is escaped, as peers choose much of it. */
-export function markup(parts: TemplateStringsArray, ...values: readonly Content[]): Html {
-  return new Html(parts.map((part, i) => part + (i < values.length ? textOf(values[i]) : "")).join(""));
-}
-
-function textOf(content: Content): string {
-  if (content instanceof Html) return content.text;
-  if (Array.isArray(content)) return content.map(textOf).join("");
-  return String(content ?? "").replace(/[&<>"']/g, (character) => ENTITIES[character] ?? "");
-}
-
 /** Returns a link; `parts` of the path are encoded. */
-export function link(text: Content, folder: string, name: string, end = ".html"): Html {
+export function link(text: Content, folder: string, name: string, end = ".html"): Markup {
   return markup`<a href="${folder}${encodeURIComponent(name)}${end}">${text}</a>`;
 }
 
 /** Returns a table; without rows, a word that says so. */
-export function table(head: readonly string[], rows: readonly (readonly Content[])[]): Html {
+export function table(head: readonly string[], rows: readonly (readonly Content[])[]): Markup {
   if (rows.length === 0) return markup`<p>There are none.</p>`;
   const line = (cells: readonly Content[], tag: string) =>
-    markup`<tr>${cells.map((cell) => [new Html(`<${tag}>`), cell])}</tr>\n`;
+    markup`<tr>${cells.map((cell) => [new Markup(`<${tag}>`), cell])}</tr>\n`;
   const body = rows.map((cells) => line(cells, "td"));
   return markup`<div><table><thead>${line(head, "th")}</thead><tbody>${body}</tbody></table></div>\n`;
 }

@@ -6,9 +6,10 @@
  */
 
 import { recentLines } from "../config/logging.ts";
-import { type Content, htmlPage, link, markup, STYLE_ROUTE, table } from "../http/html.ts";
+import { htmlPage, link, STYLE_ROUTE, table } from "../http/html.ts";
 import type { Route, RoutedRequest, Routes } from "../http/http_side.ts";
 import type { Clock } from "../internal/clock.ts";
+import { type Content, markup } from "../internal/markup.ts";
 import { bytesText } from "../internal/units.ts";
 import type { Address, Key } from "../messages/common.ts";
 import type { StoryRow } from "../messages/coordination.ts";

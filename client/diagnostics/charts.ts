@@ -4,11 +4,11 @@
  * @module
  */
 
+import { type Markup, printableMarkup as markup } from "../../internal/markup.ts";
 import { bytesText } from "../../internal/units.ts";
 import { keySplit } from "../../messages/key_split.ts";
 import { keyText } from "../../protocol/keys.ts";
 import type { TaskRun } from "../cluster_view.ts";
-import { type Markup, markup } from "./markup.ts";
 
 /** Width of all charts; a browser scales them. */
 const WIDTH = 1200;

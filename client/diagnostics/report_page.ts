@@ -4,6 +4,7 @@
  * @module
  */
 
+import { Markup, printableMarkup as markup } from "../../internal/markup.ts";
 import { sum } from "../../internal/sum.ts";
 import { bytesText } from "../../internal/units.ts";
 import { keySplit } from "../../messages/key_split.ts";
@@ -11,7 +12,6 @@ import { keyText } from "../../protocol/keys.ts";
 import type { SchedulerInfo, TaskRun } from "../cluster_view.ts";
 import * as charts from "./charts.ts";
 import { highest, secondsText, type Series } from "./charts.ts";
-import { Markup, markup } from "./markup.ts";
 import { STYLE } from "./report_style.ts";
 
 /** Rows of the longest tables. */
