@@ -21,7 +21,7 @@ import type { TlsInfo } from "../security/peer.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { type HttpRequest, serveHttp } from "./http1.ts";
 import { readHttpAddress } from "./options.ts";
-import { Pace } from "./pace.ts";
+import { RequestPacer } from "./pace.ts";
 
 const logger = getLogger("distributed.http");
 
@@ -88,7 +88,7 @@ export class HttpSide implements AsyncDisposable {
   readonly #prefix: string;
   readonly #names: readonly string[];
   readonly #isForStrangers: boolean;
-  readonly #pace = new Pace(systemClock);
+  readonly #pace = new RequestPacer(systemClock);
   readonly #open = new Map<ByteStream, Promise<void>>();
   readonly #ended = new AbortController();
   #listener: Listener | undefined;

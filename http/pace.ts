@@ -13,7 +13,7 @@ const PER_SECOND = 200;
 const BURST = 50;
 
 /** Has requests wait for their turn. */
-export class Pace {
+export class RequestPacer {
   readonly #clock: Clock;
   /** When the next answer is due, if all have their time. */
   #dueAt = -Infinity;

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { systemClock } from "../internal/clock.ts";
-import { Pace } from "./pace.ts";
+import { RequestPacer } from "./pace.ts";
 
 Deno.test("Pace has requests wait that come without a pause, and not those of a browser", async () => {
   let now = 0;
@@ -9,7 +9,7 @@ Deno.test("Pace has requests wait that come without a pause, and not those of a 
     waits.push(ms);
     return Promise.resolve();
   };
-  const pace = new Pace({ ...systemClock, now: () => now, sleep });
+  const pace = new RequestPacer({ ...systemClock, now: () => now, sleep });
   const { signal } = new AbortController();
   for (let i = 0; i < 50; i++) await pace.turn(signal);
   assertEquals(waits, []);

@@ -158,7 +158,7 @@ export class Server implements AsyncDisposable {
   serve(comm: Comm): void {
     const isObserver = comm.tls?.peer.grant?.access === "observe";
     const most = isObserver ? Math.min(this.#maxCommsPerHost, OBSERVERS_PER_HOST) : this.#maxCommsPerHost;
-    const ofHost = this.#commsOfHost.get(hostOf(comm)) ?? 0;
+    const ofHost = this.#commsOfHost.get(quotaNameOf(comm)) ?? 0;
     if (this.#comms.size >= this.#maxComms || ofHost >= most) {
       this.#peers.about(
         comm.peerAddress,
@@ -172,7 +172,7 @@ export class Server implements AsyncDisposable {
   }
 
   async #handleComm(comm: Comm): Promise<void> {
-    const host = hostOf(comm);
+    const host = quotaNameOf(comm);
     this.#comms.add(comm);
     this.#stalls.add(comm);
     this.#commsOfHost.set(host, (this.#commsOfHost.get(host) ?? 0) + 1);
@@ -511,7 +511,7 @@ function blockedText(op: string, name: string): string {
 }
 
 /** Returns the name under which the links of a host are counted; those of observers are apart. */
-function hostOf(comm: Comm): string {
+function quotaNameOf(comm: Comm): string {
   const host = hostGroup(addressHost(comm.peerAddress));
   return comm.tls?.peer.grant?.access === "observe" ? `${host} (observers)` : host;
 }

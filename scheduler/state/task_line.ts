@@ -15,7 +15,7 @@ const LONG = 64;
  * grow as that of a `Set`: with 262,144 tasks this takes 50 ms, and nobody is heard meanwhile. So a task can
  * be in one line of each kind.
  */
-export abstract class Line implements Iterable<TaskState> {
+export abstract class IndexedLine implements Iterable<TaskState> {
   /** Undefined in place of tasks that left, but never as the last. */
   #places: (TaskState | undefined)[] = [];
   /** Number of the first place. Those before it were given up. */
@@ -97,7 +97,7 @@ export abstract class Line implements Iterable<TaskState> {
 }
 
 /** Tasks that a worker was given, or that wait until one has room. A task can't be in two such lines. */
-export class TaskLine extends Line {
+export class TaskLine extends IndexedLine {
   protected override placeOf(ts: TaskState): number { // hot: per task
     return ts.heapIndex;
   }

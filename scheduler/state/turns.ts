@@ -32,9 +32,9 @@ export interface Place {
 /** The order of all tasks. */
 export class Turns {
   /** Lines by the first number of the priority of their tasks. */
-  readonly #lines = new Map<number, Line>();
+  readonly #lines = new Map<number, PriorityLine>();
   /** The line that was used last. */
-  #line: Line | undefined;
+  #line: PriorityLine | undefined;
 
   /**
    * Finds a place for a graph.
@@ -70,12 +70,12 @@ export class Turns {
     this.#lineOf(urgency).ends.delete(cs);
   }
 
-  #lineOf(urgency: number): Line {
+  #lineOf(urgency: number): PriorityLine {
     if (this.#line?.urgency === urgency) return this.#line;
     let line = this.#lines.get(urgency);
     if (line === undefined) {
       if (this.#lines.size >= REMEMBERED) this.#lines.clear();
-      this.#lines.set(urgency, line = new Line(urgency));
+      this.#lines.set(urgency, line = new PriorityLine(urgency));
     }
     this.#line = line;
     return line;
@@ -83,7 +83,7 @@ export class Turns {
 }
 
 /** Tasks to which programs gave the same priority. */
-class Line {
+class PriorityLine {
   readonly urgency: number;
   /** Numbers of its generations, and the positions at which they begin. */
   readonly #generations: number[] = [];
