@@ -13,7 +13,7 @@ import { DistributedError } from "../internal/errors.ts";
 import type { Address } from "../messages/common.ts";
 import { SchedulerShell } from "../scheduler/shell.ts";
 import { standardState } from "../scheduler/standard_state.ts";
-import { machineOf, type SchedulerState } from "../scheduler/state/scheduler_state.ts";
+import type { SchedulerState } from "../scheduler/state/scheduler_state.ts";
 import { MemoryStore } from "../worker/memory/memory_store.ts";
 import { RejoiningWorker } from "../worker/rejoining.ts";
 import { Conditions, type Way } from "./conditions.ts";
@@ -311,11 +311,9 @@ export class Engine {
 
   /** Nothing goes on, and somebody waits. */
   #stall(): void {
-    const machine = this.#scheduler?.state === undefined ? undefined : machineOf(this.#scheduler.state);
-    const waiting = [...machine?.tasks.values() ?? []].filter(({ stateName }) =>
-      stateName !== "memory" && stateName !== "erred"
-    );
-    const named = waiting.slice(0, NAMED_MAX).map(({ key, stateName }) => `"${key}" is ${stateName}`);
+    const tasks = this.#scheduler?.state?.snapshot().tasks ?? [];
+    const waiting = tasks.filter(({ state }) => state !== "memory" && state !== "erred");
+    const named = waiting.slice(0, NAMED_MAX).map(({ key, state }) => `"${key}" is ${state}`);
     if (waiting.length > NAMED_MAX) named.push(`and ${waiting.length - NAMED_MAX} more`);
     const text =
       `The program waits, and nothing has gone on for ${this.#options.limit} s of the cluster's time` +
