@@ -65,7 +65,7 @@ export async function performanceReport(
       `Cannot write the report to "${target}": run the program with --allow-write=${target}`,
     );
   }
-  const start = Date.now();
+  const start = timeOf(client);
   const looks = new Looks(client);
   const sampler = new MemorySampler();
   await using starting = new AsyncDisposableStack();
@@ -86,11 +86,16 @@ export async function performanceReport(
       );
       const runs = await stream.runs();
       const { series: ofWorkers } = looks;
-      const page = reportPage({ cluster, runs, start, stop: Date.now(), memory, ofWorkers });
+      const page = reportPage({ cluster, runs, start, stop: timeOf(client), memory, ofWorkers });
       if (typeof target === "string") await runtime.writeText(target, page);
       else await target(page);
     },
   };
+}
+
+/** Returns whole milliseconds since the epoch, by the client's clock. */
+function timeOf(client: Client): number {
+  return Math.round(sessionOf(client).platform.clock.time() * 1000);
 }
 
 /** Looks at the workers' processes from time to time. */
@@ -116,7 +121,7 @@ class Looks implements AsyncDisposable {
     for (const [address, { metrics }] of Object.entries(info.workers)) {
       if (metrics?.memory === undefined) continue;
       const series = this.series.get(address) ?? [];
-      series.push([Date.now(), metrics.memory]);
+      series.push([timeOf(this.#client), metrics.memory]);
       this.series.set(address, series);
     }
     const isFull = this.series.values().some((series) => series.length > SAMPLES_MAX);
