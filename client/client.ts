@@ -484,7 +484,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
 
   /**
    * Copies the results of `futures` to more workers, or drops surplus copies. Waits for the tasks first. With
-   * the active memory manager on, copies that nobody needs are dropped again.
+   * the active memory manager on, copies that no task needs are dropped again.
    *
    * @throws {TaskError} If a task failed.
    */

@@ -30,7 +30,7 @@ export interface HttpOptions {
   probeAddress?: string;
   /**
    * File with a text that lets a monitor read `/metrics` at `probeAddress`, sent as `Authorization: Bearer`.
-   * It is read again when it changes. Default: nobody reads them there.
+   * It is read again when it changes. Default: `/metrics` is not served at that address.
    */
   probeTokenFile?: string;
 }

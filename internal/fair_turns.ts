@@ -39,7 +39,7 @@ export class FairTurns {
    */
   enter(peer: string): Promise<void> | undefined { // hot: per request
     if (this.#waiting.length === 0 && this.#spent < SHARE_MS) return undefined;
-    // Who comes anew is not the first for as long as others have been here.
+    // A new peer starts just below the least use so far. From zero, it would go first until it caught up.
     if (!this.#used.has(peer)) this.#used.set(peer, Math.max(this.#least() - HEAD_START_MS, 0));
     return new Promise((go) => this.#waiting.push({ peer, go }));
   }

@@ -11,7 +11,7 @@ import { inspect } from "node:util";
 
 /** V8's filter for properties that can be enumerated. */
 const ENUMERABLE = 2;
-/** Views with at most so many elements are looked at as other objects are. Bun has no fast way for others. */
+/** Maximum length of a view whose keys are listed like any object's. Bun has no fast way for longer ones. */
 const FEW = 16;
 
 /** What `inspect` uses itself. Only Deno gives it to others; it is five to twenty times as fast. */

@@ -24,8 +24,8 @@ const errors = Error as unknown as { prepareStackTrace?: unknown; stackTraceLimi
 const rawFrames = (_: unknown, frames: unknown): unknown => frames;
 
 /**
- * Has stacks be lists of at most so many `frames` while `act` runs; undefined if that can't be done. The
- * property is never deleted: that would make `Error`, and all code that uses it, slow for a while.
+ * Calls `act`, during which stacks are lists of at most `frames` frames. Returns undefined if that fails.
+ * `Error.prepareStackTrace` is never deleted: that would slow down all code that uses `Error` for a while.
  */
 export function withRawStacks<T>(act: () => T, frames: number): T | undefined {
   const { prepareStackTrace: before, stackTraceLimit: limit } = errors;

@@ -62,8 +62,8 @@ export const SCHEDULER_OPTIONS: Kinds<SchedulerOptions> = {
 export interface SchedulerOptions extends HttpOptions {
   /**
    * Host name or IP address to listen on; can also have a scheme and a port, as in `tls://[::1]:8786`.
-   * Default: all interfaces; for plain text that nobody asked for by `protocol`, `host` or
-   * `distributed.comm.default-scheme`, only this machine.
+   * Default: all interfaces. Without TLS it is only this machine, unless `protocol`, `host` or
+   * `distributed.comm.default-scheme` asks for plain text.
    */
   host?: string;
   /** Port to listen on, 0 for any. Default: 8786. */
@@ -158,7 +158,7 @@ const DEFAULT_PORT = 8786;
  * @throws {ConfigError} If a setting can't be used.
  * @throws {TypeError} If an option is of no use without another one.
  * @throws {DistributedError} With code `PLAIN_TEXT`, if it would serve other machines in plain text, and
- * nobody asked for that.
+ * no option or setting asks for that.
  */
 export function schedulerSettings(options: SchedulerOptions, config: Config): SchedulerSettings {
   checkHttpOptions(options);

@@ -14,7 +14,7 @@ import { Random } from "../internal/random.ts";
  *
  * - `"kill"`: its process dies. The links break at once; another one starts under the same name later, as
  *   with a nanny.
- * - `"vanish"`: its machine is gone, and nobody is told. Another one starts under the same name later.
+ * - `"vanish"`: its machine is gone; peers are not told. Another one starts under the same name later.
  * - `"freeze"`: it does nothing for a while, as after SIGSTOP, or when its machine swaps.
  * - `"partition"`: no message passes between it and all others for a while.
  * - `"slow"`: its messages take a thousand times as long for a while.

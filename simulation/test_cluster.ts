@@ -86,7 +86,7 @@ export interface SlowWay {
 /** How a worker is killed. */
 export interface KillOptions {
   /**
-   * Whether its machine goes with it, so that nobody is told: the others find out by its silence.
+   * Whether its machine goes with it, so that its peers are not told and only notice its silence.
    * @default {false}
    */
   silently?: boolean;
@@ -334,8 +334,8 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Lets no message pass between some members and the others, until {@linkcode TestCluster.heal}. Nobody is
-   * told. Members are the workers by their names, `"scheduler"`, `"client"`, and further clients as
+   * Lets no message pass between some members and the others, until {@linkcode TestCluster.heal}. They are
+   * not told. Members are the workers by their names, `"scheduler"`, `"client"`, and further clients as
    * `"client-2"` and so on.
    *
    * @param others Default: all others that are there.

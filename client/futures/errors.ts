@@ -43,7 +43,7 @@ export interface RemoteTask {
  *
  * The stack has lines of the program's own files, if the function can be found there. Otherwise it says that
  * the line is one of the function as it was sent, and where it was submitted. Its last line names the task,
- * as Deno prints nothing but the stack of an error that nobody catches.
+ * as Deno prints nothing but the stack of an uncaught error.
  *
  * ```ts
  * import { Client, TaskError } from "jsr:@dask/distributed";

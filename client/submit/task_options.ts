@@ -67,8 +67,8 @@ export interface TaskOptions {
    */
   permissions?: TaskPermissions;
   /**
-   * Notes about the tasks, as JSON can hold them. They stay with the tasks, and are seen by whoever dumps the
-   * state of the cluster, and by Python's workers. Default: none.
+   * Notes about the tasks, as JSON can hold them. They stay with the tasks, appear in dumps of the
+   * cluster's state, and are sent to Python's workers. Default: none.
    */
   annotations?: Readonly<Record<string, unknown>>;
   /** What the tasks belong to; see {@linkcode span}. Default: nothing. */

@@ -21,8 +21,9 @@ const REFUSAL_COST = 20;
 /** Milliseconds that a refused handshake may take at that price. */
 const REFUSAL_MS = 1;
 /**
- * The price for a host that had a good one: who is refused may not be who is known, as with many behind one
- * address. It may owe half as much, so that its good peers have a chance every other second at least.
+ * What a refused handshake costs a host that has had a successful one. It is less, because good and bad peers
+ * can share an address. The host's debt is limited to half a burst, so its good peers get a chance about
+ * every two seconds.
  */
 const REFUSAL_COST_KNOWN = 5;
 /**

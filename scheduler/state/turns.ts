@@ -25,7 +25,7 @@ const REMEMBERED = 1000;
 export interface Place {
   /** Returns the priority of the task with this number in the graph. */
   priority(order: number): Rank;
-  /** The graph has so many tasks: the next one of its client begins behind them. */
+  /** Reserves places for the graph's `count` tasks. The client's next graph begins behind them. */
   occupy(count: number): void;
 }
 

@@ -31,7 +31,7 @@ const LIMITS = decodeLimits({ forms: SHORT_FORMS });
 export interface Traffic {
   /** Time and chance. */
   readonly world: World;
-  /** Seconds that so many bytes are on their way. */
+  /** Returns the seconds that a message of `bytes` bytes takes to arrive. */
   delay(from: Role, to: Role | undefined, bytes: number): number;
   /** Whether nothing passes between two roles at the moment. What is sent waits, as TCP sends it again. */
   isCut(from: Role, to: Role): boolean;

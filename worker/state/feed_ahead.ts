@@ -14,8 +14,8 @@ import { assert } from "../../internal/assert.ts";
 /** Seconds of work in a thread's queue. */
 const AHEAD_SECONDS = 0.02;
 /**
- * Tasks up to so many seconds have the next one waiting behind them. For longer ones it does not matter that
- * the thread waits a millisecond.
+ * Mean duration of tasks, in seconds, below which the next task waits in the thread. For longer tasks it
+ * does not matter that the thread waits a millisecond.
  */
 const NEXT_SECONDS = 0.05;
 /** Maximum number of tasks in a thread's queue. */

@@ -37,7 +37,7 @@ export interface Surroundings<Large> {
   readonly exit: () => void;
   /** Called when it begins or stops waiting for a promise. */
   readonly onAwait?: (isAwaiting: boolean) => void;
-  /** Stops the thread until a batch of tasks was handled, at most for so many milliseconds. */
+  /** Stops the thread until a batch of tasks was handled, for at most `ms` milliseconds. */
   readonly takeWithin?: ((ms: number) => void) | undefined;
 }
 

@@ -28,7 +28,7 @@ export class UsedInputs {
     this.#isResting = isResting;
   }
 
-  /** The thread was given tasks with so many bytes of inputs. Those of earlier ones were used. */
+  /** Notes that the thread got tasks with `bytes` bytes of inputs. Earlier inputs count as used. */
   add(bytes: number): void { // hot: per batch
     if (this.#bytes > 0) noteDropped(this.#bytes);
     this.#bytes = bytes;
