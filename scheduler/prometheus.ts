@@ -87,7 +87,7 @@ export interface Measured {
 }
 
 /** Returns all metrics of a scheduler. */
-export function schedulerMetrics(measured: Measured): Metric[] {
+function schedulerMetrics(measured: Measured): Metric[] {
   const { identity, tally, prefixStates, runTotals, clientCount, wantedWorkers } = measured;
   const maker = metricsWith("dask_scheduler");
   const { gauge, counter } = maker;
@@ -170,7 +170,7 @@ function memoryOf({ workers }: SchedulerIdentity): Record<string, number> {
 }
 
 /** Sums the numbers of tasks by state. */
-export function stateTotals(
+function stateTotals(
   byName: Readonly<Record<string, Readonly<Record<string, number>>>>,
 ): Record<string, number> {
   const sums: Record<string, number> = {};

@@ -26,7 +26,7 @@ import { VirtualNetwork } from "./world/virtual_network.ts";
 import { World } from "./world/world.ts";
 
 /** Name of the scheduler. */
-export const SCHEDULER = "scheduler";
+const SCHEDULER = "scheduler";
 const SCHEDULER_HOST = "10.0.0.1";
 const SCHEDULER_PORT = 8786;
 /** Where it is reached. */

@@ -38,7 +38,7 @@ import type { WorkerStateOptions } from "./state/worker_state.ts";
 export const THREADS: Kind = whole(1, NTHREADS_MAX);
 
 /** Asynchronous tasks that overlap in a thread; each can have its inputs in memory. */
-export const TASKS_PER_THREAD: Kind = whole(1, 1000);
+const TASKS_PER_THREAD: Kind = whole(1, 1000);
 
 /** How much memory a worker may use. */
 export const MEMORY_LIMIT: Kind = {
