@@ -20,7 +20,6 @@ export class Scope implements AsyncDisposable {
   readonly #parent: AbortSignal | undefined;
   readonly #onParentAbort: (() => void) | undefined;
   #failed = false;
-  #firstFailure: unknown = undefined;
 
   /** An empty group. */
   constructor(options: ScopeOptions = {}) {
@@ -51,11 +50,6 @@ export class Scope implements AsyncDisposable {
     return this.#failed;
   }
 
-  /** Error of the first failed task. */
-  get firstFailure(): unknown {
-    return this.#firstFailure;
-  }
-
   /**
    * Starts `task` and owns its promise. A failure goes to `onError`; other tasks continue.
    *
@@ -74,10 +68,7 @@ export class Scope implements AsyncDisposable {
       await task(signal);
     } catch (error) {
       if (signal.aborted) return; // what tasks throw because they were told to end
-      if (!this.#failed) {
-        this.#failed = true;
-        this.#firstFailure = error;
-      }
+      this.#failed = true;
       this.#onError?.(error);
     }
   }

@@ -102,7 +102,6 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   #failure: unknown = undefined;
   #failed = false;
   #closing: Promise<void> | undefined = undefined;
-  #batches = 0;
 
   /** Takes over the writing half of `comm`. */
   constructor(comm: Comm, options: BatchedSendOptions<Message> = {}) {
@@ -134,11 +133,6 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   /** Bytes that the transport has not accepted yet. */
   get queuedBytes(): number {
     return this.comm.queuedBytes ?? 0;
-  }
-
-  /** Number of batches that were written or are being written. */
-  get batches(): number {
-    return this.#batches;
   }
 
   /**
@@ -204,7 +198,6 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     const written = this.#write(queue);
     const bytes = (comm.queuedBytes ?? 0) - before;
     if (this.#writing.push(bytes) > 1) this.#behind += bytes;
-    this.#batches++;
     written.then(this.#onWritten, this.#fail);
     if (this.#failed) return;
     if (this.#backlogs !== undefined) {

@@ -2,10 +2,23 @@ import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { LinkPair } from "../testing/links.ts";
 import { Backlogs } from "./fairness/backlog.ts";
 import { BatchedSend } from "./batched.ts";
+import type { Comm } from "../comm/comm.ts";
 import { CommClosed } from "../comm/errors.ts";
+
+/** Returns a function that tells how many batches `comm` has been given to write. */
+function countBatches(comm: Comm): () => number {
+  const prepare = comm.prepare.bind(comm);
+  let count = 0;
+  comm.prepare = (...args) => {
+    count++;
+    return prepare(...args);
+  };
+  return () => count;
+}
 
 Deno.test("BatchedSend sends all of a turn as one message, in order", async () => {
   await using pair = await LinkPair.make("tcp");
+  const batches = countBatches(pair.client);
   const stream = new BatchedSend(pair.client);
   for (let i = 0; i < 1000; i++) stream.send({ op: "n", i });
   assertEquals(stream.queuedMessages, 1000);
@@ -13,7 +26,7 @@ Deno.test("BatchedSend sends all of a turn as one message, in order", async () =
   assertEquals(batch.map((message) => message.i), Array.from({ length: 1000 }, (_, i) => i));
   pair.server.abort();
   await stream.close();
-  assertEquals(stream.batches, 1);
+  assertEquals(batches(), 1);
 });
 
 for (const scheme of ["tcp", "tls", "inproc"] as const) {
@@ -37,12 +50,13 @@ for (const scheme of ["tcp", "tls", "inproc"] as const) {
 
 Deno.test("BatchedSend sends a lone message at once", async () => {
   await using pair = await LinkPair.make("inproc");
+  const batches = countBatches(pair.client);
   const stream = new BatchedSend(pair.client);
   for (let i = 0; i < 3; i++) {
     stream.send({ op: "n", i });
     assertEquals(await pair.server.read(), [{ op: "n", i }]);
   }
-  assertEquals(stream.batches, 3);
+  assertEquals(batches(), 3);
   await stream.close();
 });
 
@@ -77,11 +91,12 @@ function patience() {
 Deno.test("BatchedSend has patient messages wait for others, in order", async () => {
   await using pair = await LinkPair.make("inproc");
   const { option, isTimed, end } = patience();
+  const batches = countBatches(pair.client);
   const stream = new BatchedSend(pair.client, { patience: option });
   stream.send({ op: "patient" });
   stream.send({ op: "patient" });
   await Promise.resolve();
-  assertEquals([stream.batches, stream.queuedMessages, isTimed()], [0, 2, true]);
+  assertEquals([batches(), stream.queuedMessages, isTimed()], [0, 2, true]);
   stream.send({ op: "urgent" });
   assertEquals(await pair.server.read(), [{ op: "patient" }, { op: "patient" }, { op: "urgent" }]);
   stream.send({ op: "patient" });
@@ -101,6 +116,7 @@ Deno.test("BatchedSend has patient messages wait for others, in order", async ()
 Deno.test("BatchedSend sends patient messages with one that waits a shorter time", async () => {
   await using pair = await LinkPair.make("inproc");
   const { option, time, end } = patience();
+  const batches = countBatches(pair.client);
   await using stream = new BatchedSend(pair.client, { patience: option });
   stream.send({ op: "patient" });
   const longest = time();
@@ -108,7 +124,7 @@ Deno.test("BatchedSend sends patient messages with one that waits a shorter time
   const shorter = time();
   assert(shorter < longest, `${shorter} < ${longest}`);
   stream.send({ op: "patient" });
-  assertEquals([time(), stream.batches, stream.queuedMessages], [shorter, 0, 3]);
+  assertEquals([time(), batches(), stream.queuedMessages], [shorter, 0, 3]);
   end();
   assertEquals(await pair.server.read(), [{ op: "patient" }, { op: "soon" }, { op: "patient" }]);
 });
@@ -116,13 +132,14 @@ Deno.test("BatchedSend sends patient messages with one that waits a shorter time
 Deno.test("BatchedSend has patient messages wait also behind a batch that is written", async () => {
   await using pair = await LinkPair.make("tcp");
   const { option, isTimed, begun, end } = patience();
+  const batches = countBatches(pair.client);
   const stream = new BatchedSend<{ op: string; data?: Uint8Array }>(pair.client, { patience: option });
   stream.send({ op: "big", data: new Uint8Array(32 * 2 ** 20) }); // more than the sockets hold
   await Promise.resolve();
   stream.send({ op: "patient" });
   assertEquals((await pair.server.read() as unknown[]).length, 1);
   await begun;
-  assertEquals(stream.batches, 1);
+  assertEquals(batches(), 1);
   end();
   assertEquals(await pair.server.read(), [{ op: "patient" }]);
   stream.abort();
@@ -131,6 +148,7 @@ Deno.test("BatchedSend has patient messages wait also behind a batch that is wri
 
 Deno.test("BatchedSend collects what comes while a batch is written", async () => {
   await using pair = await LinkPair.make("tcp");
+  const batches = countBatches(pair.client);
   const stream = new BatchedSend(pair.client);
   const data = new Uint8Array(32 * 2 ** 20); // more than the sockets hold
   stream.send({ op: "big", data });
@@ -144,7 +162,7 @@ Deno.test("BatchedSend collects what comes while a batch is written", async () =
   assertEquals((await pair.server.read() as unknown[]).length, 10);
   pair.server.abort();
   await stream.close();
-  assertEquals(stream.batches, 2);
+  assertEquals(batches(), 2);
 });
 
 for (const scheme of ["tcp", "tls"] as const) {
@@ -303,12 +321,13 @@ Deno.test("BatchedSend counts what its peer has read also while more is being wr
   await using other = await LinkPair.make("tcp");
   const mib = 2 ** 20;
   const backlogs = new Backlogs({ queuedBytes: 2 ** 30, queuedBytesPerHost: 70 * mib });
+  const batches = countBatches(slow.client);
   const stream = new BatchedSend(slow.client, { backlogs });
   for (const size of [mib / 16, mib / 8]) { // 16 and 32 MiB
     for (let i = 0; i < 256; i++) stream.send({ op: "n", data: new Uint8Array(size) });
     await Promise.resolve();
   }
-  assertEquals(stream.batches, 2);
+  assertEquals(batches(), 2);
   await slow.server.read();
   await other.client.write("some turns of the event loop");
   await other.server.read();

@@ -68,7 +68,6 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   #backlog: Entry[] = [];
   #readyCount = 0;
   #startFailures = 0;
-  #stuckThreads = 0;
   #lastEnd: ThreadEnd | undefined = undefined;
   readonly #stacks: StackHistory | undefined;
   readonly #started = Promise.withResolvers<void>();
@@ -120,11 +119,6 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       throw error;
     }
     return executor;
-  }
-
-  /** Threads that ran a synchronous call when they were closed, and may still run it. */
-  get stuckThreads(): number {
-    return this.#stuckThreads;
   }
 
   /** See {@linkcode Executor.execute}. */
@@ -400,7 +394,6 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     const end = await Promise.race([thread.ended, grace]);
     clearTimeout(timer);
     if (end !== "stuck") return;
-    this.#stuckThreads++;
     logger.warning(
       `Executor thread ${thread.number} did not end within ${this.#closeGraceMs} ms: the machine is very busy, ` +
         `or it runs a synchronous call, which Deno can't stop, and keeps a core busy until that returns`,

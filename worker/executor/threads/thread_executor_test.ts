@@ -3,6 +3,7 @@ import { collectGarbage } from "../../../internal/garbage.ts";
 import type { Key } from "../../../messages/common.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values.ts";
 import { failure, Harness, success, waitForFile } from "../../../testing/executor_harness.ts";
+import { LogWatch } from "../../../testing/logs.ts";
 import { SLOTS } from "../inside/packing.ts";
 import { ThreadEndedError, ThreadExecutor } from "./thread_executor.ts";
 
@@ -263,7 +264,13 @@ Deno.test("ThreadExecutor takes back requests that no thread has room for, all i
   await Deno.remove(path);
 });
 
+/** Returns the number of threads that were logged as not ending. */
+function stuckThreads(log: LogWatch): number {
+  return log.lines.filter((line) => /Executor thread \d+ did not end within/.test(line)).length;
+}
+
 Deno.test("ThreadExecutor closes twice, without outcomes of what had not ended", async () => {
+  using log = new LogWatch();
   const harness = await Harness.start({ closeGraceMs: 60_000 }); // a slow thread would count as stuck
   harness.executor.execute([
     harness.request(async () => await new Promise<void>(() => {}), [], { key: "never" }),
@@ -271,7 +278,7 @@ Deno.test("ThreadExecutor closes twice, without outcomes of what had not ended",
   await Promise.all([harness.executor.close(), harness.executor.close()]);
   harness.executor.execute([harness.request(() => 1, [], { key: "late" })]);
   assert(!harness.has("never") && !harness.has("late"));
-  assertEquals(harness.executor.stuckThreads, 0);
+  assertEquals(stuckThreads(log), 0);
 });
 
 Deno.test({
@@ -292,6 +299,7 @@ Deno.test({
 });
 
 Deno.test("ThreadExecutor counts a thread that a synchronous call keeps from ending", async () => {
+  using log = new LogWatch();
   const harness = await Harness.start({ closeGraceMs: 20 });
   const path = await Deno.makeTempFile();
   await Deno.remove(path);
@@ -304,7 +312,7 @@ Deno.test("ThreadExecutor counts a thread that a synchronous call keeps from end
   await waitForFile(path);
   await harness.executor.close();
   await Deno.remove(path);
-  assertEquals(harness.executor.stuckThreads, 1);
+  assertEquals(stuckThreads(log), 1);
 });
 
 Deno.test("ThreadExecutor.start fails if its entry can't be loaded", async () => {
