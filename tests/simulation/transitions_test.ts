@@ -1,53 +1,94 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
+import { type StoryEntry, TRANSITION } from "../../internal/story.ts";
+import type { TransitionTable } from "../../internal/transition_table.ts";
 import type { Extension } from "../../scheduler/state/extension.ts";
 import type { SchedulerStateOptions } from "../../scheduler/state/machine.ts";
 import type { SchedulerState } from "../../scheduler/state/scheduler_state.ts";
-import { State, STATE_NAMES, type StateName } from "../../scheduler/state/task_state.ts";
+import { STATE_NAMES } from "../../scheduler/state/task_state.ts";
 import { TRANSITIONS } from "../../scheduler/state/transitions.ts";
 import { Parts } from "../../testing/simulation/setting.ts";
 import { runSimulation } from "../../testing/simulation/simulation.ts";
+import { STATE_NAMES as WORKER_STATE_NAMES } from "../../worker/state/task_state.ts";
+import { TRANSITIONS as WORKER_TRANSITIONS } from "../../worker/state/transitions.ts";
+import type { WorkerState, WorkerStateOptions } from "../../worker/state/worker_state.ts";
 
 /** The next ones are in `seeds_to_*_test.ts`, which run side by side. */
 const SEEDS = 250;
 
-/** Keeps the machine of a run. */
-class KeptScheduler extends Parts {
-  state: SchedulerState | undefined;
+/**
+ * A worker's step into or out of these states need not be a row. No step asks for them: a task is in one
+ * while work that can't be stopped goes on.
+ */
+const INTERRUPTED = /cancelled|resumed/;
+
+/** Keeps the machines of a run. */
+class KeptMachines extends Parts {
+  scheduler: SchedulerState | undefined;
+  readonly workers: WorkerState[] = [];
 
   override makeScheduler(
     options: SchedulerStateOptions,
     extensions: readonly Extension[],
   ): SchedulerState {
-    return this.state = super.makeScheduler(options, extensions);
+    return this.scheduler = super.makeScheduler(options, extensions);
+  }
+
+  override makeWorker(options: WorkerStateOptions): WorkerState {
+    const worker = super.makeWorker(options);
+    this.workers.push(worker);
+    return worker;
   }
 }
 
-/** `"waiting → processing"` for each step that the schedulers of some runs took. */
-async function stepsOfSimulations(): Promise<Set<string>> {
-  const steps = new Set<string>();
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    const parts = new KeptScheduler();
-    await runSimulation({ seed, parts });
-    for (const { start, recommended } of parts.state?.story() ?? []) steps.add(`${start} → ${recommended}`);
-  }
-  return steps;
-}
+/** Steps of one kind of machine, each as `"waiting → processing"`. */
+class Steps {
+  /** To the state that was asked for. */
+  readonly asked = new Set<string>();
+  /** To the state that the task ended in, if it moved. */
+  readonly made = new Set<string>();
 
-/** `"waiting → processing"` for each row of the scheduler's table. */
-function rows(): Set<string> {
-  const all = new Set<string>();
-  for (const start of Object.values(State)) {
-    for (const finish of Object.values(State)) {
-      if (TRANSITIONS.has(start, finish)) all.add(`${nameOf(start)} → ${nameOf(finish)}`);
+  add(story: readonly StoryEntry<string>[]): void {
+    for (const { event, start, recommended, finish } of story) {
+      if (event !== TRANSITION) continue;
+      this.asked.add(`${start} → ${recommended}`);
+      if (finish !== start) this.made.add(`${start} → ${finish}`);
     }
+  }
+}
+
+/** Returns the steps that the schedulers and the workers of some runs took. */
+async function stepsOfSimulations(): Promise<{ scheduler: Steps; workers: Steps }> {
+  const [scheduler, workers] = [new Steps(), new Steps()];
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const parts = new KeptMachines();
+    await runSimulation({ seed, parts });
+    scheduler.add(parts.scheduler?.story() ?? []);
+    for (const worker of parts.workers) workers.add(worker.story());
+  }
+  return { scheduler, workers };
+}
+
+/** `"waiting → processing"` for each row of a table. `names`: those of its states, by number. */
+function rowsOf(table: Pick<TransitionTable<number, unknown>, "has">, names: readonly string[]): Set<string> {
+  const all = new Set<string>();
+  for (const [start, from] of names.entries()) {
+    for (const [finish, to] of names.entries()) if (table.has(start, finish)) all.add(`${from} → ${to}`);
   }
   return all;
 }
 
-function nameOf(state: State): StateName {
-  return STATE_NAMES[state];
-}
-
 Deno.test(`Simulation finds nothing wrong in the seeds 1 to ${SEEDS}; every step is a row of the table, and every row is taken`, async () => {
-  assertEquals([...await stepsOfSimulations()].sort(), [...rows()].sort());
+  const { scheduler, workers } = await stepsOfSimulations();
+  const rows = rowsOf(TRANSITIONS, STATE_NAMES);
+  assertEquals([...scheduler.made.difference(rows)], [], "the scheduler made steps that are no rows");
+  assertEquals([...scheduler.asked].sort(), [...rows].sort());
+
+  // That workers take every row is checked in `worker/state/worker_state_property_test.ts`.
+  assert(workers.made.size > 0, "workers made no steps");
+  const others = workers.made.difference(rowsOf(WORKER_TRANSITIONS, WORKER_STATE_NAMES));
+  assertEquals(
+    [...others].filter((step) => !INTERRUPTED.test(step)),
+    [],
+    "workers made steps that are no rows",
+  );
 });
