@@ -25,7 +25,7 @@ Deno.test("Scope knows what runs and waits for it, also for what is added meanwh
   assertEquals([order, group.size], [["first", "second"], 0]);
 });
 
-Deno.test("Scope reports failures, keeps the first, and lets the others run", async () => {
+Deno.test("Scope reports failures, and lets the others run", async () => {
   const errors: unknown[] = [];
   const group = new Scope({ onError: (error) => errors.push(error) });
   const first = new Error("first");

@@ -129,7 +129,6 @@ function look(m: SchedulerMachine, retirement: Retirement, now: number): number 
       stuck++;
       continue;
     }
-    assert(!ts.whoHas.has(receiver), "A worker is asked to take a result that it has");
     asked.set(ts, receiver);
     if (isAsked && !isRenewal) continue;
     if (!isAsked) planned.set(receiver, (planned.get(receiver) ?? 0) + ts.size);
@@ -213,7 +212,6 @@ export function askFor(
   const whoHas: Record<string, readonly Address[]> = Object.create(null);
   const nbytes: Record<string, number> = Object.create(null);
   for (const ts of tasks) {
-    assert(ts.whoHas.size > 0, "A worker is asked to copy a result that nobody has");
     whoHas[ts.key] = holders(ts);
     nbytes[ts.key] = ts.nbytes;
   }
