@@ -14,7 +14,7 @@ import { isAbsolute } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { type RawFrame, type Stack, withRawStacks } from "../../internal/raw_stacks.ts";
 import { runtime } from "../../internal/runtime.ts";
-import { resolveHere } from "./import_map.ts";
+import { resolvedHere } from "./import_map.ts";
 import { localTexts } from "./module_graph.ts";
 
 /** Number of functions that are remembered. */
@@ -193,11 +193,7 @@ function find({ text, before, calls, looked }: Site): Places | null {
 
 /** Resolves by the import map of this program. Names come from its modules, not from this one. */
 function resolveOrSkip(name: string): string {
-  try {
-    return resolveHere(name);
-  } catch {
-    return `unknown:${name}`;
-  }
+  return resolvedHere(name) ?? `unknown:${name}`;
 }
 
 /**

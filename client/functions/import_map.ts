@@ -5,11 +5,9 @@
  * @module
  */
 
-import process from "node:process";
-import { pathToFileURL } from "node:url";
 import { runtime } from "../../internal/runtime.ts";
 import { isRecord } from "../../messages/common.ts";
-import { readText } from "./local_text.ts";
+import { foldersAbove, programUrl, readText } from "./local_text.ts";
 
 /** Returns what `name` means in the module at `importer`; undefined if it means the same as everywhere. */
 export type ScopedNames = (name: string, importer: string) => string | undefined;
@@ -41,8 +39,7 @@ export function resolveHere(name: string): string {
 
 /** Reads the scopes of this program. */
 export function readScopes(): ScopedNames {
-  const program = pathToFileURL(process.argv[1] ?? "program").href;
-  const root = runtime.name === "Deno" ? rootOf(program) : undefined;
+  const root = runtime.name === "Deno" ? rootOf(programUrl()) : undefined;
   if (root === undefined || !isInUse(root)) return () => undefined;
   const shared = scopesOf(root);
   const general = scopeOfImports(root);
@@ -79,7 +76,8 @@ export function remapped(url: string): string | undefined {
   return target === URL.parse(url)?.href ? undefined : target;
 }
 
-function resolvedHere(name: string): string | undefined {
+/** As {@linkcode resolveHere}, but undefined if the name is not there. */
+export function resolvedHere(name: string): string | undefined {
   try {
     return resolveHere(name);
   } catch {
@@ -104,12 +102,8 @@ function rootOf(url: string): Config | undefined {
 
 /** Returns the configurations in the folder of `url` and above it, the nearest first. */
 function configsAbove(url: string): Config[] {
-  const configs: Config[] = [];
-  for (let folder = new URL(".", url);; folder = new URL("..", folder)) {
-    const config = readConfig(`${folder}deno.json`) ?? readConfig(`${folder}deno.jsonc`);
-    if (config !== undefined) configs.push(config);
-    if (new URL("..", folder).href === folder.href) return configs;
-  }
+  return [...foldersAbove(url)]
+    .flatMap((folder) => readConfig(`${folder}deno.json`) ?? readConfig(`${folder}deno.jsonc`) ?? []);
 }
 
 function readConfig(url: string): Config | undefined {

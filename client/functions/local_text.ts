@@ -5,7 +5,8 @@
  */
 
 import { dirname } from "node:path";
-import { fileURLToPath } from "node:url";
+import process from "node:process";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/runtime.ts";
 
@@ -44,4 +45,16 @@ export function readText(url: string): string | undefined {
 /** Returns the text that bytes are in UTF-8. */
 export function textFrom(bytes: Uint8Array): string {
   return decoder.decode(bytes);
+}
+
+/** Returns the URL of the file with which the program began. */
+export function programUrl(): string {
+  return pathToFileURL(process.argv[1] ?? "program").href;
+}
+
+/** Yields the URLs of the folder of a file and of those above it, the nearest first. */
+export function* foldersAbove(url: string): Generator<string, void, undefined> {
+  for (let folder = new URL(".", url).href, last; folder !== last; folder = new URL("..", folder).href) {
+    yield last = folder;
+  }
 }

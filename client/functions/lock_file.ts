@@ -5,9 +5,7 @@
  * @module
  */
 
-import process from "node:process";
-import { pathToFileURL } from "node:url";
-import { readText } from "./local_text.ts";
+import { foldersAbove, programUrl, readText } from "./local_text.ts";
 
 /** The parts of a lock file that versions are in. */
 export interface Lock {
@@ -25,22 +23,17 @@ export interface Lock {
  * @param importer URL of that module. Default: the program alone.
  */
 export function locksFor(importer?: string): Lock[] {
-  const urls = [
-    pathToFileURL(process.argv[1] ?? "program").href,
-    ...importer === undefined ? [] : [importer],
-  ];
+  const urls = [programUrl(), ...importer === undefined ? [] : [importer]];
   return urls.map(lockAbove).filter((lock) => lock !== undefined);
 }
 
 function lockAbove(url: string): Lock | undefined {
   if (!url.startsWith("file:")) return undefined;
-  for (let folder = new URL(".", url);;) {
-    const text = readText(new URL("deno.lock", folder).href);
+  for (const folder of foldersAbove(url)) {
+    const text = readText(`${folder}deno.lock`);
     if (text !== undefined) return lockOf(text);
-    const above = new URL("..", folder);
-    if (above.href === folder.href) return undefined;
-    folder = above;
   }
+  return undefined;
 }
 
 /** The lock file that was read last. A program has one, and many modules with packages. */

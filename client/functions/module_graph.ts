@@ -292,8 +292,8 @@ function resolveFrom(
   imports: Record<string, string>,
   resolve: (name: string) => string,
 ): string | undefined {
-  if (/^\.{0,2}\//.test(name)) return new URL(name, importer).href;
-  if (URL.canParse(name)) return name.startsWith("file:") ? name : undefined;
+  const url = absolute(name, importer);
+  if (URL.canParse(url)) return url.startsWith("file:") ? url : undefined;
   try {
     const target = resolve(name);
     imports[name] = target;
