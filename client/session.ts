@@ -38,8 +38,6 @@ import {
   makeFuture,
   noteRun,
   noteSeen,
-  ownerOf,
-  stateOf,
   tellUnseen,
 } from "./futures/future.ts";
 import type { ProgressReport } from "./futures/progress_report.ts";
@@ -227,7 +225,7 @@ export class Session implements FutureOwner {
     fn: FunctionBody,
     row: TaskRow,
     annotations: GraphAnnotations,
-    inputs: readonly Future<unknown>[] = [],
+    inputs: readonly KeyState[] = [],
   ): KeyState {
     if (annotations.retry_policy !== undefined) {
       this.refusePython('runs failed tasks again at once, after all errors: give "retries" as a number');
@@ -235,10 +233,12 @@ export class Session implements FutureOwner {
     if (this.isPython && !(row[1] instanceof Pickled)) {
       this.#lookout.look(annotations.actor === true ? "Actors" : "Tasks");
     }
-    if (inputs.length === 0) return this.#performer.want({ op: "submit", fn, row, annotations });
-    const own: KeyState[] = []; // what other clients of the scheduler want is not known here
-    for (const input of inputs) if (ownerOf(input) === this) own.push(stateOf(input));
-    return this.#performer.want({ op: "submit", fn, row, annotations, inputs: own });
+    return this.#performer.want({ op: "submit", fn, row, annotations, inputs });
+  }
+
+  /** Gives up one Future of each of `states`. */
+  release(states: readonly KeyState[]): void {
+    this.#performer.handle([{ op: "release", wants: states }]);
   }
 
   /**
@@ -385,7 +385,7 @@ export class Session implements FutureOwner {
 
   /** Drops a Future. */
   drop(state: KeyState): void { // hot: per task
-    this.#performer.handle([{ op: "release", wants: [state] }]);
+    this.release([state]);
   }
 
   /** Cancels keys, see `Future.cancel`. Resolves when the scheduler has done it, or is gone. */

@@ -187,8 +187,9 @@ function* orderOf(rows: readonly RawRow[]): Generator<undefined, Uint32Array> {
     for (let j = 0; j < references.length; j++) {
       const reference = references[j];
       if (!Array.isArray(reference)) continue;
-      let index: number | undefined = i - 1;
-      if (rows[index]?.[0] !== reference[0]) { // many programs submit chains, which need no map
+      // Chains need no map, nor do tasks that take the results of all the rows before them.
+      let index: number | undefined = i - references.length + j;
+      if (index < 0 || rows[index]?.[0] !== reference[0]) {
         while (known < i) {
           indices.set(rows[known]?.[0], known++);
           if (known % ROWS_AT_ONCE === 0) yield undefined;

@@ -49,7 +49,15 @@ export interface GetData {
 
 /** Answer to {@linkcode GetData}. Keys that the worker does not hold are left out. */
 export type GetDataReply =
-  | { readonly status: "OK"; readonly data: Readonly<Record<string, Serialized>> }
+  | {
+    readonly status: "OK";
+    readonly data: Readonly<Record<string, Serialized>>;
+    /**
+     * Not in Dask, between workers of this package: for each key of the request, its result if that is small
+     * plain data, else null. These are not in `data`.
+     */
+    readonly plain?: readonly (Uint8Array | null)[];
+  }
   | { readonly status: "busy" };
 
 /** What went wrong with a request for results. */
@@ -162,8 +170,14 @@ export function parseGetData(message: RawMessage): GetData {
 /** Returns an answer to {@linkcode GetData}. The caller checks the values. */
 export function getDataReply(value: unknown): GetDataReply | undefined {
   if (!isRecord(value)) return undefined;
-  return value["status"] === "busy" ? { status: "busy" } : dataOf(value);
+  if (value["status"] === "busy") return { status: "busy" };
+  const { plain } = value;
+  const reply = dataOf(value);
+  if (plain === undefined || reply === undefined) return reply;
+  return isFrames(plain) ? { ...reply, plain } : undefined;
 }
+
+const isFrames = listOf((frame): frame is Uint8Array | null => frame === null || frame instanceof Uint8Array);
 
 /** Checks a `gather`. Throws {@linkcode MessageError}. */
 export function parseGather(message: RawMessage): Gather {
@@ -262,7 +276,7 @@ function keyedReply(value: unknown): Readonly<Record<Key, unknown>> | undefined 
   return isRecord(value) || value instanceof Map ? keyedFromWire(value) : undefined;
 }
 
-function dataOf(reply: RawMessage): Extract<GetDataReply, { readonly status: "OK" }> | undefined {
+function dataOf(reply: RawMessage): Extract<GatherReply, { readonly status: "OK" }> | undefined {
   const data = reply["status"] === "OK" ? keyedReply(reply["data"]) : undefined;
   return data === undefined ? undefined : { status: "OK", data: data as Readonly<Record<Key, Serialized>> };
 }

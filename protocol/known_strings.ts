@@ -5,6 +5,8 @@
  * @module
  */
 
+import { codeAt } from "../internal/code_at.ts";
+
 /** Strings up to this length are kept. For longer ones `TextDecoder` is faster; see `msgpack_bench.ts`. */
 export const KNOWN_BYTES = 64;
 
@@ -34,7 +36,7 @@ export class KnownStrings {
     const known = slots[slot] as string;
     if (known.length === count) {
       let i = 0;
-      while (i < count && known.charCodeAt(i) === bytes[at + i]) i++;
+      while (i < count && codeAt(known, i) === bytes[at + i]) i++;
       if (i === count) return known;
     }
     const text = this.#make(bytes, at, count);

@@ -7,6 +7,7 @@
 
 import { Slab } from "../internal/slab.ts";
 import type { Compression } from "./compression.ts";
+import { KnownStrings } from "./known_strings.ts";
 import { type DecodeLimits, Decoder, type PayloadSource } from "./msgpack_decode.ts";
 import { checkMessageSize, type MessageLimits } from "./message_limits.ts";
 import { DEPTH_MAX, Encoder, MsgpackError } from "./msgpack_encode.ts";
@@ -126,10 +127,12 @@ export function decodeMessage(frames: readonly Uint8Array[], limits: DecodeLimit
   return decoder.decode(bodyOf(frames), new FramePayloads(frames), limits);
 }
 
-const decoder = new Decoder();
+/** A key that came in a large message comes again in small ones. */
+const strings = new KnownStrings();
+const decoder = new Decoder(strings);
 
 /** Decodes large messages; `undefined` while it does. */
-let spare: Decoder | undefined = new Decoder();
+let spare: Decoder | undefined = new Decoder(strings);
 
 /**
  * As {@linkcode decodeMessage}, for large messages: yields after each few milliseconds of work. Other
@@ -139,7 +142,7 @@ export function* decodeMessageInSlices(
   frames: readonly Uint8Array[],
   limits: DecodeLimits = DEFAULT_LIMITS,
 ): Generator<undefined, unknown> {
-  const own = spare ?? new Decoder();
+  const own = spare ?? new Decoder(strings);
   spare = undefined;
   try {
     return yield* own.decodeInSlices(bodyOf(frames), new FramePayloads(frames), limits);

@@ -95,18 +95,22 @@ export class ListInProgress implements Container {
   /** The array. */
   readonly value: unknown[];
   readonly #count: number;
+  #read: number;
 
   /**
-   * @param value The entries that were read.
+   * @param value Has the entries that were read.
+   * @param read Their number.
    * @param count Number of entries in the end.
    */
-  constructor(value: unknown[], count: number) {
+  constructor(value: unknown[], read: number, count: number) {
     this.value = value;
+    this.#read = read;
     this.#count = count;
   }
 
   add(value: unknown): boolean { // hot: per value of a large message
-    return this.value.push(value) < this.#count;
+    this.value[this.#read++] = value;
+    return this.#read < this.#count;
   }
 }
 

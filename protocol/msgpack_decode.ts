@@ -103,7 +103,7 @@ export class Decoder implements ValueReader {
   #valuesMost = Infinity;
   #limits = NO_LIMITS;
   #payloads: PayloadSource | undefined = undefined;
-  readonly #strings = new KnownStrings();
+  readonly #strings: KnownStrings;
   /** Fields of the last message in each short form, those that can repeat. */
   #lastFields: (unknown[] | undefined)[] = [];
   /** Those of the form that is being read. */
@@ -112,6 +112,11 @@ export class Decoder implements ValueReader {
   #field = 0;
   /** A bit for each one that is the same as before. */
   #same = 0;
+
+  /** @param strings Those that were read before, also by other decoders. */
+  constructor(strings: KnownStrings = new KnownStrings()) {
+    this.#strings = strings;
+  }
 
   /**
    * Reads the single value in `bytes`.
@@ -213,11 +218,12 @@ export class Decoder implements ValueReader {
 
   #arrayOrPart(count: number, open: Container[]): unknown {
     this.#enter(count);
-    const array: unknown[] = [];
     const direct = Math.min(count, DIRECT_ENTRIES);
-    while (array.length < direct && !this.#isBeforeContainer) array.push(this.#value());
-    if (array.length < count) {
-      open.push(new ListInProgress(array, count));
+    const array = new Array<unknown>(direct); // an empty one would take room for 17 at its first entry
+    let read = 0;
+    while (read < direct && !this.#isBeforeContainer) array[read++] = this.#value();
+    if (read < count) {
+      open.push(new ListInProgress(array, read, count));
       return OPENED;
     }
     this.#depth--;

@@ -7,6 +7,7 @@
 import { MARK_CODE, rawKey } from "./keys.ts";
 import { classNameOf } from "../internal/short_names.ts";
 import type { Slab } from "../internal/slab.ts";
+import { codeAt } from "../internal/code_at.ts";
 import { hasOnlyElements, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
 import {
   EnumMember,
@@ -512,7 +513,7 @@ export class Encoder implements ValueWriter {
   }
 
   #string(value: string): void {
-    if (this.#keys && value.charCodeAt(0) === MARK_CODE) this.#rawKey(rawKey(value));
+    if (this.#keys && value !== "" && codeAt(value, 0) === MARK_CODE) this.#rawKey(rawKey(value));
     else this.#text(value);
   }
 
@@ -534,7 +535,7 @@ export class Encoder implements ValueWriter {
       const at = start + (length < 32 ? 1 : 2);
       let bits = 0;
       for (let i = 0; i < length; i++) {
-        const unit = value.charCodeAt(i);
+        const unit = codeAt(value, i);
         bits |= unit;
         bytes[at + i] = unit;
       }

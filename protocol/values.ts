@@ -7,6 +7,7 @@
 import { messageOf } from "../internal/errors.ts";
 import { nameOn } from "../internal/named_views.ts";
 import { classNameOf } from "../internal/short_names.ts";
+import { Slab } from "../internal/slab.ts";
 import { decodeMsgpack } from "./msgpack_decode.ts";
 import { ndarrayHeader, typedArrayOf } from "./numpy.ts";
 import { joinBytes, joinFrames, ownBytes, sharedBytes } from "./payload.ts";
@@ -99,6 +100,25 @@ export function deserializeShared(payload: Serialized): ArrayBufferView | undefi
   const { header } = payload;
   if (header["serializer"] !== "dask" || header["is-collection"] === true) return undefined;
   return daskValue(header, joinFrames(payload), sharedBytes);
+}
+
+/** Maximum bytes of a result that is sent in the body of a message (`docs/wire.md`). */
+const SMALL_BYTES = 1024;
+
+/** Returns the only frame of a small result of plain data; undefined for other results. */
+export function smallFrame({ nbytes, frames, header }: Serialized): Uint8Array | undefined { // hot: per task
+  if (nbytes > SMALL_BYTES || frames.length !== 1) return undefined;
+  if (header === MSGPACK_HEADER) return frames[0];
+  const isWhole = header["compression"] === undefined && header["is-collection"] !== true;
+  return isWhole && header["serializer"] === "msgpack" ? frames[0] : undefined;
+}
+
+/** Memory for small results. Its blocks are small, as results may be kept for long. */
+const slab = new Slab(1024);
+
+/** Returns the payload of plain data. It has a copy of the frame, so it does not keep a whole message. */
+export function plainPayload(frame: Uint8Array): Serialized { // hot: per task
+  return new Serialized(MSGPACK_HEADER, [slab.copy(frame, frame.length)]);
 }
 
 /** Deserializes the only frame of a payload of the family `msgpack`. */

@@ -12,13 +12,14 @@ import type { Address, Key } from "../messages/common.ts";
 import type { GetDataReply } from "../messages/results.ts";
 import { inParts, isTooLarge } from "./in_parts.ts";
 import { Serialized } from "../protocol/serialized.ts";
+import { plainPayload } from "../protocol/values.ts";
 
 /** Milliseconds until a busy worker is asked again: the first and the longest wait. */
 const BUSY_MS = 150;
 const BUSY_MAX_MS = 2000;
 
 /** Results of a worker, by key. */
-export type Results = Readonly<Record<string, unknown>>;
+export type Results = ReadonlyMap<Key, Serialized>;
 
 /** What {@linkcode gatherFromWorkers} needs from its caller. */
 export interface GatherSource {
@@ -87,16 +88,17 @@ export async function untilFree(
   failure: () => unknown = () => undefined,
 ): Promise<Results> {
   const before = failure();
-  const parts = await inParts(keys, async (some) => {
+  const results = new TextMap<Key, Serialized>();
+  await inParts(keys, async (some) => {
     for (let pause = BUSY_MS;; pause = Math.min(2 * pause, BUSY_MAX_MS)) {
       const reply = await ask(some);
-      if (reply.status === "OK") return reply.data;
+      if (reply.status === "OK") return addResults(results, some, reply);
       const latest = failure();
       if (latest !== before && latest instanceof CommTimeoutError) throw latest;
       await clock.sleep(pause * (0.75 + ids.random() / 2), signal);
     }
   });
-  return merged(parts);
+  return results;
 }
 
 /**
@@ -106,27 +108,37 @@ export async function untilFree(
 export async function getDataInParts(
   keys: readonly Key[],
   ask: (keys: readonly Key[]) => Promise<GetDataReply>,
-): Promise<GetDataReply> {
-  const data: Readonly<Record<string, Serialized>>[] = [];
+): Promise<Results | "busy"> {
+  const results = new TextMap<Key, Serialized>();
   let refusal: unknown;
-  const replies = await inParts(keys, (some) =>
-    ask(some).catch((error) => {
+  const statuses = await inParts(keys, async (some) => {
+    try {
+      const reply = await ask(some);
+      if (reply.status === "OK") addResults(results, some, reply);
+      return reply.status;
+    } catch (error) {
       if (some.length > 1 || !isTooLarge(error)) throw error;
       refusal = error;
       return undefined;
-    }));
-  for (const reply of replies) {
-    if (reply?.status === "busy") return reply;
-    if (reply !== undefined) data.push(reply.data);
-  }
-  if (data.length === 0) throw refusal;
-  return { status: "OK", data: merged(data) };
+    }
+  });
+  if (statuses.includes("busy")) return "busy";
+  if (!statuses.includes("OK")) throw refusal;
+  return results;
 }
 
-/** Returns one record with the fields of all. */
-function merged<Value>(records: readonly Readonly<Record<string, Value>>[]): Readonly<Record<string, Value>> {
-  const [only] = records;
-  return only !== undefined && records.length === 1 ? only : Object.assign(Object.create(null), ...records);
+/** Adds the results that were asked for and came. Anything else in the reply is ignored. */
+function addResults(
+  results: Map<Key, Serialized>,
+  asked: readonly Key[],
+  { data, plain }: Extract<GetDataReply, { readonly status: "OK" }>,
+): void {
+  for (let i = 0; i < asked.length; i++) { // hot: per result
+    const key = asked[i] as Key;
+    const frame = plain?.[i];
+    const value = frame ? plainPayload(frame) : Object.hasOwn(data, key) ? data[key] : undefined;
+    if (value instanceof Serialized) results.set(key, value);
+  }
 }
 
 /**
@@ -173,8 +185,8 @@ async function allOrNone<T>(
 /** Moves received results to `data`. Returns the keys that are missing. */
 function take(got: Results, asked: readonly Key[], data: Map<Key, Serialized>): Key[] {
   return asked.filter((key) => {
-    const value = Object.hasOwn(got, key) ? got[key] : undefined;
-    if (!(value instanceof Serialized)) return true;
+    const value = got.get(key);
+    if (value === undefined) return true;
     data.set(key, value);
     return false;
   });

@@ -5,14 +5,9 @@ import { orAborted } from "../internal/deadline.ts";
 import { systemIds } from "../internal/ids.ts";
 import type { Address, Key } from "../messages/common.ts";
 import { MessageTooLarge } from "../protocol/message_limits.ts";
+import type { Serialized } from "../protocol/serialized.ts";
 import { serializeValue } from "../protocol/values.ts";
-import {
-  gatherFromWorkers,
-  type GatherSource,
-  getDataInParts,
-  type Results,
-  untilFree,
-} from "./gather_from_workers.ts";
+import { gatherFromWorkers, type GatherSource, getDataInParts, untilFree } from "./gather_from_workers.ts";
 
 const [A, B] = ["tcp://10.0.0.1:1", "tcp://10.0.0.2:1"] as Address[] as [Address, Address];
 const [X, Y] = ["x", "y"] as Key[] as [Key, Key];
@@ -21,7 +16,7 @@ const VALUE = serializeValue(1);
 /** Holders as said, and workers that answer as said, one answer after the other. */
 function source(
   holders: Readonly<Record<Key, readonly Address[]>>,
-  answers: Readonly<Record<Address, (Results | undefined)[]>>,
+  answers: Readonly<Record<Address, (Readonly<Record<Key, Serialized>> | undefined)[]>>,
 ) {
   const asked: [Address, readonly Key[]][] = [];
   const lacking: [Address, readonly Key[]][] = [];
@@ -29,7 +24,8 @@ function source(
     holders: (keys) => new Map(keys.map((key) => [key, holders[key] ?? []])),
     ask: (worker, keys) => {
       asked.push([worker, keys]);
-      return Promise.resolve(answers[worker]?.shift());
+      const answer = answers[worker]?.shift();
+      return Promise.resolve(answer && new Map(Object.entries(answer) as [Key, Serialized][]));
     },
     onLacking: (worker, keys) => void lacking.push([worker, keys]),
   };
@@ -56,10 +52,11 @@ Deno.test("gatherFromWorkers takes nothing for lacking that a worker out of reac
   assertEquals([data.size, missing, lacking], [0, [Y, X], []]);
 });
 
-Deno.test("gatherFromWorkers takes what is no serialized value for lacking", async () => {
-  const { source: given, lacking } = source({ [X]: [A] }, { [A]: [{ [X]: 7 }] });
-  const { missing } = await gatherFromWorkers([X], given, undefined);
-  assertEquals([missing, lacking], [[X], [[A, [X]]]]);
+Deno.test("getDataInParts takes what is no serialized value for lacking, and nothing that was not asked for", async () => {
+  const data = { [X]: 7 as never, other: VALUE };
+  const plain = [null, VALUE.frames[0] ?? null, Uint8Array.of(2)];
+  const results = await getDataInParts([X, Y], () => Promise.resolve({ status: "OK", data, plain }));
+  assertEquals([...results], [[Y, VALUE]]);
 });
 
 Deno.test("gatherFromWorkers gives the other requests up when one throws, and waits for their ends", async () => {
@@ -95,7 +92,7 @@ Deno.test("untilFree asks a busy worker again, later each time, and by chance no
     );
   const { signal } = new AbortController();
   const ids = { ...systemIds, random: () => 0.5 };
-  assertEquals(await untilFree([X as never], ask, { clock, ids }, signal), { [X]: VALUE });
+  assertEquals([...await untilFree([X as never], ask, { clock, ids }, signal)], [[X, VALUE]]);
   assertEquals(slept, [150, 300, 600, 1200, 2000, 2000]);
   left = 1;
   await untilFree([X as never], ask, { clock, ids: { ...systemIds, random: () => 0 } }, signal);
@@ -134,6 +131,6 @@ Deno.test("getDataInParts gives the other results if one is too large, and throw
     keys.includes(X)
       ? Promise.reject(Object.create(MessageTooLarge.prototype))
       : Promise.resolve({ status: "OK", data: { [Y]: VALUE } } as const);
-  assertEquals(await getDataInParts([X, Y], ask), { status: "OK", data: { [Y]: VALUE } });
+  assertEquals([...await getDataInParts([X, Y], ask)], [[Y, VALUE]]);
   await assertRejects(() => getDataInParts([X], ask), MessageTooLarge);
 });

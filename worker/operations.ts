@@ -6,6 +6,7 @@
 
 import { recentLines } from "../config/logging.ts";
 import { systemClock } from "../internal/clock.ts";
+import { sum } from "../internal/sum.ts";
 import { sameHost } from "../comm/host.ts";
 import type { Comm } from "../comm/comm.ts";
 import { isPython } from "../comm/handshake.ts";
@@ -19,7 +20,7 @@ import type { Run, RunReply, WORKER_OPERATIONS } from "../messages/worker_operat
 import { tooLarge } from "../protocol/message_limits.ts";
 import { errorReply } from "../protocol/remote_error.ts";
 import type { Serialized } from "../protocol/serialized.ts";
-import { payloadForPython } from "../protocol/values.ts";
+import { payloadForPython, smallFrame } from "../protocol/values.ts";
 import { DONT_REPLY, type Handlers, ReadAhead } from "../rpc/handlers.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import type { Held, Store } from "./memory/store.ts";
@@ -35,6 +36,9 @@ const PONG = new TextEncoder().encode("pong");
  * which gathers all results would fill it. As `distributed.worker.transfer.message-bytes-limit`.
  */
 const READ_AT_ONCE = 50_000_000;
+
+/** Maximum bytes of results in the body of a reply. They are copied in one go, and a key can be repeated. */
+const PLAIN_BYTES = 2 ** 20;
 
 /** What the handlers need from their worker. */
 export interface ServedWorker {
@@ -159,7 +163,7 @@ class DataServer {
    * long. Python's workers don't say it if they can't read a value: they use the link for the next request.
    */
   async serve(
-    { keys, serializers }: GetData,
+    { keys, who, serializers }: GetData,
     comm: Comm,
   ): Promise<GetDataReply | typeof DONT_REPLY | ReadAhead> {
     const limit = sameHost(comm.localAddress, comm.peerAddress) ? 2 * this.#transfersMax : this.#transfersMax;
@@ -173,20 +177,19 @@ class DataServer {
     const taken = this.#store.take(keys);
     using held = taken instanceof Promise ? await this.#read(taken) : taken;
     const data: Record<string, Serialized> = {};
-    let nbytes = 0;
     // Dask's own scheduler asks for clients of this package, too. These name the family.
     const isForPython = serializers === undefined
       ? isPython(comm.peerInfo)
       : !serializers.includes("javascript");
-    for (const [key, value] of held.values) {
+    const { plain, others } = who === null || isForPython ? { others: held.values } : pickPlain(keys, held);
+    for (const [key, value] of others) {
       const sent = isForPython ? payloadForPython(value) : value;
       // A value that Python can't read makes the whole message unreadable, so it is sent alone.
       if (sent.header["serializer"] === "error" && keys.length > 1) continue;
       data[key] = sent;
-      nbytes += value.nbytes;
     }
-    using _transfer = this.#transfers.begin(nbytes);
-    await comm.write({ status: "OK", data } satisfies GetDataReply);
+    using _transfer = this.#transfers.begin(sum(held.values, (result) => result[1].nbytes));
+    await comm.write({ status: "OK", data, ...plain && { plain } } satisfies GetDataReply);
     const answer = await comm.read();
     return answer === CONFIRMATION ? DONT_REPLY : new ReadAhead(answer);
   }
@@ -196,4 +199,24 @@ class DataServer {
     using _transfer = this.#transfers.begin(0);
     return await taken;
   }
+}
+
+/**
+ * Returns the frames of small results of plain data, each in the place of its key, and the other results. As
+ * payloads, they would take several times as long to send and to read.
+ */
+function pickPlain(
+  keys: readonly Key[],
+  { values }: Held,
+): { readonly plain?: readonly (Uint8Array | null)[]; readonly others: Held["values"] } {
+  const plain = new Array<Uint8Array | null>(keys.length).fill(null);
+  let [place, bytes] = [-1, 0];
+  const others = values.filter(([key, value]) => { // hot: per result
+    const frame = smallFrame(value);
+    if (frame === undefined || (bytes += frame.length) > PLAIN_BYTES) return true;
+    place = keys.indexOf(key, place + 1); // they are in the order of the keys
+    plain[place] = frame;
+    return false;
+  });
+  return others.length === values.length ? { others } : { plain, others };
 }

@@ -1,13 +1,13 @@
-import { assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertThrows } from "@std/assert";
 import type { Clock } from "../internal/clock.ts";
 import { call } from "../rpc/call.ts";
 import { getDataInParts } from "../rpc/gather_from_workers.ts";
 import { serve } from "../rpc/handlers.ts";
 import { Server } from "../rpc/server.ts";
 import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
-import type { Key } from "../messages/common.ts";
+import type { Address, Key } from "../messages/common.ts";
 import { MessageError } from "../messages/common.ts";
-import { serializeValue } from "../protocol/values.ts";
+import { deserializeValue, serializeValue } from "../protocol/values.ts";
 import { connect } from "../comm/connect.ts";
 import { workerOperations } from "./operations.ts";
 import { Transfers } from "./transfers.ts";
@@ -118,7 +118,7 @@ Deno.test("workerOperations: get_data reads little from disk at once, and peers 
     return call(comm, WORKER_OPERATIONS.get_data, { keys: some, who: null });
   });
   assertEquals(asked, ["abcde", "ab", "cde", "c", "de"]);
-  assertEquals(reply.status === "OK" && Object.keys(reply.data), keys);
+  assertEquals(reply !== "busy" && [...reply.keys()], keys);
 });
 
 Deno.test("workerOperations: get_data waits for results that are read first, and holds them until they are taken", async () => {
@@ -157,4 +157,35 @@ Deno.test("workerOperations: a peer that can't read a result asks for the next o
   await comm.read(); // and no "OK", as Python's workers do then
   assertEquals((await call(comm, WORKER_OPERATIONS.get_data, FIELDS)).status, "OK");
   await call(comm, WORKER_OPERATIONS.ping, {});
+});
+
+Deno.test("workerOperations: get_data gives workers small plain data in the body, and only so much of it", async () => {
+  const values = { small: 1, bytes: Uint8Array.of(1), long: "x".repeat(2000), full: "x".repeat(1000) };
+  const store = new MemoryStore();
+  for (const [key, value] of Object.entries(values)) store.set(key as Key, serializeValue(value));
+  const operations = serve(
+    WORKER_OPERATIONS,
+    workerOperations(store, () => undefined, () => ({ nbytes: {} }), 1),
+  );
+  await using server = new Server({ name: "Worker", operations });
+  const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
+  await using comm = await connect(contactAddress, {});
+  const ask = async (keys: readonly string[], who: Address | null = contactAddress) => {
+    const reply = await call(comm, WORKER_OPERATIONS.get_data, { keys: keys as Key[], who });
+    assert(reply.status === "OK");
+    return reply;
+  };
+  const keys = ["absent", "bytes", "small", "long", "full"] as Key[];
+  const { plain, data } = await ask(keys);
+  assertEquals(plain?.map((frame) => frame !== null), [false, false, true, false, true]);
+  assertEquals(Object.keys(data), ["bytes", "long"]);
+  const results = await getDataInParts(keys, ask);
+  assert(results !== "busy");
+  assertEquals(
+    Object.fromEntries([...results].map(([key, value]) => [key, deserializeValue(value)])),
+    values,
+  );
+  assertEquals((await ask(keys, null)).plain, undefined, "a client gets payloads");
+  const again = await ask(new Array(5000).fill("full"));
+  assertEquals(again.plain?.filter((frame) => frame !== null).length, Math.floor(2 ** 20 / 1003));
 });

@@ -15,13 +15,14 @@ import type { Clock } from "../internal/clock.ts";
 import type { Scope } from "../internal/scope.ts";
 import { type StoryEntry, TRANSITION } from "../internal/story.ts";
 import type { Address, Key } from "../messages/common.ts";
-import type { GetDataReply } from "../messages/results.ts";
 import { isNative, type NativeSpec, type OpaqueSpec } from "../messages/run_spec.ts";
 import { rejoined } from "../protocol/payload.ts";
-import { Serialized } from "../protocol/serialized.ts";
+import type { Serialized } from "../protocol/serialized.ts";
+import { smallFrame } from "../protocol/values.ts";
 import { encodeError, exceptionText } from "../protocol/remote_error.ts";
 import { encodePickle } from "../protocol/pickle_encode.ts";
 import { gatherFault } from "../rpc/gather_fault.ts";
+import type { Results } from "../rpc/gather_from_workers.ts";
 import type { Actors } from "./actors.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, Threads } from "./executor/executor.ts";
 import { TaskPermissionError } from "./executor/processes/process_executor.ts";
@@ -37,9 +38,6 @@ import { TimeProfile } from "./time_profile.ts";
 
 const logger = getLogger("distributed.worker");
 
-/** Maximum bytes of a result that is sent with `task-finished` (`docs/wire.md`). */
-const INLINE_LIMIT = 1024;
-
 /** Why a task can't have permissions of its own. */
 const NO_SANDBOX =
   "it is to have permissions of its own, and this worker runs tasks in threads, which share the " +
@@ -47,8 +45,8 @@ const NO_SANDBOX =
 
 /** Asks peers for results. */
 export interface PeerData {
-  /** Returns the answer of `worker` to `get_data`. */
-  getData(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<GetDataReply>;
+  /** Returns those of the results that `worker` sends, unless it is busy. */
+  getData(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<Results | "busy">;
 }
 
 /** Parts of a {@linkcode Performer}. */
@@ -395,7 +393,7 @@ export class Performer {
       start,
       stop,
       thread,
-      result: inlineFrame(result),
+      result: smallFrame(result),
       stimulus_id: stimulusId,
     };
   }
@@ -413,10 +411,10 @@ export class Performer {
     let stimulus: Stimulus;
     try {
       const reply = await this.#parts.peers.getData(worker, keys, signal);
-      stimulus = reply.status === "busy" ? { op: "gather-busy", worker, stimulus_id } : {
+      stimulus = reply === "busy" ? { op: "gather-busy", worker, stimulus_id } : {
         op: "gather-success",
         worker,
-        data: this.#keep(reply.data, keys),
+        data: this.#keep(reply),
         start,
         stop: this.now(),
         stimulus_id,
@@ -439,12 +437,10 @@ export class Performer {
     this.handle([stimulus]);
   }
 
-  /** Stores the requested results that a peer sent. */
-  #keep(data: Readonly<Record<string, unknown>>, keys: readonly Key[]): Map<Key, number> {
+  /** Stores results that a peer sent. Returns their sizes. */
+  #keep(results: Results): Map<Key, number> {
     const kept = new TextMap<Key, number>();
-    for (const key of keys) {
-      const value = Object.hasOwn(data, key) ? data[key] : undefined;
-      if (!(value instanceof Serialized)) continue;
+    for (const [key, value] of results) {
       this.#parts.store.set(key, rejoined(value)); // a thread needs it in one piece
       kept.set(key, value.nbytes);
     }
@@ -467,14 +463,6 @@ function requestOf(
     ...permissions !== null && { permissions },
     ...traceparent !== undefined && { traceparent },
   };
-}
-
-/** Returns the only frame of a small result of plain data; undefined for other results. */
-function inlineFrame(result: Serialized): Uint8Array | undefined {
-  return result.nbytes <= INLINE_LIMIT && result.frames.length === 1 &&
-      result.header["serializer"] === "msgpack"
-    ? result.frames[0]
-    : undefined;
 }
 
 const pickledNames = new Map<string, Uint8Array>();

@@ -33,6 +33,7 @@ export class Watchers {
 
   /** Calls the watchers of `states`, and forgets them. */
   tell(states: readonly KeyState[]): void {
+    if (this.isEmpty) return;
     for (const state of states) { // hot: per task
       const watchers = this.#byState.get(state);
       if (watchers === undefined) continue;

@@ -363,7 +363,6 @@ export class ClientState {
     assert(this.#keys.get(want.key) !== want.record, "A want is cancelled alone, and was not given up");
     const hadEnded = want.ended;
     if (want.status === "finished") (this.#changed ??= []).push(want);
-    want.record = new KeyRecord(want.key, want.since);
     want.record.cancel(reason);
     if (!hadEnded) this.#tell([want]);
   }

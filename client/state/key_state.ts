@@ -94,6 +94,7 @@ export class Want implements KeyState {
 }
 
 const NO_WANTS: readonly Want[] = [];
+const NO_WORKERS: readonly Address[] = [];
 
 /** A client's record of a task, shared by all wants of its key that end in the same way. */
 export class KeyRecord {
@@ -108,7 +109,7 @@ export class KeyRecord {
   /** Wants with live Futures, the oldest first. Nearly always one, so the array has no room for more. */
   wants: readonly Want[] = NO_WANTS;
   status: FutureStatus = "pending";
-  workers: readonly Address[] = [];
+  workers: readonly Address[] = NO_WORKERS;
   result: Uint8Array | undefined = undefined;
   exception: unknown = undefined;
   blame: Blame | undefined = undefined;
@@ -149,7 +150,7 @@ export class KeyRecord {
   #forget(status: FutureStatus): void {
     assert(this.status !== "cancelled", () => `"${this.key}" was cancelled, and can't be ${status}`);
     this.status = status;
-    this.workers = [];
+    this.workers = NO_WORKERS;
     this.result = undefined;
     this.exception = undefined;
     this.blame = undefined;

@@ -5,9 +5,11 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
+import type { Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
+import { keyText } from "../../protocol/keys.ts";
 import { type Future, keyOfFuture } from "../futures/future.ts";
-import { type PathStep, pathText, replaceFutures } from "./structure.ts";
+import { type PathStep, pathText, replaceFutures, type ReplaceOptions } from "./structure.ts";
 
 /** Returns why a Future can't be an argument; undefined if it can. */
 export type Refusal = (future: Future<unknown>) => string | undefined;
@@ -27,6 +29,9 @@ export interface ExtractedArguments {
 
 const NONE: readonly never[] = [];
 
+/** Where results can stand in arguments. */
+export const IN_ARGUMENTS: ReplaceOptions = { sets: false, root: "args" };
+
 /**
  * Extracts the Futures from `args`.
  *
@@ -39,20 +44,45 @@ export function extractFutures(
   refusal?: Refusal,
   placeholder: () => unknown = () => null,
 ): ExtractedArguments {
-  if (!args.some((arg) => typeof arg === "object" && arg !== null)) {
-    return { args, references: NONE, futures: NONE }; // hot: plain arguments
-  }
+  if (isFlat(args)) return { args, references: NONE, futures: NONE }; // hot: plain arguments
   const references: Reference[] = [];
   const futures: Future<unknown>[] = [];
   const copied = replaceFutures(args, (future, path) => {
-    const reason = refusal?.(future);
-    if (reason !== undefined) throw refused(future, path, reason);
-    if (!path.every(isSendable)) throw refused(future, path, "its path has half of a surrogate pair");
-    references.push([keyOfFuture(future), ...path]);
+    references.push(referenceTo(future, path, refusal));
     futures.push(future);
     return placeholder();
-  }, { sets: false, root: "args" });
+  }, IN_ARGUMENTS);
   return { args: copied as readonly unknown[], references, futures };
+}
+
+/** Whether there is no object among arguments, and so nothing that stands for a result. */
+export function isFlat(args: readonly unknown[]): boolean { // hot: per task
+  return !args.some((arg) => typeof arg === "object" && arg !== null);
+}
+
+/**
+ * Returns the reference to a Future at `path`.
+ *
+ * @throws {TypeError} If the Future is refused, or the path can't be sent.
+ */
+export function referenceTo(
+  future: Future<unknown>,
+  path: readonly PathStep[],
+  refusal?: Refusal,
+): Reference {
+  const reason = refusal?.(future);
+  if (reason !== undefined) throw refused(future.key, path, reason);
+  return referenceAt(keyOfFuture(future), path);
+}
+
+/**
+ * Returns the reference to the result of `key` at `path`.
+ *
+ * @throws {TypeError} If the path can't be sent.
+ */
+export function referenceAt(key: Key, path: readonly PathStep[]): Reference { // hot: per input
+  if (!path.every(isSendable)) throw refused(keyText(key), path, "its path has half of a surrogate pair");
+  return [key, ...path];
 }
 
 /** Unlike names in data, those on the way to a Future are part of a message, which is UTF-8. */
@@ -60,6 +90,6 @@ function isSendable(step: PathStep): boolean {
   return typeof step === "number" || step.isWellFormed();
 }
 
-function refused(future: Future<unknown>, path: readonly PathStep[], reason: string): TypeError {
-  return wrongArgument(`Cannot use the Future "${future.key}" at "${pathText("args", path)}": ${reason}`);
+function refused(key: string, path: readonly PathStep[], reason: string): TypeError {
+  return wrongArgument(`Cannot use the Future "${key}" at "${pathText("args", path)}": ${reason}`);
 }

@@ -50,6 +50,8 @@ export interface DelayedCall {
   readonly args: readonly unknown[];
   /** Options of the task. */
   readonly options: TaskOptions;
+  /** End of its key if it is not pure, once it was submitted: as in Dask, it has one key everywhere. */
+  token: string | undefined;
 }
 
 let newDelayed: <T>(name: string, plan: DelayedCall) => Delayed<T>;
@@ -141,5 +143,6 @@ export function delayed<P extends readonly unknown[], R>(
   checkTaskOptions(options, "delayed");
   const { name } = functionBody(fn as (...args: never[]) => unknown);
   const own = { ...options }; // one object for all calls, so that they share a message
-  return (...args) => newDelayed(name, { fn: fn as (...args: never[]) => unknown, args, options: own });
+  return (...args) =>
+    newDelayed(name, { fn: fn as (...args: never[]) => unknown, args, options: own, token: undefined });
 }

@@ -5,15 +5,31 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { type Future, keyOfFuture } from "../futures/future.ts";
+import type { Reference } from "../../messages/run_spec.ts";
+import { type Future, isFuture, keyOfFuture, noteRun } from "../futures/future.ts";
+import type { KeyState } from "../state/key_state.ts";
+import { IN_ARGUMENTS, isFlat, referenceAt, referenceTo } from "./arguments.ts";
 import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
-import { replaceHandles } from "./structure.ts";
-import { type SubmitHost, TaskSubmitter } from "./submit.ts";
+import { type PathStep, replaceHandles } from "./structure.ts";
+import { type LinkedArguments, ownStates, refusalBy, type SubmitHost, TaskSubmitter } from "./submit.ts";
 import type { TaskOptions } from "./task_options.ts";
 import { randomToken } from "./token.ts";
 
-/** Ends of the keys of tasks that are not pure. As in Dask, such a task has one key wherever it is used. */
-const tokens = new WeakMap<Delayed<unknown>, string>();
+/** Stands for a result in the arguments of a delayed task. */
+type Handle = Delayed<unknown> | Future<unknown>;
+
+/** A task whose inputs are being submitted. */
+interface OpenTask extends LinkedArguments {
+  readonly task: Delayed<unknown>;
+  readonly call: DelayedCall;
+  /** What stands for results in its arguments, and where. */
+  readonly handles: readonly (readonly [Handle, path: readonly PathStep[]])[];
+  /** One for each handle that is submitted. */
+  readonly references: Reference[];
+  readonly inputs: KeyState[];
+}
+
+const NONE: readonly never[] = [];
 
 /** Returns all delayed tasks in `value`, each once. */
 export function delayedIn(value: unknown): Set<Delayed<unknown>> {
@@ -32,9 +48,8 @@ export class GraphSubmission {
   readonly #names: ReadonlyMap<Delayed<unknown>, string>;
   /** Submitters by the options of the tasks: tasks with the same options share a message. */
   readonly #submitters = new Map<TaskOptions, TaskSubmitter>();
-  readonly #futures = new Map<Delayed<unknown>, Future<unknown>>();
-  /** Tasks whose inputs are being submitted. */
-  readonly #open = new Set<Delayed<unknown>>();
+  /** Tasks that are submitted; `null` while their inputs are. Few of them get a Future, which costs more. */
+  readonly #states = new Map<Delayed<unknown>, KeyState | null>();
 
   /**
    * @param options Options of all tasks that don't say something else.
@@ -51,77 +66,91 @@ export class GraphSubmission {
   }
 
   /**
-   * Submits tasks, and those that they need. Returns Futures of the former alone: the results of the others
-   * are freed when they have been used.
+   * Submits tasks, each of which is given once, and those that they need. Returns Futures of the former
+   * alone: the results of the others are freed when they have been used.
    *
    * @throws {TypeError} If a task can't be sent, or needs itself. Then none is kept.
    */
   submit(wanted: Iterable<Delayed<unknown>>): ReadonlyMap<Delayed<unknown>, Future<unknown>> {
+    const tasks = [...wanted];
     const found = new Map<Delayed<unknown>, Future<unknown>>();
     try {
-      for (const task of wanted) {
-        const future = this.#submitWithInputs(task);
-        found.set(task, isHeld(task) ? this.#another(future) : future);
-      }
-    } catch (error) {
-      found.clear();
-      throw error;
+      for (const task of tasks) this.#submitWithInputs(task);
+      for (const task of tasks) found.set(task, this.#host.future(this.#stateOf(task)));
     } finally {
-      for (const [task, future] of this.#futures) {
-        if (!isHeld(task) && !found.has(task)) future.release();
-      }
+      const unwanted: KeyState[] = [];
+      this.#states.forEach((state, task) => state !== null && !found.has(task) && unwanted.push(state));
+      this.#host.release(unwanted);
     }
     return found;
   }
 
-  /** Returns another Future of the same result, so that each can be released alone. */
-  #another(future: Future<unknown>): Future<unknown> {
-    return this.#host.future(this.#host.desire(keyOfFuture(future)));
+  /** A result that a Future holds is asked for again, so that each Future can be released alone. */
+  #stateOf(task: Delayed<unknown>): KeyState {
+    const plan = planOf(task);
+    return isFuture(plan) ? this.#host.desire(keyOfFuture(plan)) : this.#states.get(task) as KeyState;
   }
 
   /** Depth first, so that results are used before more are computed. Chains are too long to recurse. */
-  #submitWithInputs(first: Delayed<unknown>): Future<unknown> {
-    const stack = [first];
-    for (let task = stack.at(-1); task !== undefined; task = stack.at(-1)) {
-      const plan = planOf(task);
-      if (this.#futures.has(task)) stack.pop();
-      else if (!("fn" in plan)) this.#futures.set(task, plan);
-      else if (this.#open.delete(task) || !this.#pushInputs(task, plan, stack)) {
-        this.#futures.set(task, this.#submitCall(task, plan));
-        stack.pop();
+  #submitWithInputs(first: Delayed<unknown>): void { // hot: per task
+    const plan = planOf(first);
+    if (isFuture(plan) || this.#states.has(first)) return;
+    const path: OpenTask[] = [];
+    this.#begin(first, plan, path);
+    for (let open = path.at(-1); open !== undefined; open = path.at(-1)) {
+      const next = open.handles[open.references.length];
+      if (next !== undefined) this.#link(open, next[0], next[1], path);
+      else {
+        this.#submitCall(open.task, open.call, open);
+        path.pop();
       }
     }
-    return this.#futures.get(first) as Future<unknown>;
   }
 
-  /** Pushes the inputs that are not submitted yet, the first one last. Returns whether there are any. */
-  #pushInputs(task: Delayed<unknown>, { args }: DelayedCall, stack: Delayed<unknown>[]): boolean {
-    const inputs: Delayed<unknown>[] = [];
-    replaceHandles(args, isDelayed, (input) => this.#futures.has(input) || inputs.push(input));
-    if (inputs.length === 0) return false;
-    this.#open.add(task);
-    for (const input of inputs.reverse()) { // they can be too many for the arguments of one call
-      if (this.#open.has(input)) {
-        throw wrongArgument(`Cannot submit "${input.name}": it needs its own result`);
-      }
-      stack.push(input);
+  /** Submits a task with plain arguments, and adds any other to `path`. Returns the state of the former. */
+  #begin(task: Delayed<unknown>, call: DelayedCall, path: OpenTask[]): KeyState | undefined { // hot: per task
+    if (isFlat(call.args)) {
+      return this.#submitCall(task, call, { args: call.args, references: NONE, inputs: NONE });
     }
-    return true;
+    const handles: [Handle, readonly PathStep[]][] = [];
+    const args = replaceHandles(call.args, isHandle, (handle, at) => {
+      handles.push([handle, at]);
+      return null;
+    }, IN_ARGUMENTS) as readonly unknown[];
+    this.#states.set(task, null);
+    path.push({ task, call, args, handles, references: [], inputs: [] });
+    return undefined;
   }
 
-  #submitCall(task: Delayed<unknown>, { fn, args, options }: DelayedCall): Future<unknown> {
-    const given = replaceHandles(args, isDelayed, (input) => this.#futures.get(input), {
-      sets: false,
-      root: "args",
-    }) as readonly unknown[];
-    if (options.key !== undefined) return this.#submitterOf(options).submit(fn, given);
-    const name = this.#names.get(task);
+  /** Gives `open` the reference to its next input, unless the inputs of that have to be submitted first. */
+  #link(open: OpenTask, handle: Handle, at: readonly PathStep[], path: OpenTask[]): void { // hot: per input
+    const plan = isDelayed(handle) ? planOf(handle) : handle;
+    if (isFuture(plan)) {
+      open.references.push(referenceTo(plan, at, refusalBy(this.#host)));
+      open.inputs.push(...ownStates(this.#host, [plan]));
+      return;
+    }
+    const task = handle as Delayed<unknown>;
+    const known = this.#states.get(task);
+    if (known === null) throw wrongArgument(`Cannot submit "${task.name}": it needs its own result`);
+    const state = known ?? this.#begin(task, plan, path);
+    if (state === undefined) return;
+    open.references.push(referenceAt(state.key, at));
+    open.inputs.push(state);
+  }
+
+  #submitCall(task: Delayed<unknown>, call: DelayedCall, args: LinkedArguments): KeyState { // hot: per task
+    const { fn, options } = call;
+    const hasKey = options.key !== undefined;
+    const name = hasKey ? undefined : this.#names.get(task);
     const submitter = name === undefined
       ? this.#submitterOf(options)
       : new TaskSubmitter(this.#host, { ...this.#options, ...options, key: name });
-    let token = tokens.get(task);
-    if (token === undefined) tokens.set(task, token = randomToken(this.#host.platform.ids));
-    return submitter.submitPart(fn, given, token);
+    const token = hasKey ? undefined : call.token ??= randomToken(this.#host.platform.ids);
+    const state = submitter.submitPart(fn, args, token);
+    if (!state.ended) noteRun(state);
+    this.#states.set(task, state);
+    return state;
   }
 
   #submitterOf(options: TaskOptions): TaskSubmitter {
@@ -134,7 +163,6 @@ export class GraphSubmission {
   }
 }
 
-/** Whether a task's result is held by a Future of its own. */
-function isHeld(task: Delayed<unknown>): boolean {
-  return !("fn" in planOf(task));
+function isHandle(value: unknown): value is Handle {
+  return isDelayed(value) || isFuture(value);
 }

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
 import { systemPlatform } from "../../comm/platform.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import { UNLIMITED } from "../../protocol/message_limits.ts";
@@ -32,8 +32,12 @@ class Host implements SubmitHost {
     return new Want(new KeyRecord(key, 0), 0, 0, undefined);
   }
 
+  release(states: readonly KeyState[]): void {
+    for (const { key } of states) this.released.push(key.split("-")[0] ?? "");
+  }
+
   future<T>(state: KeyState): Future<T> {
-    const drop = ({ key }: KeyState) => void this.released.push(key.split("-")[0] ?? "");
+    const drop = (dropped: KeyState) => this.release([dropped]);
     return makeFuture<T>(
       { schedulerAddress: ADDRESS, platform: this.platform, drop } as unknown as FutureOwner,
       state,
@@ -82,4 +86,15 @@ Deno.test("A task of a graph can take more results than a call has room for", ()
   const all = delayed((xs: number[]) => xs.length)(inputs);
   assertEquals(new GraphSubmission(host, {}).submit([all]).size, 1);
   assertEquals(host.submitted.length, inputs.length + 1);
+});
+
+Deno.test("GraphSubmission keeps no task of a graph in which one needs itself, or can't be sent", () => {
+  const circle: unknown[] = [one(1)];
+  circle.push(sum([sum(circle)]));
+  const cases = [[sum(circle), "it needs its own result"], [sum([one(1), () => 1]), "args[0][1]"]] as const;
+  for (const [wrong, text] of cases) {
+    const host = new Host();
+    assertThrows(() => new GraphSubmission(host, {}).submit([one(0), wrong]), Error, text);
+    assertEquals([host.submitted.length, host.released], [2, host.submitted]);
+  }
 });

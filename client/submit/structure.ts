@@ -120,12 +120,14 @@ interface Node {
   readonly parts: Parts;
   readonly parent: Node | undefined;
   readonly index: number;
+  /** Number of containers around it. */
+  readonly depth: number;
   /** Number of parts that were visited. */
   visited: number;
-  /** Replacements by index. */
-  readonly replaced: Map<number, unknown>;
-  /** Containers inside, by index. */
-  readonly inside: Map<number, Node>;
+  /** Replacements, each with its index. */
+  readonly replaced: (readonly [number, unknown])[];
+  /** Containers inside, each with its index. */
+  readonly inside: (readonly [number, Node])[];
 }
 
 /** Replaces handles, in two steps: the first finds them, the second copies what leads to them. */
@@ -164,12 +166,12 @@ class Walk<Handle extends object> {
     if (typeof part !== "object" || part === null) return undefined;
     if (this.#isHandle(part)) {
       if (!this.#takesSets && isInSet(parent)) throw this.#misplaced(part, pathTo(parent, index), "in a Set");
-      parent.replaced.set(index, this.#replace(part, pathTo(parent, index)));
+      parent.replaced.push([index, this.#replace(part, pathTo(parent, index))]);
       return undefined;
     }
     const known = this.#nodes.get(part);
     const node = known ?? this.#enter(part, parent, index);
-    if (node !== undefined) parent.inside.set(index, node);
+    if (node !== undefined) parent.inside.push([index, node]);
     return known === undefined ? node : undefined;
   }
 
@@ -183,7 +185,8 @@ class Walk<Handle extends object> {
     parts.keys?.forEach((key, i) => {
       if (this.#isHandle(key)) throw this.#misplaced(key, [...path(), i], "a key of a Map");
     });
-    const node = { container, parts, parent, index, visited: 0, replaced: new Map(), inside: new Map() };
+    const depth = parent === undefined ? 0 : parent.depth + 1;
+    const node = { container, parts, parent, index, depth, visited: 0, replaced: [], inside: [] };
     this.#nodes.set(container, node);
     return node;
   }
@@ -213,8 +216,8 @@ class Walk<Handle extends object> {
     const parents = new Map<Node, Node[]>();
     const changed = new Set<Node>();
     for (const node of this.#nodes.values()) {
-      if (node.replaced.size > 0) changed.add(node);
-      for (const inner of node.inside.values()) {
+      if (node.replaced.length > 0) changed.add(node);
+      for (const [, inner] of node.inside) {
         const others = parents.get(inner);
         if (others === undefined) parents.set(inner, [node]);
         else others.push(node);
@@ -225,7 +228,7 @@ class Walk<Handle extends object> {
     for (const [node, copy] of copies) {
       for (const [index, inner] of node.inside) {
         const inside = copies.get(inner);
-        if (inside !== undefined) node.replaced.set(index, inside);
+        if (inside !== undefined) node.replaced.push([index, inside]);
       }
       replaceParts(copy, node);
     }
@@ -241,11 +244,12 @@ function isInSet(node: Node): boolean {
 }
 
 function pathTo(node: Node, index: number): PathStep[] {
-  const path: PathStep[] = [node.parts.names?.[index] ?? index];
+  const path = new Array<PathStep>(node.depth + 1);
+  path[node.depth] = node.parts.names?.[index] ?? index;
   for (let at = node; at.parent !== undefined; at = at.parent) {
-    path.push(at.parent.parts.names?.[at.index] ?? at.index);
+    path[at.parent.depth] = at.parent.parts.names?.[at.index] ?? at.index;
   }
-  return path.reverse();
+  return path;
 }
 
 /** Returns a shallow copy of the same class. */
@@ -253,6 +257,8 @@ function copyOf(container: object): object {
   const prototype = Object.getPrototypeOf(container) as object | null;
   if (Array.isArray(container)) {
     const copy = container.slice(); // keeps holes, but only elements
+    // The names of many elements take long to make.
+    if (!container.includes(undefined) && Object.values(container).length === container.length) return copy;
     const names = Object.keys(container);
     return names.length > 0 && !(String(names.at(-1)) in copy) ? Object.assign(copy, container) : copy;
   }
@@ -266,7 +272,9 @@ function copyOf(container: object): object {
 function replaceParts(copy: object, { parts: { values, names, keys }, replaced }: Node): void {
   if (copy instanceof Set) {
     copy.clear();
-    values.forEach((value, i) => copy.add(replaced.has(i) ? replaced.get(i) : value));
+    const members = [...values];
+    for (const [index, value] of replaced) members[index] = value;
+    for (const member of members) copy.add(member);
     return;
   }
   for (const [index, value] of replaced) {

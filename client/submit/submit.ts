@@ -11,13 +11,21 @@ import { DistributedError, messageOf, wrongArgument } from "../../internal/error
 import type { Platform } from "../../comm/platform.ts";
 import type { GraphAnnotations, TaskRow } from "../../messages/client_scheduler.ts";
 import type { Address, Key } from "../../messages/common.ts";
+import type { Reference } from "../../messages/run_spec.ts";
 import { Pickled, SerializationError } from "../../protocol/serialized.ts";
 import { serializeArguments } from "../../protocol/values.ts";
 import { extractFutures, type Refusal } from "./arguments.ts";
 import type { Later } from "../functions/call_sites.ts";
 import { functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
-import { type CancelOptions, type Future, keyOfFuture, whyUnusable } from "../futures/future.ts";
+import {
+  type CancelOptions,
+  type Future,
+  keyOfFuture,
+  ownerOf,
+  stateOf,
+  whyUnusable,
+} from "../futures/future.ts";
 import { isolated } from "./isolate.ts";
 import type { MessageLimits } from "../../protocol/message_limits.ts";
 import type { KnownTasks } from "./known_tasks.ts";
@@ -36,6 +44,7 @@ import { checkIterables, zip, zipAsync } from "./zip.ts";
 const logger = getLogger("distributed.client");
 
 const NO_ARGUMENTS = new Uint8Array(0);
+const NO_STATES: readonly KeyState[] = [];
 
 const warnedOfImpurity = new WeakSet<NamedFunctionBody>();
 
@@ -55,8 +64,18 @@ type TaskFunction = (...args: never[]) => unknown;
 /** A task that can be sent. */
 interface PreparedTask {
   readonly row: TaskRow;
-  /** Futures whose results it takes. */
-  readonly inputs: readonly Future<unknown>[];
+  /** What this client knows of the results that it takes. */
+  readonly inputs: readonly KeyState[];
+}
+
+/** Arguments of a task, with placeholders for the results that it takes. */
+export interface LinkedArguments {
+  /** The arguments. */
+  readonly args: readonly unknown[];
+  /** Places of results in `args`. */
+  readonly references: readonly Reference[];
+  /** What this client knows of these results; what other clients of the scheduler want is not known here. */
+  readonly inputs: readonly KeyState[];
 }
 
 /** What a submitter needs from its client. */
@@ -86,8 +105,10 @@ export interface SubmitHost {
     fn: FunctionBody,
     row: TaskRow,
     annotations: GraphAnnotations,
-    inputs: readonly Future<unknown>[],
+    inputs: readonly KeyState[],
   ): KeyState;
+  /** Takes back the registration of Futures that were never made. */
+  release(states: readonly KeyState[]): void;
   /** Registers a Future of a key that is on the cluster. */
   desire(key: Key): KeyState;
   /** Returns a Future of `state`. */
@@ -129,17 +150,20 @@ export class TaskSubmitter {
   submit(fn: TaskFunction, args: readonly unknown[]): Future<unknown> {
     checkArgument("Client.submit", "fn", fn, FUNCTION);
     const body = functionBody(fn, this.#host.later);
-    return this.#send(body, this.#prepare(body, args, false), false);
+    return this.#send(body, this.#prepare(body, this.#linked(args), false), false);
   }
 
   /**
-   * Submits a task of a graph. As for `map`, its key begins with the key that was given.
+   * Submits a task of a graph. The caller makes a Future of it, or releases it.
    *
-   * @param token End of its key, if it is not pure.
+   * @param token End of its key, if it is not pure. As for `map`, that begins with the key that was given.
+   * Without a token the key that was given is the whole one.
    */
-  submitPart(fn: TaskFunction, args: readonly unknown[], token: string): Future<unknown> {
+  submitPart(fn: TaskFunction, args: LinkedArguments, token: string | undefined): KeyState { // hot: per task
+    this.#checkOpen();
     const body = functionBody(fn, this.#host.later);
-    return this.#send(body, this.#prepare(body, args, true, token), true);
+    const isMapped = token !== undefined;
+    return this.#register(body, this.#prepare(body, args, isMapped, token), isMapped);
   }
 
   /** Submits the call of a function to Python workers; see `Client.python`. */
@@ -159,7 +183,7 @@ export class TaskSubmitter {
     const key = this.#key === undefined ? keyOf(fn.name, token) : keyOf(this.#key);
     const spec = pythonTask(key, call, futures.map(keyOfFuture));
     checkTaskSize(key, pickleOf(spec).byteLength, NO_ARGUMENTS, references, this.#host.limits);
-    return this.#send(fn, { row: [key, spec, references], inputs: futures }, false);
+    return this.#send(fn, { row: [key, spec, references], inputs: ownStates(this.#host, futures) }, false);
   }
 
   /** Submits a task for each row of arguments; see `Client.map`. */
@@ -200,7 +224,7 @@ export class TaskSubmitter {
     let index = 0;
     return (args) => { // hot: per task
       try {
-        const prepared = this.#prepare(body, args, true);
+        const prepared = this.#prepare(body, this.#linked(args), true);
         index++;
         return prepared;
       } catch (error) {
@@ -214,15 +238,19 @@ export class TaskSubmitter {
     };
   }
 
+  #linked(given: readonly unknown[]): LinkedArguments { // hot: per task
+    this.#checkOpen(); // says more than that the Futures of a closed client are of no use
+    const { args, references, futures } = extractFutures(given, this.#refusal);
+    return { args, references, inputs: ownStates(this.#host, futures) };
+  }
+
   // hot: per task
   #prepare(
     fn: NamedFunctionBody,
-    given: readonly unknown[],
+    { args, references, inputs }: LinkedArguments,
     isMapped: boolean,
     impureToken?: string,
   ): PreparedTask {
-    this.#checkOpen();
-    const { args, references, futures } = extractFutures(given, this.#refusal);
     const packed = serializeArguments(args);
     this.#host.largeArguments.note(fn, packed instanceof Uint8Array ? packed.byteLength : packed.nbytes);
     if (fn.impurity !== undefined && this.#warnsOfImpurity) warnOfImpurity(fn, fn.impurity);
@@ -237,11 +265,15 @@ export class TaskSubmitter {
     // Buffers are passed by reference and sent later, but the program may change its memory when this
     // returns.
     const isOwn = packed instanceof Uint8Array && !this.#host.sharesMemory;
-    return { row: [key, isOwn ? packed : isolated(packed), references], inputs: futures };
+    return { row: [key, isOwn ? packed : isolated(packed), references], inputs };
+  }
+
+  #send(fn: NamedFunctionBody, task: PreparedTask, isMapped: boolean): Future<unknown> { // hot: per task
+    return this.#host.future(this.#register(fn, task, isMapped));
   }
 
   // hot: per task
-  #send(fn: NamedFunctionBody, { row, inputs }: PreparedTask, isMapped: boolean): Future<unknown> {
+  #register(fn: NamedFunctionBody, { row, inputs }: PreparedTask, isMapped: boolean): KeyState {
     const [key, args, references] = row;
     const isNamed = this.#key !== undefined && !isMapped;
     const hasOptions = isNamed || this.#hasOptions;
@@ -255,12 +287,18 @@ export class TaskSubmitter {
       this.#host.knownTasks.check(state, before, fn, definition, hasOptions);
     }
     this.#cancellation?.add(state);
-    return this.#host.future(state);
+    return state;
   }
 }
 
+/** Returns the states of those Futures that are of `host`. */
+export function ownStates(host: object, futures: readonly Future<unknown>[]): readonly KeyState[] {
+  if (futures.length === 0) return NO_STATES; // hot: per task
+  return futures.filter((future) => ownerOf(future) === host).map(stateOf);
+}
+
 /** Returns a check whether tasks of `host` can take a Future. */
-function refusalBy(host: SubmitHost): Refusal {
+export function refusalBy(host: SubmitHost): Refusal {
   return (future) => whyUnusable(future, host.schedulerAddress);
 }
 

@@ -6,7 +6,7 @@
 
 import type { ClientReport } from "../../messages/scheduler_client.ts";
 import type { ClientId, FunctionHash } from "../../messages/common.ts";
-import { Few, type Members } from "./members.ts";
+import { Few, type Members } from "../../internal/members.ts";
 import { WantedTasks } from "./task_set.ts";
 
 /** With what a client takes up its registration on another link. */

@@ -129,10 +129,14 @@ export class SchedulerState {
     if (stimulus.op === "worker-messages") {
       const ws = m.workers.get(stimulus.worker);
       if (ws === undefined) return;
+      const last = stimulus.messages.at(-1);
       for (const message of stimulus.messages) { // hot: per task
         ws.lastSeen = now;
         m.begin(causeOf(message), now);
-        this.#settle(handleWorker(m, ws, message));
+        handleWorker(m, ws, message);
+        // The room that results make is filled in one go, or their worker is full and not full in turn.
+        if (message.op === "task-finished" && message !== last) runTransitions(m);
+        else this.#settle(undefined);
       }
     } else if (stimulus.op === "client-messages") {
       m.heard++;

@@ -7,7 +7,7 @@
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import type { TaskFailure } from "./task_details.ts";
-import type { Members } from "./members.ts";
+import type { Members } from "../../internal/members.ts";
 import type { StateName, TaskState } from "./task_state.ts";
 
 /** Number of tasks and clients in each list. */

@@ -18,7 +18,7 @@ import { assert } from "../../internal/assert.ts";
 import { hasSameBytes } from "../../internal/bytes.ts";
 import { NO_STATE } from "../../internal/recommendations.ts";
 import type { ClientState } from "./client_state.ts";
-import { Few, type Members, NONE, withMember, withoutMember } from "./members.ts";
+import { Few, type Members, NONE, withMember, withoutMember } from "../../internal/members.ts";
 import type { Pool } from "./pool.ts";
 import { DetailedTask, type TaskDetails } from "./task_details.ts";
 import type { TaskGroup } from "./task_group.ts";

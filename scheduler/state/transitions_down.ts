@@ -9,7 +9,7 @@ import { ActorLost } from "./errors.ts";
 import { takeBack, takeBackFollowers } from "./followers.ts";
 import { reasonOfLoss } from "./losses.ts";
 import type { SchedulerMachine } from "./machine.ts";
-import { NONE } from "./members.ts";
+import { NONE } from "../../internal/members.ts";
 import { poolOf } from "./placement.ts";
 import { exitProcessing, freeReplicas, needLess } from "./replicas.ts";
 import { erredReport, tellWanters } from "./reports.ts";

@@ -17,7 +17,7 @@ import { Counts } from "./counts.ts";
 import { UnmanagedMemory } from "./memory.ts";
 import type { Pool } from "./pool.ts";
 import type { TaskPrefix } from "./task_prefix.ts";
-import { Few, type Members } from "./members.ts";
+import { Few, type Members } from "../../internal/members.ts";
 import { TaskLine } from "./task_line.ts";
 import type { TaskState } from "./task_state.ts";
 import { HeldTasks } from "./task_set.ts";

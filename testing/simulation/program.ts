@@ -10,6 +10,7 @@ import type { Future } from "../../client/futures/future.ts";
 import { CancelledError, SchedulerClosed, TaskError } from "../../client/futures/errors.ts";
 import { stateOf } from "../../client/futures/future.ts";
 import { Session } from "../../client/session.ts";
+import { ownStates } from "../../client/submit/submit.ts";
 import { pythonTask } from "../../client/submit/python_task.ts";
 import type { ClientState } from "../../client/state/client_state.ts";
 import type { KeyState } from "../../client/state/key_state.ts";
@@ -524,7 +525,7 @@ export class Program {
     const body = isPickled ? PYTHON_FUNCTION.body : bodyOf(hash);
     const inputs = dependencies.flatMap((one) => this.#inputOf(one, given));
     const futures = inputs.map(({ future }) => future);
-    const state = this.#given.submit({ hash, body }, row, annotations, futures);
+    const state = this.#given.submit({ hash, body }, row, annotations, ownStates(this.#given, futures));
     return this.#hold(definition, state, {
       isCancelled: inputs.some((input) => !isAlive(input)),
       isUncertain: inputs.some((input) => input.isUncertain && input.state.status === "pending"),

@@ -84,7 +84,7 @@ function gatherFrom(m: WorkerMachine, { worker, needed }: Candidate): number {
   let nbytes = 0;
   for (let ts = needed.peek(); ts !== undefined; ts = needed.peek()) {
     if (exceedsLimits(m, ts, nbytes, tasks.length)) break;
-    for (const holder of ts.whoHas) m.dataNeeded.get(holder)?.remove(ts);
+    for (const holder of ts.whoHas.list) m.dataNeeded.get(holder)?.remove(ts);
     tasks.push(ts);
     keys.push(ts.key);
     nbytes += ts.expectedNbytes(m.defaultDataSize);

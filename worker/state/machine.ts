@@ -242,7 +242,7 @@ export class WorkerMachine {
   /** Notes that no peer is known to hold `ts`. */
   clearHolders(ts: TaskState): void { // hot: per task
     if (ts.whoHas.size === 0) return;
-    for (const worker of ts.whoHas) this.#removeHeld(ts, worker);
+    for (const worker of ts.whoHas.list) this.#removeHeld(ts, worker);
     ts.clearHolders();
   }
 
@@ -288,7 +288,7 @@ export class WorkerMachine {
       known++;
     }
     if (ts.whoHas.size === known) return;
-    for (const worker of ts.whoHas) {
+    for (const worker of ts.whoHas.list) {
       if (!workers.includes(worker)) this.removeHolder(ts, worker);
     }
   }
@@ -297,7 +297,7 @@ export class WorkerMachine {
   purge(ts: TaskState): void {
     if (ts.state === State.MEMORY) this.instructions.push({ op: "drop-data", key: ts.key });
     if (ts.state === State.FETCH) {
-      for (const worker of ts.whoHas) this.dataNeeded.get(worker)?.remove(ts);
+      for (const worker of ts.whoHas.list) this.dataNeeded.get(worker)?.remove(ts);
     }
     this.clearHolders(ts);
     ts.clearWaitingFor();

@@ -7,6 +7,7 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import type { HeapItem } from "../../internal/heap.ts";
+import { excluding, including, type Members, NONE } from "../../internal/members.ts";
 import { type Address, EMPTY, type Key, type Priority } from "../../messages/common.ts";
 import type { Permissions } from "../../messages/permissions.ts";
 import type { RunSpec } from "../../messages/run_spec.ts";
@@ -89,10 +90,7 @@ export type Payload = ExecuteSuccess | ExecuteFailure | Secede | null;
  */
 export const NO_GENERATION: number = -Infinity;
 
-/** The empty set that all tasks share at first; most tasks never need their own. */
-const NO_TASKS: ReadonlySet<TaskState> = new Set();
 const NO_DEPENDENCIES: readonly TaskState[] = [];
-const NO_ADDRESSES: ReadonlySet<Address> = new Set();
 const NO_STARTSTOPS: readonly StartStop[] = [];
 
 /**
@@ -148,13 +146,13 @@ export class TaskState implements HeapItem {
   /** Tasks whose results this one needs, each once. */
   dependencies: readonly TaskState[] = NO_DEPENDENCIES;
   /** Tasks that need this one's result. */
-  dependents: ReadonlySet<TaskState> = NO_TASKS;
+  dependents: Members<TaskState> = NONE;
   /** Dependencies that are not in memory. */
-  waitingForData: ReadonlySet<TaskState> = NO_TASKS;
+  waitingForData: Members<TaskState> = NONE;
   /** Dependents that were not in memory when they began to wait. */
-  waiters: ReadonlySet<TaskState> = NO_TASKS;
+  waiters: Members<TaskState> = NONE;
   /** Peers that are believed to hold the result. */
-  whoHas: ReadonlySet<Address> = NO_ADDRESSES;
+  whoHas: Members<Address> = NONE;
   /** The peer it is being gathered from. */
   comingFrom: Address | null = null;
   /** Number of failed transfers in a row. */
@@ -207,51 +205,50 @@ export class TaskState implements HeapItem {
     if (dependency.dependents.has(this)) return;
     if (this.dependencies.length === 0) this.dependencies = [dependency];
     else (this.dependencies as TaskState[]).push(dependency);
-    dependency.dependents = withTask(dependency.dependents, this);
+    dependency.dependents = including(dependency.dependents, this);
   }
 
   /** Notes that this task waits for `dependency`, on both sides. */
   addWaitingFor(dependency: TaskState): void {
     assert(dependency.state !== State.MEMORY, "A task waits for a result that is here");
-    this.waitingForData = withTask(this.waitingForData, dependency);
-    dependency.waiters = withTask(dependency.waiters, this);
+    this.waitingForData = including(this.waitingForData, dependency);
+    dependency.waiters = including(dependency.waiters, this);
   }
 
   /** Notes that the result of `dependency` is here. */
   removeWaitingFor(dependency: TaskState): void {
     const before = this.waitingForData.size;
-    this.waitingForData = withoutTask(this.waitingForData, dependency);
+    this.waitingForData = excluding(this.waitingForData, dependency);
     if (this.waitingForData.size < before) return;
     assertTask(dependency.dependents.has(this), this, "is told of a result that it does not depend on");
   }
 
   /** Clears the dependencies that this task waited for, on both sides. */
   clearWaitingFor(): void {
-    for (const dependency of this.dependencies) dependency.waiters = withoutTask(dependency.waiters, this);
-    this.waitingForData = NO_TASKS;
+    for (const dependency of this.dependencies) dependency.waiters = excluding(dependency.waiters, this);
+    this.waitingForData = NONE;
   }
 
   /** Notes that `dependent` is forgotten. */
   removeDependent(dependent: TaskState): void {
     const before = this.dependents.size;
-    this.dependents = withoutTask(this.dependents, dependent);
+    this.dependents = excluding(this.dependents, dependent);
     assertTask(this.dependents.size < before, dependent, "gives up a result that it does not depend on");
   }
 
   /** Notes that `peer` holds the result. */
   addHolder(peer: Address): void {
-    if (this.whoHas === NO_ADDRESSES) this.whoHas = new Set([peer]);
-    else (this.whoHas as Set<Address>).add(peer);
+    this.whoHas = including(this.whoHas, peer);
   }
 
   /** Notes that `peer` does not hold the result. */
   removeHolder(peer: Address): void {
-    (this.whoHas as Set<Address>).delete(peer);
+    this.whoHas = excluding(this.whoHas, peer);
   }
 
   /** Notes that the result has no known holder. */
   clearHolders(): void {
-    this.whoHas = NO_ADDRESSES;
+    this.whoHas = NONE;
   }
 
   /** Adds a timed step. */
@@ -266,17 +263,4 @@ export class TaskState implements HeapItem {
     if (this.state === State.RESUMED) return `${name}(${stateName(this.previous)}->${stateName(this.next)})`;
     return name;
   }
-}
-
-function withTask(tasks: ReadonlySet<TaskState>, task: TaskState): ReadonlySet<TaskState> {
-  if (tasks === NO_TASKS) return new Set([task]);
-  (tasks as Set<TaskState>).add(task);
-  return tasks;
-}
-
-/** The last task is not deleted: V8 would make a new table for the empty set. */
-function withoutTask(tasks: ReadonlySet<TaskState>, task: TaskState): ReadonlySet<TaskState> {
-  if (tasks.size <= 1) return tasks.has(task) ? NO_TASKS : tasks;
-  (tasks as Set<TaskState>).delete(task);
-  return tasks;
 }

@@ -119,7 +119,7 @@ export function runTransitions(m: WorkerMachine): void { // hot: per task
 }
 
 function isNeeded(ts: TaskState): boolean {
-  for (const waiter of ts.waiters) if (waiter.state === State.WAITING) return true;
+  for (const waiter of ts.waiters.list) if (waiter.state === State.WAITING) return true;
   return false;
 }
 

@@ -180,7 +180,7 @@ export function toMemory(m: WorkerMachine, ts: TaskState): void { // hot: per ta
   m.nbytes += ts.nbytes;
   ts.runSpec = null; // the arguments are not needed any more
   if (ts.dependents.size === 0) return;
-  for (const dependent of ts.dependents) {
+  for (const dependent of ts.dependents.list) {
     dependent.removeWaitingFor(ts);
     if (dependent.state === State.WAITING && dependent.waitingForData.size === 0) {
       m.recommend(dependent, State.READY);

@@ -49,7 +49,7 @@ export function memoryReleased(m: WorkerMachine, ts: TaskState): void {
   m.nbytes -= ts.nbytes;
   toReleased(m, ts);
   m.instructions.push({ op: "release-worker-data", key: ts.key, stimulus_id: m.stimulusId });
-  for (const dependent of ts.dependents) {
+  for (const dependent of ts.dependents.list) {
     if (dependent.isReady()) {
       const heap = dependent.state === State.READY ? m.ready : m.constrained;
       assert(heap.remove(dependent), "A task is ready, and is not among those");

@@ -115,7 +115,7 @@ export class WorkerState {
     const hasBacklog = next !== undefined && urgencyOf(next) <= urgencyOf(ts) &&
       ready.size >= feedAhead.slots;
     if (hasBacklog && feedAhead.secondsFor(ready.size) > BACKLOG_SECONDS) return true;
-    for (const dependent of ts.dependents) if (dependent.isProcessing()) return true;
+    for (const dependent of ts.dependents.list) if (dependent.isProcessing()) return true;
     return false;
   }
 

@@ -9,7 +9,7 @@ import type { TaskExplanation } from "../../../messages/facts.ts";
 import type { RelatedTasks, TaskPage } from "../../../messages/picture.ts";
 import { keyText } from "../../../protocol/keys.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
-import type { Members } from "../../state/members.ts";
+import type { Members } from "../../../internal/members.ts";
 import type { TaskState } from "../../state/task_state.ts";
 import { explain } from "../inquiries/explain.ts";
 

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { TextMap } from "../../../internal/text_map.ts";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import type { Serialized } from "../../../protocol/serialized.ts";
 import type { ExecutionOutcome, ExecutionRequest } from "../executor.ts";
@@ -13,6 +14,7 @@ import {
   type PackedBytes,
   type PackedExtras,
   type PackedOutcome,
+  type PackedReference,
   type PackedTask,
   type PackedTasks,
   type PackedValue,
@@ -21,7 +23,10 @@ import {
   unpackPayload,
 } from "./packing.ts";
 
-const NO_DEPENDENCIES: readonly (Key | number)[] = [];
+const NONE: readonly never[] = [];
+
+/** A value of fewer bytes is packed for each task that takes it: that is quicker than to look for it. */
+const TINY_BYTES = 64;
 
 /** A request with its place in the flags. */
 export interface SlottedRequest {
@@ -65,12 +70,13 @@ export class TaskPacker<Large> {
     const valueIndex = new Map<Serialized, number>();
     const tasks: PackedTask[] = [];
     const pack = (payload: Serialized): number => {
-      let index = valueIndex.get(payload);
+      const isTiny = payload.nbytes < TINY_BYTES;
+      let index = isTiny ? undefined : valueIndex.get(payload);
       if (index === undefined) {
         const value: PackedValue = [0, 0];
         value[0] = packer.payload(payload, value);
         index = values.push(value) - 1;
-        valueIndex.set(payload, index);
+        if (!isTiny) valueIndex.set(payload, index);
       }
       (values[index] as PackedValue)[1]++;
       return index;
@@ -93,8 +99,8 @@ export class TaskPacker<Large> {
         fn,
         isFrame ? packer.frame(args) : pack(args),
         isFrame ? args.byteLength : -1,
-        request.references,
-        request.dependencies.length === 0 ? NO_DEPENDENCIES : packDependencies(request, pack),
+        request.references.length === 0 ? NONE : packReferences(request),
+        request.dependencies.length === 0 ? NONE : request.dependencies.map((input) => pack(input[1])),
       ];
       const { attempt = 1, timeout = Infinity, traceparent } = request;
       if (attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined) {
@@ -127,16 +133,19 @@ function extrasOf(
   };
 }
 
-function packDependencies(
-  request: ExecutionRequest,
-  pack: (payload: Serialized) => number,
-): readonly (Key | number)[] {
-  const packed: (Key | number)[] = [];
-  for (let i = 0; i < request.dependencies.length; i++) {
-    const [key, payload] = request.dependencies[i] as readonly [Key, Serialized];
-    packed.push(key, pack(payload));
-  }
-  return packed;
+/** Returns the references with positions for keys, which take long to write, to read and to look up. */
+function packReferences({ references, dependencies }: ExecutionRequest): PackedReference[] { // hot: per task
+  let positions: Map<Key, number> | undefined;
+  return references.map((reference, i) => {
+    const key = reference[0];
+    const packed: (string | number)[] = reference.slice();
+    if (i < dependencies.length && dependencies[i]?.[0] === key) packed[0] = i; // mostly in the same order
+    else {
+      positions ??= new TextMap(dependencies.map(([name], position) => [name, position]));
+      packed[0] = positions.get(key) ?? key;
+    }
+    return packed as unknown as PackedReference;
+  });
 }
 
 /**
@@ -155,8 +164,19 @@ export function unpackOutcome(
   const start = (timeOrigin + row[2] / 1000) / 1000;
   const stop = (timeOrigin + row[3] / 1000) / 1000;
   if (row[1] === OutcomeKind.success) {
-    const spent = { deserialize: row[6] / 1e6, waited: row[7] / 1e6, serialize: row[8] / 1e6 };
-    return { kind: "success", key, runId, result: payload, typename: row[4], start, stop, ...spent, thread };
+    return {
+      kind: "success",
+      key,
+      runId,
+      result: payload,
+      typename: row[4],
+      start,
+      stop,
+      deserialize: row[6] / 1e6,
+      waited: row[7] / 1e6,
+      serialize: row[8] / 1e6,
+      thread,
+    };
   }
   return {
     kind: "failure",

@@ -7,6 +7,7 @@
 import type { Address, FunctionHash, Key } from "../../../messages/common.ts";
 import { keyText } from "../../../protocol/keys.ts";
 import type { CurrentTask } from "../current_task.ts";
+import { DecodedLists } from "./decoded_lists.ts";
 import {
   FunctionLoadError,
   isHarmless,
@@ -67,14 +68,20 @@ export interface Batch {
   readonly bytes: PackedBytes;
   /** Payloads. */
   readonly values: readonly PackedValue[];
+  /** Those that were decoded for an earlier task. */
+  readonly lists: DecodedLists;
 }
 
-const NO_BATCH: Batch = { bytes: { arena: new ArrayBuffer(0), buffers: [], headers: [] }, values: [] };
+const NO_BATCH: Batch = {
+  bytes: { arena: new ArrayBuffer(0), buffers: [], headers: [] },
+  values: [],
+  lists: new DecodedLists(),
+};
 
 /** A result that a task reads where it is. */
 export interface LentValue {
-  /** Key of the result. */
-  readonly key: Key;
+  /** Index of the argument that it is. */
+  readonly argument: number;
   /** Its memory. */
   readonly bytes: Uint8Array;
   /** Checksum of the memory before the task. */

@@ -12,14 +12,12 @@
 import type { MessagePort } from "node:worker_threads";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import type { Profile } from "../../../messages/profile.ts";
-import type { Reference } from "../../../messages/run_spec.ts";
 import type { LineLevel } from "../executor.ts";
 import type { LinkMessage } from "../links.ts";
 import type { TaskRules } from "./task_rules.ts";
 import { sharedMemory } from "../../../internal/shared_memory.ts";
-import { Slab } from "../../../internal/slab.ts";
 import { Serialized, type SerializedHeader } from "../../../protocol/serialized.ts";
-import { serializeValue } from "../../../protocol/values.ts";
+import { plainPayload, serializeValue } from "../../../protocol/values.ts";
 
 /** Minimum bytes of a frame that gets its own buffer. */
 const LARGE_FRAME_BYTES = 64 * 1024;
@@ -31,8 +29,6 @@ const ARENA_BYTES_KEPT = 4 * 2 ** 20;
 const PLAIN_HEADER: SerializedHeader = serializeValue(null).header;
 /** In place of an index of a header: {@linkcode PLAIN_HEADER}. */
 const PLAIN = -1;
-/** Memory for small results. Its blocks are small, as results may be kept for long. */
-const slab = new Slab(1024);
 
 /**
  * Where a frame is: an offset in the arena, or `-1 - i` for buffer `i`; and its bytes. Two numbers per frame.
@@ -54,9 +50,12 @@ export interface PackedExtras {
   readonly traceparent?: string;
 }
 
+/** The place of a result: its position among the task's dependencies, or its key if it is none of them. */
+export type PackedReference = readonly [dependency: number | Key, ...path: readonly (string | number)[]];
+
 /**
  * A task. `place` and `length` are the frame of its arguments; if `length` is -1, `place` is the index of a
- * value. `dependencies` are keys and indices of values, in turns.
+ * value. `dependencies` are indices of values.
  */
 export type PackedTask = [
   slot: number,
@@ -64,8 +63,8 @@ export type PackedTask = [
   functionIndex: number,
   place: number,
   length: number,
-  references: readonly Reference[],
-  dependencies: readonly (Key | number)[],
+  references: readonly PackedReference[],
+  dependencies: readonly number[],
   extras?: PackedExtras,
 ];
 
@@ -383,8 +382,7 @@ export function unpackPayload(
   copied: typeof Copied[keyof typeof Copied],
 ): Serialized { // hot: per task
   if (header === PLAIN && (row[first] as number) >= 0) {
-    const frame = frameView(bytes, row[first] as number, row[first + 1] as number);
-    return new Serialized(PLAIN_HEADER, [slab.copy(frame, frame.length)]);
+    return plainPayload(frameView(bytes, row[first] as number, row[first + 1] as number));
   }
   const frames: Uint8Array[] = [];
   for (let i = first; i < row.length; i += 2) {

@@ -8,18 +8,18 @@
  */
 
 import { crc32 } from "node:zlib";
-import type { Key } from "../../../messages/common.ts";
-import type { Reference } from "../../../messages/run_spec.ts";
-import {
-  deserializeArguments,
-  deserializeFrame,
-  deserializeShared,
-  deserializeValue,
-} from "../../../protocol/values.ts";
+import { deserializeArguments, deserializeShared, deserializeValue } from "../../../protocol/values.ts";
 import type { Batch, Job } from "./job.ts";
 import { lend } from "./lent_arrays.ts";
 import { FunctionLoadError, onlyReads, type TaskFunction } from "./load_function.ts";
-import { Copied, frameView, isShared, type PackedValue, unpackPayload } from "./packing.ts";
+import {
+  Copied,
+  frameView,
+  isShared,
+  type PackedReference,
+  type PackedValue,
+  unpackPayload,
+} from "./packing.ts";
 import { placeAt } from "./references.ts";
 
 /**
@@ -42,17 +42,16 @@ export function decodeArguments(job: Job, validate: boolean): unknown[] { // hot
     ? deserializeArguments(unpackValue(job.batch, place))
     : deserializeArguments(frameView(bytes, place, length));
   if (references.length === 0) return args;
-  const results = new Map<Key, unknown>();
-  for (let i = 0; i + 1 < dependencies.length; i += 2) {
-    const key = dependencies[i] as Key;
-    results.set(key, decodeDependency(job, key, dependencies[i + 1] as number, validate));
-  }
+  const results = dependencies.map((index, position) => decodeDependency(job, position, index, validate));
   for (let i = 0; i < references.length; i++) {
-    const [key, ...path] = references[i] as Reference;
-    if (!results.has(key)) {
-      throw new ReferenceError(`Cannot run task "${job.key}": the result of task "${key}" was not given`);
+    const reference = references[i] as PackedReference;
+    const position = reference[0];
+    if (typeof position !== "number") {
+      throw new ReferenceError(
+        `Cannot run task "${job.key}": the result of task "${position}" was not given`,
+      );
     }
-    placeAt(args, path, results.get(key));
+    placeAt(args, reference.slice(1), results[position]);
   }
   return args;
 }
@@ -67,30 +66,31 @@ function unpackValue(batch: Batch, index: number): ReturnType<typeof unpackPaylo
   return unpackPayload(batch.bytes, row[0], row, 2, --row[1] > 0 ? Copied.all : Copied.shared);
 }
 
-function decodeDependency(job: Job, key: Key, index: number, validate: boolean): unknown {
+function decodeDependency(job: Job, position: number, index: number, validate: boolean): unknown {
   const { batch } = job;
   const row = batch.values[index];
   if (row !== undefined && row[0] < 0) { // plain data: decoding copies
-    return deserializeFrame(frameView(batch.bytes, row[2] as number, row[3] as number));
+    return batch.lists.decode(row, frameView(batch.bytes, row[2] as number, row[3] as number));
   }
-  const lent = row === undefined ? undefined : lendDependency(job, key, row, validate);
+  const lent = row === undefined ? undefined : lendDependency(job, position, row, validate);
   return lent ?? deserializeValue(unpackValue(batch, index));
 }
 
 /** Returns a typed array in shared memory, if the function only reads it where it gets it. */
-function lendDependency(job: Job, key: Key, row: PackedValue, validate: boolean): unknown {
+function lendDependency(job: Job, position: number, row: PackedValue, validate: boolean): unknown {
   const { bytes } = job.batch;
   const [header, , place = 0, length = 0] = row;
   if (row.length !== 4 || place >= 0 || !isShared(frameView(bytes, place, length).buffer)) return undefined;
-  const isRead = job.task[5].every(([name, argument, ...path]) =>
-    name !== key || (path.length === 0 && onlyReads(functionOf(job), argument))
+  const places = job.task[5].filter((reference) => reference[0] === position);
+  const isRead = places.every(([, argument, ...path]) =>
+    path.length === 0 && onlyReads(functionOf(job), argument)
   );
   if (!isRead) return undefined;
   const lent = deserializeShared(unpackPayload(bytes, header, row, 2, Copied.small));
   if (lent === undefined) return undefined;
   if (validate) {
     const all = new Uint8Array(lent.buffer);
-    job.lent.push({ key, bytes: all, sum: crc32(all) });
+    job.lent.push({ argument: Number(places[0]?.[1]), bytes: all, sum: crc32(all) });
   }
   return lend(lent);
 }
@@ -104,6 +104,6 @@ export function checkLent({ key, lent }: Job): void {
   const changed = lent.find(({ bytes, sum }) => crc32(bytes) !== sum);
   if (changed === undefined) return;
   throw new Error(
-    `Task "${key}" has changed the result "${changed.key}", which others use: please report this bug`,
+    `Task "${key}" has changed the result in args[${changed.argument}], which others use: please report this bug`,
   );
 }

@@ -14,6 +14,7 @@ import { serializeValue, typenameOf } from "../../../protocol/values.ts";
 import type { Builtins, Change } from "./builtins.ts";
 import type { CurrentTask } from "../current_task.ts";
 import { isReschedule } from "../reschedule.ts";
+import { DecodedLists } from "./decoded_lists.ts";
 import { type Batch, Job, JobFacts, LoadedFunction } from "./job.ts";
 import { callImportedBy, type TaskFunction } from "./load_function.ts";
 import { nameCure } from "./missing_import.ts";
@@ -45,7 +46,8 @@ const BATCH_MS = 1;
 const INSPECTION_MS = 3;
 /**
  * As long after the last look for a task that comes alone. It takes 0.2 ms then, as nothing is in the CPU's
- * cache, and somebody waits for the result; so it is done when the thread is idle, if it ever is.
+ * cache, and somebody waits for the result; so it is done when the thread is idle, if it ever is. Also the
+ * interval while only harmless functions run.
  */
 const IDLE_INSPECTION_MS = 20;
 
@@ -243,7 +245,7 @@ export class TaskLoop<Large> {
       const body = frameView(bytes, bodies[i + 1] as number, bodies[i + 2] as number).slice();
       this.#functions.set(hash, new LoadedFunction(hash, body, this.#texts));
     }
-    const batch: Batch = { bytes, values };
+    const batch: Batch = { bytes, values, lists: new DecodedLists() };
     this.#inputs.add(sum(bytes.buffers, (buffer) => isShared(buffer) ? buffer.byteLength : 0));
     if (this.#next > 0) { // a thread that is never idle must not keep what it ran
       this.#queue = this.#queue.slice(this.#next);
@@ -422,8 +424,9 @@ export class TaskLoop<Large> {
     this.#isInspected = false;
     const isDoubtful = job.fn?.isHarmless !== true;
     if (isDoubtful) this.#isDoubtful = true;
+    const interval = this.#isDoubtful || this.#needsLoop ? INSPECTION_MS : IDLE_INSPECTION_MS;
     const isDue = (isDoubtful && (job.fn === undefined || job.fn.longest > INSPECTION_MS)) ||
-      (job.start - this.#inspectedAt > INSPECTION_MS && this.#next < this.#queue.length);
+      (job.start - this.#inspectedAt > interval && this.#next < this.#queue.length);
     if (isDue && this.#inspect(job)?.isRepaired === false) return;
     const ended = now();
     const result = serializeValue(value, "result");

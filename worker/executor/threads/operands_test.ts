@@ -4,7 +4,7 @@ import { remoteModule } from "../../../client/functions/remote_module.ts";
 import { sharedMemory } from "../../../internal/shared_memory.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack.ts";
 import type { Serialized } from "../../../protocol/serialized.ts";
-import { bytesPayload, deserializeValue } from "../../../protocol/values.ts";
+import { bytesPayload, deserializeValue, serializeValue } from "../../../protocol/values.ts";
 import { copied } from "../../../testing/counted_copies.ts";
 import { type AnyFunction, failure, Harness, success } from "../../../testing/executor_harness.ts";
 import type { ExecutionRequest } from "../executor.ts";
@@ -193,4 +193,33 @@ Deno.test("A worker that validates fails a task that changes what it was to read
     failure(await harness.outcome(request.key)).exceptionText,
     "has changed the result",
   );
+});
+
+Deno.test("Tasks of one batch that change the same list each get it as it was stored", async () => {
+  await using harness = await Harness.start();
+  const numbers = Array.from({ length: 100 }, (_, i) => i);
+  const spoil = (list: unknown[]) => {
+    const text = JSON.stringify(list);
+    for (const item of list.splice(0)) if (Array.isArray(item)) item.length = 0;
+    return text;
+  };
+  for (const list of [[1, 2], numbers, [numbers], [...numbers, [1]]]) {
+    const operand = serializeValue(list);
+    const requests = [1, 2, 3].map(() => requestFor(harness, spoil, operand));
+    harness.executor.execute(requests);
+    for (const { key } of requests) {
+      assertEquals(deserializeValue(success(await harness.outcome(key)).result), JSON.stringify(list));
+    }
+  }
+});
+
+Deno.test("Results get to their places in any order of the dependencies, and one that is named twice is one object", async () => {
+  await using harness = await Harness.start();
+  const fn = (a: unknown, b: unknown, [c]: unknown[]) => [a, b, a === c].map(String);
+  const request: ExecutionRequest = {
+    ...harness.request(fn, [null, null, [null]], { references: [["x", 0], ["y", 1], ["x", 2, 0]] }),
+    dependencies: [["y" as Key, serializeValue([2])], ["x" as Key, serializeValue([1])]],
+  };
+  harness.executor.execute([request]);
+  assertEquals(deserializeValue(success(await harness.outcome(request.key)).result), ["1", "2", "true"]);
 });

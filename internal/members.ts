@@ -54,9 +54,43 @@ export class Few<T> implements Members<T> {
 }
 
 /** A set that has had more members than a {@linkcode Few} takes. */
-class Many<T> extends Set<T> implements Members<T> {
+class Many<T> implements Members<T> {
+  readonly #members: Set<T>;
+  /** The list, until the set changes. */
+  #list: readonly T[] | undefined = undefined;
+
+  constructor(members: readonly T[]) {
+    this.#members = new Set(members);
+  }
+
+  get size(): number {
+    return this.#members.size;
+  }
+
   get list(): readonly T[] {
-    return [...this];
+    return this.#list ??= [...this.#members];
+  }
+
+  has(member: T): boolean {
+    return this.#members.has(member);
+  }
+
+  add(member: T): this {
+    this.#members.add(member);
+    this.#list = undefined;
+    return this;
+  }
+
+  delete(member: T): void {
+    if (this.#members.delete(member)) this.#list = undefined;
+  }
+
+  values(): SetIterator<T> {
+    return this.#members.values();
+  }
+
+  [Symbol.iterator](): SetIterator<T> {
+    return this.#members.values();
   }
 }
 
@@ -70,22 +104,34 @@ export interface Member<T> {
 }
 
 /** Returns the set with one more member. Sets of few members may be shared, and are never changed. */
-export function withMember<T extends Member<T>>(set: Members<T>, member: T): Members<T> { // hot: per task
-  if (set.size === 0) return member.alone;
+export function including<T>(set: Members<T>, member: T): Members<T> { // hot: per task
+  if (set.size === 0) return new Few([member]);
   if (set instanceof Many) return set.add(member);
   if (set.has(member)) return set;
   const { list } = set;
   return list.length < FEW ? new Few(list.toSpliced(list.length, 0, member)) : new Many(list).add(member);
 }
 
-/** Returns the set without one of its members. */
-export function withoutMember<T extends Member<T>>(set: Members<T>, member: T): Members<T> { // hot: per task
-  if (set.size === 1) return NONE;
+/** Returns the set without `member`, which it need not have. */
+export function excluding<T>(set: Members<T>, member: T): Members<T> { // hot: per task
   if (set instanceof Many && set.size > 2) {
     set.delete(member);
     return set;
   }
   const { list } = set;
   const at = list.indexOf(member);
-  return list.length === 2 ? (list[1 - at] as T).alone : new Few(list.toSpliced(at, 1));
+  return at < 0 ? set : list.length === 1 ? NONE : new Few(list.toSpliced(at, 1));
+}
+
+/** Same as {@linkcode including}; all sets of one member are the same set. */
+export function withMember<T extends Member<T>>(set: Members<T>, member: T): Members<T> { // hot: per task
+  return set.size === 0 ? member.alone : including(set, member);
+}
+
+/** Same as {@linkcode excluding}, for a member that the set has; all sets of one member are the same set. */
+export function withoutMember<T extends Member<T>>(set: Members<T>, member: T): Members<T> { // hot: per task
+  if (set.size === 1) return NONE;
+  if (set.size > 2) return excluding(set, member);
+  const { list } = set;
+  return (list[list[0] === member ? 1 : 0] as T).alone;
 }

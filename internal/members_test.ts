@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertStrictEquals } from "@std/assert";
-import { Few, type Members, NONE, withMember, withoutMember } from "./members.ts";
+import { excluding, Few, including, type Members, NONE, withMember, withoutMember } from "./members.ts";
 
 class One {
   readonly alone: Members<One> = new Few([this]);
@@ -50,4 +50,18 @@ Deno.test("Members are those of a Set, also while they grow to many and shrink a
       check();
     }
   }
+});
+
+Deno.test("Members can be any values, and a set stays as it is without one that it does not have", () => {
+  let set: Members<number> = NONE;
+  for (let size = 0; size < 12; size++) {
+    assertStrictEquals(excluding(set, -1), set);
+    assertEquals(set.list, Array.from({ length: size }, (_, i) => i));
+    set = including(including(set, size), size);
+  }
+  for (let first = 0; first < 12; first++) {
+    assertEquals(excluding(set, -1).list, Array.from({ length: 12 - first }, (_, i) => first + i));
+    set = excluding(set, first);
+  }
+  assertStrictEquals(set, NONE);
 });
