@@ -97,6 +97,8 @@ export const DEFAULTS: ConfigSection = {
         // Large results then have pages of 2 MiB, which cost much less to get: not Dask's.
         GLIBC_TUNABLES: "glibc.malloc.hugetlb=1",
         MALLOC_TRIM_THRESHOLD_: 65_536,
+        // Else TLS gets the memory for each slice of a large message from the system again: not Dask's.
+        MALLOC_TOP_PAD_: 2 * 2 ** 20,
         OMP_NUM_THREADS: 1,
         MKL_NUM_THREADS: 1,
         OPENBLAS_NUM_THREADS: 1,

@@ -84,14 +84,14 @@ export function restartsAfterLifetime({ lifetimeRestart }: NannyOptions, config:
 
 /**
  * Has glibc give large buffers back to the system when they are free. Else it keeps up to 64 MiB for each of
- * its arenas, so that a worker would reach its memory limit without results.
+ * its arenas, so that a worker would reach its memory limit without results. The second has it keep a little.
  */
-const TRIM = "MALLOC_TRIM_THRESHOLD_";
+const TRIM: readonly string[] = ["MALLOC_TRIM_THRESHOLD_", "MALLOC_TOP_PAD_"];
 
 /**
  * Returns environment variables for the worker's process. As in Dask, `env` counts more than what this
  * process has, and that counts more than the configuration. If this process may not see its own variables,
- * built-in settings are left out but for the one that the memory limit relies on.
+ * built-in settings are left out but for those that the memory limit relies on.
  *
  * @throws {ConfigError} If a setting is no text or number.
  */
@@ -107,7 +107,7 @@ export async function environmentOf(
         throw new ConfigError(`"${section}.${name}" must be a text (${config.origin(`${section}.${name}`)})`);
       }
       const { state } = await Deno.permissions.query({ name: "env", variable: name });
-      if (state !== "granted" && name !== TRIM && !config.isGiven(`${section}.${name}`)) continue;
+      if (state !== "granted" && !TRIM.includes(name) && !config.isGiven(`${section}.${name}`)) continue;
       if (state !== "granted" || Deno.env.get(name) === undefined) found[name] = String(value);
     }
   }

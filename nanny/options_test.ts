@@ -42,9 +42,13 @@ Deno.test({
   name: "environmentOf: without permission to see variables, the worker gives memory back nevertheless",
   permissions: { env: false },
   fn: async () => {
-    assertEquals(await environmentOf({}, NONE), { MALLOC_TRIM_THRESHOLD_: "65536" });
+    assertEquals(await environmentOf({}, NONE), {
+      MALLOC_TRIM_THRESHOLD_: "65536",
+      MALLOC_TOP_PAD_: "2097152",
+    });
     assertEquals(await environmentOf({ env: { MALLOC_TRIM_THRESHOLD_: "1" } }, NONE), {
       MALLOC_TRIM_THRESHOLD_: "1",
+      MALLOC_TOP_PAD_: "2097152",
     });
   },
 });

@@ -23,7 +23,7 @@ const OURS = [
   ...["executor", "task-permissions", "tasks-per-process"].map((name) => `distributed.worker.${name}`),
   "distributed.client.reconnect",
   "distributed.nanny.hang-timeout",
-  "distributed.nanny.pre-spawn-environ.GLIBC_TUNABLES",
+  ...["GLIBC_TUNABLES", "MALLOC_TOP_PAD_"].map((name) => `distributed.nanny.pre-spawn-environ.${name}`),
   "distributed.scheduler.client-ttl",
   "distributed.scheduler.transition-counter-max",
   "distributed.scheduler.verify-contact-address",

@@ -6,9 +6,10 @@
 
 /**
  * Bytes of a slice. One write of 64 MiB would be encrypted whole before the peer gets anything, into memory
- * that is touched for the first time.
+ * that is touched for the first time. Deno copies each slice; from 128 KiB on, glibc would get the memory for
+ * that from the system each time, in a worker that is set to give memory back.
  */
-export const SLICE_BYTES: number = 256 * 1024;
+export const SLICE_BYTES: number = 96 * 1024;
 
 /** Callback for a write that was sent or failed. */
 export type Done = (error?: Error | null) => void;
