@@ -22,6 +22,13 @@ export class Histogram {
     this.sum += seconds;
   }
 
+  /** Mean of the durations, in seconds; NaN if there are none. */
+  get mean(): number {
+    let count = 0;
+    for (let i = 0; i < RANGES; i++) count += this.counts[i] as number;
+    return this.sum / count;
+  }
+
   /** Adds all of another one. */
   merge({ counts, sum }: Histogram): void {
     for (let i = 0; i < RANGES; i++) this.counts[i] = (this.counts[i] ?? 0) + (counts[i] ?? 0);

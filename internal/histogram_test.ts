@@ -15,6 +15,13 @@ Deno.test("Histogram counts durations below each power of two of a microsecond",
   assertEquals([-1, NaN].map(rangeOf), [0, 0]);
 });
 
+Deno.test("Histogram.mean is that of all durations, and NaN without any", () => {
+  const histogram = new Histogram();
+  assertEquals(histogram.mean, NaN);
+  for (const seconds of [0, 1, 5000, 5003]) histogram.add(seconds);
+  assertEquals(histogram.mean, 2501);
+});
+
 Deno.test("Histogram.merge adds up", () => {
   const [one, other] = [new Histogram(), new Histogram()];
   one.add(1);

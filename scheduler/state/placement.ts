@@ -9,6 +9,7 @@ import { TextSet } from "../../internal/text_map.ts";
 import type { Counts } from "./counts.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import type { Pool } from "./pool.ts";
+import { joinSiblings, leadSiblings } from "./siblings.ts";
 import type { TaskPrefix } from "./task_prefix.ts";
 import { State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -18,6 +19,10 @@ export const MANY_WORKERS = 20;
 
 /** Maximum number of short tasks per thread of a worker. */
 const MAX_SHORT_TASKS_PER_THREAD = 256;
+/** The same for a Python worker, which needs half a millisecond for the shortest task. */
+const MAX_PYTHON_TASKS_PER_THREAD = 32;
+/** Mean bytes of the results of a group, from which on Python workers get its tasks by Dask's rule. */
+const SMALL_BYTES = 2 ** 20;
 
 /** Returns the pool of workers that can run a task. */
 export function poolOf(ts: TaskState): Pool {
@@ -87,9 +92,21 @@ export function isWorkerFull(m: SchedulerMachine, ws: WorkerState): boolean {
   assert(busy >= 0, "A worker has more tasks that left their threads than tasks");
   if (nthreads === 0) return true;
   if (busy < Math.max(Math.ceil(m.workerSaturation * nthreads), 1)) return false;
-  if (ws.pool.runtime === "python") return true; // its tasks take longer than a round trip
-  if (busy >= nthreads * MAX_SHORT_TASKS_PER_THREAD) return true;
+  if (busy >= nthreads * shortTasksPerThread(ws)) return true;
   return secondsOf(ws.prefixCounts, m.workerQueueTime) >= nthreads * m.workerQueueTime;
+}
+
+/**
+ * Returns how many short tasks a worker may have per thread. Programs in Python count on queuing to save
+ * memory, and tasks of one name can be unlike. So results of the very group must have shown that they are
+ * small (`docs/decisions/0099-python-workers-are-fed-ahead.md`).
+ */
+function shortTasksPerThread(ws: WorkerState): number { // hot: per task
+  if (ws.pool.runtime !== "python") return MAX_SHORT_TASKS_PER_THREAD;
+  const group = ws.processing.last?.group;
+  if (group === undefined || group.heldBytes >= (group.counts[State.MEMORY] ?? 0) * SMALL_BYTES) return 0;
+  // One that was full gets many tasks at once later. They are neighbours, whose results are used together.
+  return ws.pool.notFull.has(ws) ? MAX_PYTHON_TASKS_PER_THREAD : MAX_PYTHON_TASKS_PER_THREAD / 2;
 }
 
 /** Updates whether a worker is idle, saturated, full or crowded. Called after its load changed. */
@@ -168,6 +185,8 @@ function decideWorkerOvertaking(m: SchedulerMachine, ts: TaskState): WorkerState
 /** Returns a worker for a root-ish task; `null` if all are full. */
 export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerState | null {
   if (m.workerSaturation === Infinity) return decideWorkerBySiblings(m, ts);
+  const joined = joinSiblings(m, ts);
+  if (joined !== null) return joined;
   const pool = poolOf(ts);
   const { notFull } = pool;
   let best: WorkerState | null = null;
@@ -190,8 +209,10 @@ export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerS
     notFull.delete(best); // the others come first next time
     notFull.add(best);
   }
-  assert(best === null || pool.running.has(best), "A task is to go to a worker that takes none");
-  return best ?? decideWorkerOvertaking(m, ts);
+  if (best === null) return decideWorkerOvertaking(m, ts);
+  assert(pool.running.has(best), "A task is to go to a worker that takes none");
+  leadSiblings(m, ts, best);
+  return best;
 }
 
 /** Without queuing, siblings go to the same worker (`decide_worker_rootish_queuing_disabled`). */
@@ -219,7 +240,12 @@ export function decideWorkerNonRootish(m: SchedulerMachine, ts: TaskState): Work
   let valid = validWorkers(m, ts);
   if (valid === null && pool.running.size < pool.workers.length) valid = pool.running;
   if (ts.dependencies.size > 0 || valid !== null) return decideWorker(m, ts, valid);
-  return pool.workers.length < MANY_WORKERS ? leastOccupied(m, pool) : byTurns(pool);
+  if (pool.workers.length < MANY_WORKERS) return leastOccupied(m, pool);
+  const joined = joinSiblings(m, ts);
+  if (joined !== null) return joined;
+  const ws = byTurns(pool);
+  if (ws !== null) leadSiblings(m, ts, ws);
+  return ws;
 }
 
 /**
@@ -375,9 +401,9 @@ function leastOccupied(m: SchedulerMachine, pool: Pool): WorkerState | null {
 }
 
 /** Returns the next idle worker in turn; if none is idle, the next worker with a thread. */
-function byTurns({ idle, workers, placements }: Pool): WorkerState | null {
+function byTurns({ idle, workers, placements, joined }: Pool): WorkerState | null {
   for (let i = 0; i < workers.length; i++) {
-    const ws = workers[(i + placements) % workers.length];
+    const ws = workers[(i + placements - joined) % workers.length];
     if (ws !== undefined && (idle.size === 0 ? ws.nthreads > 0 : idle.has(ws))) return ws;
   }
   return workers[0] ?? null;

@@ -46,6 +46,8 @@ export class Pool {
   networkBytes = 0;
   /** Number of assignments of tasks to workers so far. */
   placements = 0;
+  /** Number of tasks that joined their siblings on a worker, so that it was nobody's turn. */
+  joined = 0;
 
   constructor(runtime: Runtime) {
     this.runtime = runtime;

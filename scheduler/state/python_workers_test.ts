@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../messages/common.ts";
+import { canonicalForm } from "../../protocol/keys.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { pythonGraph, taskErred } from "../../testing/scheduler_simulation.ts";
 import type { SchedulerStateOptions } from "./machine.ts";
@@ -161,4 +162,43 @@ Deno.test("A worker of Python is told nothing that only those of this package kn
     annotations: { retries: 1 },
     span_id: null,
   });
+});
+
+/** Submits many tasks of one group. Returns the keys of those that are sent. */
+function submitMany(fixture: Fixture, name: string): string[] {
+  const names = Array.from({ length: 200 }, (_, i) => canonicalForm([name, i]) ?? "");
+  return tasksIn(fixture.submit(names.map((key) => [key]), names));
+}
+
+function tasksIn(lines: readonly string[]): string[] {
+  return lines.flatMap((line) => line.split(" compute-task ").slice(1));
+}
+
+Deno.test("A Python worker gets more tasks than by Dask's rule if they are short and have small results", () => {
+  const sentAfter = (nbytes: number, seconds: number) => {
+    const fixture = new Fixture([A]);
+    const first = submitMany(fixture, "x");
+    assertEquals(first.length, 3, "nothing is known");
+    return tasksIn(fixture.finish(first[0] ?? "", nbytes, seconds)).length;
+  };
+  assertEquals([sentAfter(8, 0.001), sentAfter(2 ** 20, 0.001), sentAfter(8, 0.1)], [62, 1, 1]);
+});
+
+Deno.test("A Python worker that is full of short tasks gets the next ones when half are done", () => {
+  const fixture = new Fixture([A]);
+  const given = submitMany(fixture, "x");
+  const counts: number[] = [];
+  for (const key of given) { // grows
+    const more = tasksIn(fixture.finish(key));
+    given.push(...more);
+    if (more.length > 0) counts.push(more.length);
+  }
+  assertEquals(counts, [62, 33, 33, 33, 33, 3]);
+});
+
+Deno.test("Small results of one group say nothing about another group of the same name in Python", () => {
+  const fixture = new Fixture([A]);
+  const given = submitMany(fixture, `ones-${"a1".repeat(16)}`);
+  for (const key of given) given.push(...tasksIn(fixture.finish(key)));
+  assertEquals(submitMany(fixture, `ones-${"b2".repeat(16)}`).length, 3);
 });

@@ -44,7 +44,7 @@ export class TaskGroup {
   readonly rules: GroupRules;
   /** Groups that the tasks depend on, at most {@linkcode GroupRules.rootishGroups} of them. */
   dependencies: readonly TaskGroup[] = NO_GROUPS;
-  /** Worker of the last task, if its siblings go to the same worker (without queuing). */
+  /** Worker of the last task, if its siblings go to the same worker. */
   lastWorker: WorkerState | null = null;
   /** Number of siblings that still go to that worker. */
   lastWorkerTasksLeft = 0;

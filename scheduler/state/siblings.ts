@@ -1,0 +1,56 @@
+/**
+ * Short tasks of one function go to a worker together.
+ *
+ * A batch to a worker, and its answer, cost the scheduler as much as several tasks do. Dealt out one by one
+ * among many workers, each task would have a batch of its own
+ * (`docs/decisions/0098-short-siblings-go-together.md`).
+ *
+ * @module
+ */
+
+import type { SchedulerMachine } from "./machine.ts";
+import { State, type TaskState } from "./task_state.ts";
+import type { WorkerState } from "./worker_state.ts";
+
+/** Seconds that the scheduler needs for a batch to a worker, and for its answer. */
+const BATCH_SECONDS = 100e-6;
+/** Seconds that a worker needs for a task, besides running it. */
+const HANDLING_SECONDS = 20e-6;
+/** Number of workers that share the tasks at least, if there are so many of both. */
+const WORKERS_MIN = 20;
+
+/** Returns the worker whose batch has room for `ts` beside its siblings; null if one has to be chosen. */
+export function joinSiblings(m: SchedulerMachine, { group }: TaskState): WorkerState | null { // hot: per task
+  const ws = group.lastWorker;
+  if (ws === null || group.lastWorkerTasksLeft <= 0 || m.workerSaturation === Infinity) return null;
+  if (ws.outbox.length === 0 || !ws.pool.notFull.has(ws)) return null;
+  group.lastWorkerTasksLeft--;
+  ws.pool.joined++;
+  return ws;
+}
+
+/** A worker was chosen for `ts`: notes how many siblings may join it there. */
+export function leadSiblings(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
+  // Tasks can take longer than their siblings did. Only stealing would bring them to idle workers then.
+  if (m.stealingInterval === Infinity || m.workerSaturation === Infinity || m.workerQueueTime === 0) return;
+  if (ws.pool.runtime === "python") return; // a name says less about the duration than a function does
+  const left = Math.floor(bestNumber(m, ts, ws)) - 1;
+  ts.group.lastWorker = left > 0 ? ws : null;
+  ts.group.lastWorkerTasksLeft = Math.max(left, 0);
+}
+
+/**
+ * With r of n tasks in each batch, the scheduler takes n / r × `BATCH_SECONDS`, and the last worker r ×
+ * seconds after that. Returns the r for which the sum is least, unless few workers would have all the tasks.
+ */
+function bestNumber(m: SchedulerMachine, { group }: TaskState, { pool }: WorkerState): number {
+  const { counts, prefix: { durationAverage, runs } } = group;
+  const { mean } = runs;
+  if (durationAverage < 0 || Number.isNaN(mean)) return 1;
+  // The running average soon forgets that some tasks of a function are long.
+  const seconds = Math.max(durationAverage, mean) + HANDLING_SECONDS;
+  const begun = (counts[State.QUEUED] ?? 0) + (counts[State.PROCESSING] ?? 0);
+  const tasks = Math.min(begun + m.recommendations.depth + 1, group.taskCount);
+  const share = tasks / Math.min(pool.running.size, WORKERS_MIN);
+  return Math.min(Math.sqrt(tasks * BATCH_SECONDS / seconds), share);
+}

@@ -1,0 +1,101 @@
+import { assert, assertEquals } from "@std/assert";
+import type { Address } from "../../messages/common.ts";
+import { ALICE, keys, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
+import { type GraphRowSpec, updateGraph } from "../../testing/scheduler_simulation.ts";
+import type { SchedulerStateOptions } from "./machine.ts";
+
+/** Workers of one thread, which have run tasks of the function "f" for so many seconds. */
+class Fixture extends SchedulerFixture {
+  #made = 0;
+
+  constructor(workers: number, seconds: readonly number[], options: SchedulerStateOptions = {}) {
+    super(options);
+    for (let i = 0; i < workers; i++) this.addWorker(`tls://10.0.1.1:${1000 + i}` as Address);
+    for (const one of seconds) {
+      this.map(1);
+      this.finishAll(one);
+    }
+  }
+
+  /** Submits tasks of "f". Returns their numbers by the worker that they are sent to. */
+  map(count: number): Map<string, number[]> {
+    const rows = Array.from({ length: count }, (): GraphRowSpec => [`f-${this.#made++}`, [], "f"]);
+    const sent = new Map<string, number[]>();
+    for (const line of this.client(ALICE, updateGraph(rows))) {
+      const [worker = "", op, key = ""] = line.split(" ");
+      if (op === "compute-task") sent.set(worker, [...sent.get(worker) ?? [], Number(key.slice(2))]);
+    }
+    return sent;
+  }
+
+  /** The workers end all tasks, and the client releases them. */
+  finishAll(seconds: number): void {
+    const names = [...this.state.tasks.keys()];
+    for (const name of names) this.finish(name, 8, seconds);
+    this.client(ALICE, { op: "client-releases-keys", keys: keys(...names) });
+  }
+}
+
+function sizes(sent: ReadonlyMap<string, readonly number[]>): number[] {
+  return Array.from(sent.values(), ({ length }) => length);
+}
+
+Deno.test("Short siblings go to few of many workers, neighbours together", () => {
+  for (const [count, each] of [[100, 5], [400, 20]] as const) { // the second ones are root-ish
+    const sent = new Fixture(100, [0]).map(count);
+    assertEquals(sizes(sent), new Array(20).fill(each));
+    for (const [first = 0, ...others] of sent.values()) assertEquals(others.at(-1), first + each - 1);
+  }
+});
+
+Deno.test("The longer siblings take, the fewer go together", () => {
+  const most = (seconds: number) => Math.max(...sizes(new Fixture(200, [seconds]).map(200)));
+  assertEquals([0, 0.001, 0.004, 0.01, 1].map(most), [10, 4, 2, 1, 1]);
+});
+
+Deno.test("Each of a few workers has its share of short siblings", () => {
+  assertEquals(sizes(new Fixture(2, [0]).map(10)), [5, 5]);
+  assertEquals(sizes(new Fixture(30, [0]).map(20)), new Array(20).fill(1));
+});
+
+Deno.test("Siblings are dealt out one by one if they may be long, or could not be moved later", () => {
+  const used = (seconds: readonly number[], options: SchedulerStateOptions = {}) =>
+    new Fixture(100, seconds, options).map(100).size;
+  assertEquals(used([0]), 20);
+  assertEquals(used([]), 100, "nothing is known");
+  assertEquals(used([], { defaultTaskDurations: { f: 0 } }), 100, "nothing was seen");
+  assertEquals(used([1, ...new Array(20).fill(0)]), 100, "one was long, a while ago");
+  assertEquals(used([0], { stealingInterval: Infinity }), 100);
+  assertEquals(used([0], { workerQueueTime: 0 }), 100);
+  assertEquals(used([0], { workerSaturation: Infinity }), 100);
+});
+
+Deno.test("A task does not join siblings that were sent before", () => {
+  const fixture = new Fixture(100, [0]);
+  const busy = fixture.map(101); // the last one has room for four more
+  const [worker = ""] = fixture.map(1).keys();
+  assert(!busy.has(worker));
+});
+
+Deno.test("Siblings do not join a worker that is full", () => {
+  const sent = new Fixture(20, [0.001], { workerQueueTime: 0.003 }).map(400);
+  assertEquals(sizes(sent), new Array(20).fill(3));
+});
+
+Deno.test("All workers have their turn at short siblings, so that results are spread", () => {
+  const fixture = new Fixture(100, [0]);
+  const used = new Set<string>();
+  for (let i = 0; i < 5; i++) {
+    for (const worker of fixture.map(100).keys()) used.add(worker);
+    fixture.finishAll(0);
+  }
+  assertEquals(used.size, 100);
+});
+
+Deno.test("Siblings that turn out to be long are taken back for idle workers", () => {
+  const fixture = new Fixture(100, [0]);
+  fixture.map(100);
+  fixture.state.handle([{ op: "tick" }], fixture.now + 1);
+  const recalled = fixture.flush().filter((line) => line.includes(" recall-tasks "));
+  assertEquals(recalled.flatMap((line) => line.split(" ").slice(2)).length, 80);
+});
