@@ -43,14 +43,24 @@ export function leadSiblings(m: SchedulerMachine, ts: TaskState, ws: WorkerState
  * With r of n tasks in each batch, the scheduler takes n / r × `BATCH_SECONDS`, and the last worker r ×
  * seconds after that. Returns the r for which the sum is least, unless few workers would have all the tasks.
  */
-function bestNumber(m: SchedulerMachine, { group }: TaskState, { pool }: WorkerState): number {
+function bestNumber(m: SchedulerMachine, ts: TaskState, { pool }: WorkerState): number {
+  const { group } = ts;
   const { counts, prefix: { durationAverage, runs } } = group;
-  const { mean } = runs;
+  const { mean } = runs; // the running average soon forgets that some tasks of a function are long
   if (durationAverage < 0 || Number.isNaN(mean)) return 1;
-  // The running average soon forgets that some tasks of a function are long.
-  const seconds = Math.max(durationAverage, mean) + HANDLING_SECONDS;
+  const seconds = Math.max(durationAverage, mean) + HANDLING_SECONDS + secondsAfter(ts);
   const begun = (counts[State.QUEUED] ?? 0) + (counts[State.PROCESSING] ?? 0);
   const tasks = Math.min(begun + m.recommendations.depth + 1, group.taskCount);
   const share = tasks / Math.min(pool.running.size, WORKERS_MIN);
   return Math.min(Math.sqrt(tasks * BATCH_SECONDS / seconds), share);
+}
+
+/** Returns a task's share of the seconds of those that need its result: they will run where it is. */
+function secondsAfter({ dependents }: TaskState): number {
+  let seconds = 0;
+  for (const { dependencies, group } of dependents.list) {
+    if (dependencies.size === 1) return Infinity; // a chain of any length may follow
+    seconds += group.prefix.duration / dependencies.size;
+  }
+  return seconds;
 }

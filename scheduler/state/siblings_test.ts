@@ -18,8 +18,9 @@ class Fixture extends SchedulerFixture {
   }
 
   /** Submits tasks of "f". Returns their numbers by the worker that they are sent to. */
-  map(count: number): Map<string, number[]> {
-    const rows = Array.from({ length: count }, (): GraphRowSpec => [`f-${this.#made++}`, [], "f"]);
+  map(count: number, after: (keys: string[]) => GraphRowSpec[] = () => []): Map<string, number[]> {
+    const names = Array.from({ length: count }, () => `f-${this.#made++}`);
+    const rows = [...names.map((name): GraphRowSpec => [name, [], "f"]), ...after(names)];
     const sent = new Map<string, number[]>();
     for (const line of this.client(ALICE, updateGraph(rows))) {
       const [worker = "", op, key = ""] = line.split(" ");
@@ -68,6 +69,18 @@ Deno.test("Siblings are dealt out one by one if they may be long, or could not b
   assertEquals(used([0], { stealingInterval: Infinity }), 100);
   assertEquals(used([0], { workerQueueTime: 0 }), 100);
   assertEquals(used([0], { workerSaturation: Infinity }), 100);
+});
+
+Deno.test("Short siblings are spread if much work may follow each of them", () => {
+  const used = (inputs: number, name: string) =>
+    new Fixture(100, [0]).map(100, (names) =>
+      Array.from(
+        { length: names.length / inputs },
+        (_, i) => [`after-${i}`, names.slice(i * inputs, (i + 1) * inputs), name],
+      )).size;
+  assertEquals(used(1, "f"), 100, "chains");
+  assertEquals(used(2, "unknown"), 100);
+  assert(used(2, "f") <= 20, "a tree of short tasks");
 });
 
 Deno.test("A task does not join siblings that were sent before", () => {
