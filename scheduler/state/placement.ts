@@ -85,26 +85,35 @@ export function totalOccupancy(m: SchedulerMachine, pool: Pool): number {
  * within `workerQueueTime`. That time is too short for the reasons to hold tasks back: memory, workers that
  * join, more urgent tasks downstream. A task of unknown or long duration fills one thread, so the first tasks
  * are sent by Dask's rule, and their durations are learned.
+ *
+ * @param candidate The task that it would get. Default: the first of the queue.
  */
-export function isWorkerFull(m: SchedulerMachine, ws: WorkerState): boolean {
+export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: TaskState): boolean {
   if (m.workerSaturation === Infinity) return false;
   const { busy, nthreads } = ws;
   assert(busy >= 0, "A worker has more tasks that left their threads than tasks");
   if (nthreads === 0) return true;
   if (busy < Math.max(Math.ceil(m.workerSaturation * nthreads), 1)) return false;
-  if (busy >= nthreads * shortTasksPerThread(ws)) return true;
+  if (busy >= nthreads * shortTasksPerThread(m, ws, candidate)) return true;
   return secondsOf(ws.prefixCounts, m.workerQueueTime) >= nthreads * m.workerQueueTime;
 }
 
 /**
- * Returns how many short tasks a worker may have per thread. Programs in Python count on queuing to save
- * memory, and tasks of one name can be unlike. So results of the very group must have shown that they are
- * small (`docs/decisions/0099-python-workers-are-fed-ahead.md`).
+ * Returns how many short tasks a worker may have per thread, if it is to take one more. Programs in Python
+ * count on queuing to save memory, and tasks of one name can be unlike. So results of the very group
+ * must have shown that they are small (`docs/decisions/0099-python-workers-are-fed-ahead.md`).
  */
-function shortTasksPerThread(ws: WorkerState): number { // hot: per task
+// hot: per task
+function shortTasksPerThread(m: SchedulerMachine, ws: WorkerState, candidate: TaskState | undefined): number {
+  // All tasks of a worker that died are suspects. If they stayed together, all would fail for one.
+  if (candidate !== undefined && candidate.suspicious > 0) return 0;
   if (ws.pool.runtime !== "python") return MAX_SHORT_TASKS_PER_THREAD;
-  const group = ws.processing.last?.group;
-  if (group === undefined || group.heldBytes >= (group.counts[State.MEMORY] ?? 0) * SMALL_BYTES) return 0;
+  const next = candidate ?? ws.pool.queued.peek();
+  if (next === undefined || m.allowedFailures === 0) return 0;
+  const { group: { heldBytes, counts }, dependents } = next;
+  if (heldBytes >= (counts[State.MEMORY] ?? 0) * SMALL_BYTES) return 0;
+  // As in Dask, chains end before further ones begin.
+  if (dependents.list.some(({ dependencies }) => dependencies.size === 1)) return 0;
   // One that was full gets many tasks at once later. They are neighbours, whose results are used together.
   return ws.pool.notFull.has(ws) ? MAX_PYTHON_TASKS_PER_THREAD : MAX_PYTHON_TASKS_PER_THREAD / 2;
 }
@@ -196,7 +205,7 @@ export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerS
     if (compared === MANY_WORKERS || load === 0) break;
     const own = ws.processing.size / ws.nthreads;
     // Durations may have grown since this worker was last checked.
-    if (own < load && isWorkerFull(m, ws)) {
+    if (own < load && isWorkerFull(m, ws, ts)) {
       notFull.delete(ws);
       continue;
     }

@@ -202,3 +202,39 @@ Deno.test("Small results of one group say nothing about another group of the sam
   for (const key of given) given.push(...tasksIn(fixture.finish(key)));
   assertEquals(submitMany(fixture, `ones-${"b2".repeat(16)}`).length, 3);
 });
+
+Deno.test("A Python worker gets the first tasks of chains by Dask's rule, however short and small", () => {
+  const fixture = new Fixture([A]);
+  const roots = Array.from({ length: 200 }, (_, i) => `root-${i}`);
+  const ends = roots.map((root) => [`end-${root}`, [root]] as const);
+  const rows = [...roots.map((root) => [root] as const), ...ends];
+  const given = tasksIn(fixture.submit(rows, ends.map(([key]) => key)));
+  for (const key of given) { // grows
+    given.push(...tasksIn(fixture.finish(key)));
+    assert((fixture.state.workers.get(A)?.processing.size ?? 0) <= 3);
+  }
+  assertEquals(given.length, 400);
+});
+
+Deno.test("A Python worker that has room for small results has none for tasks of which nothing is known", () => {
+  const fixture = new Fixture([A], { defaultTaskDurations: { input: 0, other: 0 } });
+  fixture.submit([["input"]], ["input"]);
+  const [first = ""] = submitMany(fixture, "small");
+  const names = Array.from({ length: 200 }, (_, i) => `other-${i}`);
+  fixture.submit(names.map((key) => [key, ["input"]]), names);
+  assertEquals(tasksIn(fixture.finish(first)).length, 62);
+  const given = fixture.state.workers.get(A)?.processing ?? [];
+  for (const { key } of [...given].slice(1, 33)) assertEquals(tasksIn(fixture.finish(key)), []);
+  const sent = tasksIn(fixture.finish("input")); // half are done now, and the others become ready
+  assertEquals(sent.filter((key) => key.startsWith("other")), []);
+});
+
+Deno.test("A Python worker gets tasks by Dask's rule if its death could be their last failure", () => {
+  const strict = new Fixture([A], { allowedFailures: 0 });
+  assertEquals(tasksIn(strict.finish(submitMany(strict, "x")[0] ?? "")).length, 1);
+  const fixture = new Fixture([A, B]);
+  const [first = "", second = ""] = submitMany(fixture, "x").sort();
+  for (const key of [first, second]) fixture.finish(key);
+  fixture.removeWorker(A);
+  assertEquals(tasksIn(fixture.join(C)).length, 3);
+});

@@ -20,10 +20,11 @@ const HANDLING_SECONDS = 20e-6;
 const WORKERS_MIN = 20;
 
 /** Returns the worker whose batch has room for `ts` beside its siblings; null if one has to be chosen. */
-export function joinSiblings(m: SchedulerMachine, { group }: TaskState): WorkerState | null { // hot: per task
+export function joinSiblings(m: SchedulerMachine, ts: TaskState): WorkerState | null { // hot: per task
+  const { group } = ts;
   const ws = group.lastWorker;
   if (ws === null || group.lastWorkerTasksLeft <= 0 || m.workerSaturation === Infinity) return null;
-  if (ws.outbox.length === 0 || !ws.pool.notFull.has(ws)) return null;
+  if (ws.outbox.length === 0 || !ws.pool.notFull.has(ws) || goesAlone(ts)) return null;
   group.lastWorkerTasksLeft--;
   ws.pool.joined++;
   return ws;
@@ -39,6 +40,11 @@ export function leadSiblings(m: SchedulerMachine, ts: TaskState, ws: WorkerState
   ts.group.lastWorkerTasksLeft = Math.max(left, 0);
 }
 
+/** An actor stays where it is made. A task whose worker died may be the reason, and take others with it. */
+function goesAlone(ts: TaskState): boolean { // hot: per task
+  return ts.isActor || ts.suspicious > 0;
+}
+
 /**
  * With r of n tasks in each batch, the scheduler takes n / r × `BATCH_SECONDS`, and the last worker r ×
  * seconds after that. Returns the r for which the sum is least, unless few workers would have all the tasks.
@@ -47,7 +53,7 @@ function bestNumber(m: SchedulerMachine, ts: TaskState, { pool }: WorkerState): 
   const { group } = ts;
   const { counts, prefix: { durationAverage, runs } } = group;
   const { mean } = runs; // the running average soon forgets that some tasks of a function are long
-  if (durationAverage < 0 || Number.isNaN(mean)) return 1;
+  if (durationAverage < 0 || Number.isNaN(mean) || goesAlone(ts)) return 1;
   const seconds = Math.max(durationAverage, mean) + HANDLING_SECONDS + secondsAfter(ts);
   const begun = (counts[State.QUEUED] ?? 0) + (counts[State.PROCESSING] ?? 0);
   const tasks = Math.min(begun + m.recommendations.depth + 1, group.taskCount);

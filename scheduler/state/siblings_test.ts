@@ -112,3 +112,32 @@ Deno.test("Siblings that turn out to be long are taken back for idle workers", (
   const recalled = fixture.flush().filter((line) => line.includes(" recall-tasks "));
   assertEquals(recalled.flatMap((line) => line.split(" ").slice(2)).length, 80);
 });
+
+Deno.test("Actors are spread, however quickly they are made", () => {
+  const fixture = new Fixture(100, [0]);
+  const rows = Array.from({ length: 100 }, (_, i): GraphRowSpec => [`actor-${i}`, [], "f"]);
+  const sent = fixture.client(ALICE, updateGraph(rows, { actor: true }));
+  const workers = sent.filter((line) => line.includes(" compute-task ")).map((line) => line.split(" ")[0]);
+  assertEquals(new Set(workers).size, 100);
+});
+
+Deno.test("A task that kills its workers takes one of its short siblings with it at most", () => {
+  for (const [workers, tasks] of [[1, 200], [5, 200], [100, 100]] as const) {
+    const fixture = new Fixture(workers, [0]);
+    fixture.map(tasks);
+    const all = [...fixture.state.tasks.values()];
+    const [killer] = all;
+    for (;;) {
+      const fatal = killer?.processingOn;
+      const other = all.find((ts) => ts.processingOn !== null && ts.processingOn !== fatal);
+      if (other !== undefined) fixture.finish(other.key, 8, 0);
+      else if (!fatal) break;
+      else {
+        fixture.removeWorker(fatal.address);
+        fixture.addWorker(fatal.address); // as by its nanny
+      }
+    }
+    assertEquals(killer?.stateName, "erred");
+    assert(all.filter(({ stateName }) => stateName !== "memory").length <= 2);
+  }
+});
