@@ -7,7 +7,7 @@
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/errors.ts";
 import { type Compression, compressionSetting } from "../protocol/compression.ts";
-import { setErrorLength } from "../protocol/remote_error.ts";
+import { setErrorLength } from "../protocol/error_length.ts";
 
 /** Sets how long messages of errors can be that this process sends and reads. */
 export function applyErrorLength(config: Config): void {

@@ -7,7 +7,6 @@
  * @module
  */
 
-import * as fs from "node:fs";
 import * as modules from "node:module"; // Bun has a part of it
 import { networkInterfaces } from "node:os";
 import process from "node:process";
@@ -191,6 +190,9 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   EADDRINUSE: "in use",
 };
 
+/** `node:fs`. It is not imported: Deno would take 9 ms of each start to load it, and has no use for it. */
+const fs = () => process.getBuiltinModule("node:fs");
+
 /** Node's permissions (`node --permission`); absent where there is no such thing. */
 function nodeMay(permission: Permission): boolean {
   if (permission.name === "env" || permission.name === "net") return true;
@@ -215,7 +217,7 @@ const NODE: Runtime = {
     const file = to === "stdout" ? 1 : 2;
     let written = 0;
     try {
-      while (written < bytes.length) written += fs.writeSync(file, bytes, written);
+      while (written < bytes.length) written += fs().writeSync(file, bytes, written);
     } catch (error) {
       if (codeOf(error) !== "EAGAIN") throw error;
       process[to].write(bytes.subarray(written)); // a pipe that is full
@@ -236,14 +238,14 @@ const NODE: Runtime = {
   variable: (name) => process.env[name],
   addresses: () =>
     Object.entries(networkInterfaces()).flatMap(([name, own = []]) => own.map((one) => ({ name, ...one }))),
-  readFile: async (path) => new Uint8Array(await fs.promises.readFile(path)), // no `Buffer`, whose methods differ
-  readText: (path, signal) => fs.promises.readFile(path, { encoding: "utf8", signal }),
-  readFileSync: (path) => fs.readFileSync(path),
-  readTextSync: (path) => fs.readFileSync(path, "utf8"),
-  writeText: (path, text) => fs.promises.writeFile(path, text, { mode: 0o600 }),
-  namesIn: (folder) => fs.readdirSync(folder),
+  readFile: async (path) => new Uint8Array(await fs().promises.readFile(path)), // no `Buffer`, whose methods differ
+  readText: (path, signal) => fs().promises.readFile(path, { encoding: "utf8", signal }),
+  readFileSync: (path) => fs().readFileSync(path),
+  readTextSync: (path) => fs().readFileSync(path, "utf8"),
+  writeText: (path, text) => fs().promises.writeFile(path, text, { mode: 0o600 }),
+  namesIn: (folder) => fs().readdirSync(folder),
   async look(path) {
-    const facts = await fs.promises.stat(path);
+    const facts = await fs().promises.stat(path);
     const { size, mtimeMs, ino, dev } = facts;
     return {
       isFile: facts.isFile(),
@@ -252,7 +254,7 @@ const NODE: Runtime = {
       stamp: `${mtimeMs} ${size} ${ino} ${dev}`,
     };
   },
-  isFolder: (path) => fs.statSync(path).isDirectory(),
+  isFolder: (path) => fs().statSync(path).isDirectory(),
   connect: connectNode,
   startThread(module, onError) {
     const thread = new NodeThread(new URL(module));

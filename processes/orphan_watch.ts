@@ -8,12 +8,16 @@
 /** Milliseconds between two looks, and until a main thread that sees nothing is taken for hanging. */
 const [LOOK_MS, GRACE_MS] = [1000, 5000];
 
-/** What runs in the thread. It is a text, so that the thread needs no permission to read a module. */
+/**
+ * What runs in the thread. It is a text, so that the thread needs no permission to read a module. To import
+ * `node:process` takes as long as to start the thread, so that is left until it is needed.
+ */
 const SOURCE = `
-import { kill, pid } from "node:process";
 const parent = Deno.ppid;
-setInterval(() => {
-  if (Deno.ppid !== parent) setTimeout(() => kill(pid, "SIGKILL"), ${GRACE_MS});
+setInterval(async () => {
+  if (Deno.ppid === parent) return;
+  const { kill, pid } = await import("node:process");
+  setTimeout(() => kill(pid, "SIGKILL"), ${GRACE_MS});
 }, ${LOOK_MS});`;
 
 /** Starts the thread that watches. Windows does not tell when a parent ends. */

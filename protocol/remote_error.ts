@@ -9,6 +9,7 @@
  * @module
  */
 
+import { messageMax, pickleMax, stackMax } from "./error_length.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { encodePickle } from "./pickle_encode.ts";
 import { joinFrames } from "./payload.ts";
@@ -50,12 +51,6 @@ export interface RemoteErrorInfo {
 }
 
 const NAME_MAX = 200;
-/** Longer messages are cut (`distributed.admin.max-error-length`). */
-let messageMax = 10_000;
-/** Longer stacks are cut. */
-let stackMax = 20_000;
-/** Larger pickles of errors are not read: they take two hundred times their size. */
-let pickleMax = 2 ** 20;
 /** Most characters that stand in place of what was cut. */
 const CUT_TEXT = 50;
 const CAUSES_MAX = 8;
@@ -76,26 +71,11 @@ const SMALL_FIELD_BYTES = 32;
 /** Properties that are told apart from the fields, or that can't be one. */
 const NO_FIELDS = new Set(["name", "message", "stack", "cause", "errors", "__proto__"]);
 
-/**
- * Sets how many characters of an error's message this thread sends and reads. Stacks can have twice as many.
- * Default: 10,000, as in Dask.
- */
-export function setErrorLength(characters = 10_000): void {
-  messageMax = characters;
-  stackMax = 2 * characters;
-  pickleMax = Math.max(2 ** 20, 16 * characters);
-}
-
 let cleanedMessage = (message: string): string => message;
 
 /** Sets what this thread makes of the messages of errors that it describes. Default: nothing. */
 export function cleanMessagesBy(clean: (message: string) => string): void {
   cleanedMessage = clean;
-}
-
-/** Returns the number that {@linkcode setErrorLength} set. */
-export function errorLength(): number {
-  return messageMax;
 }
 
 /** Returns facts about any thrown value. */

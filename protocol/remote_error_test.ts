@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { setErrorLength } from "./error_length.ts";
 import { decodeMessage, encodeMessage } from "./message.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { encodePickle } from "./pickle_encode.ts";
@@ -10,7 +11,6 @@ import {
   exceptionText,
   pickleError,
   type RemoteErrorInfo,
-  setErrorLength,
   tracebackText,
 } from "./remote_error.ts";
 import { Pickled, Serialized } from "./serialized.ts";

@@ -9,7 +9,7 @@
 import { advertisedAddress, parseAddress } from "../comm/address.ts";
 import type { Listener } from "../comm/comm.ts";
 import { dashboardLinks } from "../comm/dashboard_link.ts";
-import { HttpSides } from "../http/http_sides.ts";
+import type { HttpSides } from "../http/http_sides.ts";
 import { asksForHttp } from "../http/options.ts";
 import { metricsNamespace } from "../http/settings.ts";
 import { Ticks } from "../http/process_metrics.ts";
@@ -69,7 +69,6 @@ import { standardState } from "./standard_state.ts";
 import { rehearse } from "./rehearsal.ts";
 import { replaceSilent } from "./restart.ts";
 import { Streams } from "./streams.ts";
-import { schedulerRoutes } from "./web.ts";
 import type { SchedulerState } from "./state/scheduler_state.ts";
 import type { WorkerFacts } from "./state/worker_state.ts";
 
@@ -300,6 +299,8 @@ export class SchedulerShell {
 
   async #openHttp(options: SchedulerOptions, links: LinkOptions, config: Config): Promise<void> {
     if (!asksForHttp(options)) return;
+    const { schedulerRoutes } = await import("./web.ts");
+    const { HttpSides } = await import("../http/http_sides.ts");
     const { clock } = this.#platform;
     const performer = this.#performer;
     const ticks = this.#ticks = new Ticks(clock);

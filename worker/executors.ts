@@ -1,5 +1,6 @@
 /**
- * Where a worker runs its tasks: the options for it, and what follows from them.
+ * Where a worker runs its tasks: the options for it, and what follows from them. Only the executor that is
+ * chosen is loaded, and a nanny loads none.
  *
  * @module
  */
@@ -19,9 +20,6 @@ import {
   type TaskPermissions,
 } from "../messages/permissions.ts";
 import type { Sampling, StartExecutor } from "./executor/executor.ts";
-import { denoCommand } from "./executor/processes/launch.ts";
-import { ProcessExecutor } from "./executor/processes/process_executor.ts";
-import { ThreadExecutor } from "./executor/threads/thread_executor.ts";
 
 /** Where tasks run, and what they may do there. */
 export interface ExecutorChoice {
@@ -78,6 +76,7 @@ export async function chooseExecutor(wishes: ExecutorChoice, config: Config): Pr
   if (kindOf(wishes, config) === "processes") {
     if (sampling !== undefined) throw noProfiler("looks at threads alone, and tasks run in processes");
     const command = await denoCommand(); // now, and not when a scheduler is found
+    const { ProcessExecutor } = await import("./executor/processes/process_executor.ts");
     return (options) => ProcessExecutor.start({ ...options, command, permissions, tasksPerProcess });
   }
   if (permissions !== undefined) {
@@ -87,6 +86,7 @@ export async function chooseExecutor(wishes: ExecutorChoice, config: Config): Pr
     throw needsProcesses("Tasks in threads have no processes to be replaced");
   }
   checkReadable();
+  const { ThreadExecutor } = await import("./executor/threads/thread_executor.ts");
   return sampling === undefined
     ? ThreadExecutor.start
     : (options) => ThreadExecutor.start({ ...options, sampling });
@@ -139,7 +139,12 @@ export async function executorFlags(wishes: ExecutorChoice, config: Config): Pro
   return kindOf(wishes, config) === "processes" ? [`--allow-run=${await denoCommand()}`] : [];
 }
 
-function kindOf({ executor }: ExecutorChoice, config: Config): "threads" | "processes" {
+async function denoCommand(): Promise<string> {
+  return await (await import("./executor/processes/launch.ts")).denoCommand();
+}
+
+/** Returns where tasks run. */
+export function kindOf({ executor }: ExecutorChoice, config: Config): "threads" | "processes" {
   return executor ?? config.oneOf(`${WORKER}.executor`, ["threads", "processes"]) ?? "threads";
 }
 

@@ -14,7 +14,6 @@ import { EXPOSITION, exposition } from "../http/exposition.ts";
 import { htmlPage, STYLE_ROUTE, table } from "../http/html.ts";
 import { json, type RoutedRequest, type Routes, text } from "../http/http_side.ts";
 import { healthRoutes, HttpSides } from "../http/http_sides.ts";
-import { asksForHttp, checkHttpOptions } from "../http/options.ts";
 import { metricsNamespace } from "../http/settings.ts";
 import { Ticks } from "../http/process_metrics.ts";
 import { systemClock } from "../internal/clock.ts";
@@ -51,16 +50,11 @@ export class WorkerHttp implements AsyncDisposable {
   }
 
   /**
-   * Begins to listen, if the options say so.
+   * Begins to listen where the options say.
    *
    * @param worker Returns the worker; undefined while it looks for its first scheduler.
    */
-  static async start(
-    options: WorkerOptions,
-    worker: () => ShownWorker | undefined,
-  ): Promise<WorkerHttp | undefined> {
-    checkHttpOptions(options);
-    if (!asksForHttp(options)) return undefined;
+  static async start(options: WorkerOptions, worker: () => ShownWorker | undefined): Promise<WorkerHttp> {
     const { config = currentConfig(), security } = options;
     const limits = linkLimits(config, options.limits);
     const links = { ...await linkOptions(security, "worker", config), limits };

@@ -24,7 +24,7 @@ import { encodePickle } from "../protocol/pickle_encode.ts";
 import { gatherFault } from "../rpc/gather_fault.ts";
 import type { Actors } from "./actors.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, Threads } from "./executor/executor.ts";
-import { TaskPermissionError } from "./executor/processes/process_executor.ts";
+import { TaskPermissionError } from "./executor/processes/permission_error.ts";
 import { withoutFrames } from "../internal/own_frames.ts";
 import { FineMetrics } from "./fine_metrics.ts";
 import type { Execute, GatherDep, Instruction, SchedulerMessage } from "./state/instruction.ts";

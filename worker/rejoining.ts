@@ -11,11 +11,12 @@ import { getLogger } from "../config/logging.ts";
 import { type Clock, systemClock } from "../internal/clock.ts";
 import { timeoutMs } from "../internal/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
+import { asksForHttp, checkHttpOptions } from "../http/options.ts";
 import { Ticks } from "../http/process_metrics.ts";
 import type { Security } from "../security/security.ts";
 import { meter } from "../telemetry/api.ts";
 import { ExportedNumbers } from "../telemetry/exported_numbers.ts";
-import { WorkerHttp } from "./http.ts";
+import type { WorkerHttp } from "./http.ts";
 import type { WorkerOptions } from "./options.ts";
 import { Lifetime, lifetimeOf, type LifetimeOptions } from "./lifetime.ts";
 import type { WorkerParts } from "./parts.ts";
@@ -85,7 +86,10 @@ export class RejoiningWorker {
   ): Promise<RejoiningWorker> {
     const lifetime = lifetimeOf(options, options.config ?? currentConfig());
     const self: { worker?: RejoiningWorker } = {};
-    const http = await WorkerHttp.start(options, () => self.worker?.shell);
+    checkHttpOptions(options);
+    const http = asksForHttp(options)
+      ? await (await import("./http.ts")).WorkerHttp.start(options, () => self.worker?.shell)
+      : undefined;
     const monitor = parts.platform === undefined
       ? new SystemMonitor(
         systemClock,

@@ -13,7 +13,8 @@ import {
 import { canonicalKey } from "../../protocol/keys.ts";
 import { decodeError, encodeError, errorInfo } from "../../protocol/remote_error.ts";
 import { FunctionLoadError } from "../../worker/executor/inside/load_function.ts";
-import { ProcessEndedError, TaskPermissionError } from "../../worker/executor/processes/process_executor.ts";
+import { TaskPermissionError } from "../../worker/executor/processes/permission_error.ts";
+import { ProcessEndedError } from "../../worker/executor/processes/process_executor.ts";
 import { ThreadEndedError } from "../../worker/executor/threads/thread_executor.ts";
 import { taskError } from "./task_error.ts";
 

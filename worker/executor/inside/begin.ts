@@ -7,8 +7,9 @@
 import process from "node:process";
 import { makeRoom } from "../../../internal/shared_memory.ts";
 import { announcePlace } from "../../../internal/task_place.ts";
+import { setErrorLength } from "../../../protocol/error_length.ts";
 import { keyText } from "../../../protocol/keys.ts";
-import { cleanMessagesBy, setErrorLength, tracebackText } from "../../../protocol/remote_error.ts";
+import { cleanMessagesBy, tracebackText } from "../../../protocol/remote_error.ts";
 import { cleanStacksBy } from "../../../protocol/structured_clone.ts";
 import { Builtins } from "./builtins.ts";
 import { noteThrowers } from "./callbacks.ts";

@@ -5,7 +5,7 @@
  */
 
 import type { Address } from "../../../messages/common.ts";
-import { errorLength } from "../../../protocol/remote_error.ts";
+import { messageMax } from "../../../protocol/error_length.ts";
 import type { ExecutorOptions, Sampling } from "../executor.ts";
 import type { GivenPermissions } from "./missing_permission.ts";
 
@@ -47,12 +47,12 @@ export function rulesOf(options: ExecutorOptions): TaskRules {
     loopChecks: options.loopChecks ?? true,
     grace: options.grace ?? GRACE_MS_DEFAULT,
     validate: options.validate ?? false,
-    errorLength: errorLength(),
+    errorLength: messageMax,
     sampling: options.sampling,
   };
 }
 
 /** Returns the limit of a JavaScript heap in MiB, as V8 takes it. */
-export function heapMibOf({ heapBytes = HEAP_BYTES_DEFAULT }: ExecutorOptions): number {
+export function heapMibOf({ heapBytes = HEAP_BYTES_DEFAULT }: Pick<ExecutorOptions, "heapBytes">): number {
   return Math.max(1, Math.round(heapBytes / 2 ** 20));
 }

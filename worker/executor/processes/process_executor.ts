@@ -21,6 +21,7 @@ import { heapMibOf, rulesOf } from "../inside/task_rules.ts";
 import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
 import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions } from "./launch.ts";
+import { TaskPermissionError } from "./permission_error.ts";
 import { Entry, type ProcessEnd, type ProcessListener, type Sandbox, TaskProcess } from "./task_process.ts";
 
 const logger = getLogger("distributed.worker.executor");
@@ -38,12 +39,6 @@ const DOUBT_SECONDS = 1;
 export class ProcessEndedError extends Error {
   /** Class name. */
   override readonly name = "ProcessEndedError";
-}
-
-/** A task asks for more than its worker allows. */
-export class TaskPermissionError extends Error {
-  /** Class name. */
-  override readonly name = "TaskPermissionError";
 }
 
 /** Options of {@linkcode ProcessExecutor}. */
