@@ -4,7 +4,10 @@
  * @module
  */
 
-import { startAlone } from "../scheduler/scheduler.ts";
+import { checkOptions } from "../internal/options.ts";
+import { SCHEDULER_OPTIONS, type SchedulerOptions } from "../scheduler/options.ts";
+import { SchedulerShell } from "../scheduler/shell.ts";
+import { hasAuthority, seedTls } from "../security/live/seeding.ts";
 import {
   durationMs,
   type Flags,
@@ -89,7 +92,7 @@ export async function startScheduler(args: readonly string[]): Promise<RunningRo
   const { port, protocol, record, "idle-timeout": idleTimeout, "scheduler-file": schedulerFile } = flags.text;
   const contactAddress = flags.text["contact-address"];
   writePidFile(flags);
-  return await startAlone({
+  const options: SchedulerOptions = {
     ...host !== undefined && { host },
     ...port !== undefined && { port: wholeNumber("port", port, 0, 65535) },
     ...protocol !== undefined && { protocol: protocolFrom(protocol) },
@@ -101,5 +104,9 @@ export async function startScheduler(args: readonly string[]): Promise<RunningRo
     ...preloadFromFlags(flags, flags.positional),
     config,
     ...idleTimeout !== undefined && { idleTimeout: durationMs("idle-timeout", idleTimeout) },
-  });
+  };
+  checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
+  const scheduler = await SchedulerShell.start(options, { isAlone: true });
+  if (hasAuthority(security, config)) void seedTls(); // for its first peer; the program's exit ends it
+  return scheduler;
 }

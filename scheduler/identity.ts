@@ -71,3 +71,12 @@ export function workerIdentity(worker: WorkerFacts): WorkerIdentity {
     ...metrics !== null && { metrics },
   } as WorkerIdentity;
 }
+
+/** Returns the workers as `identity` lists them. */
+export function identities(
+  workers: Readonly<Record<Address, WorkerFacts>>,
+): Record<Address, WorkerIdentity> {
+  return Object.fromEntries(
+    Object.values(workers).map((worker) => [worker.address, workerIdentity(worker)]),
+  );
+}

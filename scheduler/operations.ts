@@ -33,7 +33,7 @@ import { checkMayList, checkSpeaksFor } from "./access.ts";
 import { serveConnectionStream } from "./connection_stream.ts";
 import type { Errands } from "./errands.ts";
 import { barrierOf } from "./extensions/shuffles/shuffles.ts";
-import { workerIdentity } from "./identity.ts";
+import { identities } from "./identity.ts";
 import type { Gatherer } from "./gather.ts";
 import { eventsFor, runsFor } from "./onlookers.ts";
 import type { Observers } from "./observers.ts";
@@ -309,15 +309,6 @@ async function retireWorkers(
     }
   }
   return identities(await host.retire(options, signal));
-}
-
-/** Returns the workers as `identity` lists them. */
-export function identities(
-  workers: Readonly<Record<Address, WorkerFacts>>,
-): Record<Address, WorkerIdentity> {
-  return Object.fromEntries(
-    Object.values(workers).map((worker) => [worker.address, workerIdentity(worker)]),
-  );
 }
 
 function retireOptions(request: RetireWorkers): RetireOptions {

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { currentConfig } from "../config/load.ts";
 import { showAs } from "../internal/inspect.ts";
 import { BOOLEAN, FINITE } from "../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../internal/options.ts";
@@ -12,10 +13,11 @@ import type { Address } from "../messages/common.ts";
 import { type CamelCased, camelCased } from "../messages/camel_case.ts";
 import type { LinkFacts, SchedulerIdentity, WorkerIdentity } from "../messages/facts.ts";
 import { ANY_PLACES, REASON, WORKER_COUNT } from "../messages/names.ts";
+import { whileSeeding } from "../security/live/seeding.ts";
 import type { Security } from "../security/security.ts";
-import { identities } from "./operations.ts";
+import { identities } from "./identity.ts";
 import { SCHEDULER_OPTIONS, type SchedulerOptions } from "./options.ts";
-import { SchedulerShell } from "./shell.ts";
+import type { SchedulerShell } from "./shell.ts";
 import type { RetireOptions } from "./state/retirement.ts";
 
 export type { SchedulerOptions } from "./options.ts";
@@ -60,7 +62,10 @@ export class Scheduler implements AsyncDisposable {
   static async start(options: SchedulerOptions = {}): Promise<Scheduler> {
     checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
     needsDeno("Scheduler.start");
-    return new Scheduler(await SchedulerShell.start(options));
+    const all = { ...options, config: options.config ?? currentConfig() };
+    // It is loaded here, because most programs that import this package start no scheduler.
+    const { SchedulerShell } = await whileSeeding(import("./shell.ts"), all.security, all.config);
+    return new Scheduler(await SchedulerShell.start(all));
   }
 
   /** `Scheduler-<uuid>`. */
@@ -130,9 +135,3 @@ export class Scheduler implements AsyncDisposable {
 }
 
 showAs(Scheduler.prototype, ({ id, address }) => ({ id, address }));
-
-/** Same as {@linkcode Scheduler.start}, for a program that runs nothing else. */
-export async function startAlone(options: SchedulerOptions): Promise<SchedulerShell> {
-  checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
-  return await SchedulerShell.start(options, { isAlone: true });
-}

@@ -15,14 +15,18 @@ import { needsDeno } from "../internal/runtime.ts";
 import type { Address } from "../messages/common.ts";
 import { type CamelCased, camelCased } from "../messages/camel_case.ts";
 import type { LinkFacts, SecurityFacts } from "../messages/facts.ts";
+import { whileSeeding } from "../security/live/seeding.ts";
 import type { Security } from "../security/security.ts";
 import { SCHEDULER } from "../messages/names.ts";
 import { WORKER_OPTIONS, type WorkerOptions } from "./options.ts";
-import { RejoiningWorker } from "./rejoining.ts";
+import type { RejoiningWorker } from "./rejoining.ts";
 
 export type { WorkerOptions } from "./options.ts";
 
 const LEAVING: Kinds<DeadlineOptions> = { signal: SIGNAL, timeout: TIMEOUT };
+
+/** What runs workers. The first start loads it: most programs that import this package start none. */
+let loaded: typeof import("./rejoining.ts") | undefined;
 
 /**
  * Runs tasks in threads and keeps their results. Source: https://distributed.dask.org/en/stable/worker.html
@@ -69,7 +73,9 @@ export class Worker implements AsyncDisposable {
     const { config = currentConfig() } = options;
     announceConfig(config, "worker");
     applyErrorLength(config);
-    return new Worker(await RejoiningWorker.start(address, { ...options, config }));
+    const all = { ...options, config };
+    loaded = await whileSeeding(import("./rejoining.ts"), all.security, config);
+    return new Worker(await loaded.RejoiningWorker.start(address, all));
   }
 
   /**
@@ -114,7 +120,7 @@ export class Worker implements AsyncDisposable {
       if (worker instanceof Worker) return worker.#worker;
       throw wrongArgument(`${what} takes Workers, and was given ${described(worker)}`);
     });
-    await RejoiningWorker.closeGracefully(leaving, options);
+    await loaded?.RejoiningWorker.closeGracefully(leaving, options);
   }
 
   /**
