@@ -7,12 +7,11 @@
 import { RESOURCES } from "../messages/names.ts";
 import { EXECUTOR_OPTIONS, type ExecutorChoice } from "../worker/executors.ts";
 import type { Kind } from "../internal/kinds.ts";
-import { MEMORY_LIMIT, THREAD_HEAP } from "../worker/options.ts";
+import { MEMORY_LIMIT, MOVING_MS, THREAD_HEAP } from "../worker/options.ts";
 import type { HttpOptions } from "../http/options.ts";
 import { mayHaveNanny } from "../nanny/may_have_nanny.ts";
 import { Nanny } from "../nanny/nanny.ts";
 import type { NannyOptions } from "../nanny/options.ts";
-import { MOVING_MS } from "../worker/retirement.ts";
 import { announceOwnProcess } from "../worker/lost_cores.ts";
 import { Worker, type WorkerOptions } from "../worker/worker.ts";
 import {

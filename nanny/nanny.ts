@@ -14,12 +14,17 @@ import { needsDeno } from "../internal/runtime.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
 import type { Address } from "../messages/common.ts";
 import { SCHEDULER } from "../messages/names.ts";
+import { whileSeeding } from "../security/live/seeding.ts";
 import type { Security } from "../security/security.ts";
 import { lifetimeOf } from "../worker/lifetime.ts";
+import { WaitingProcess } from "./launch.ts";
 import { NANNY_OPTIONS, type NannyOptions } from "./options.ts";
-import { NannyShell } from "./shell.ts";
+import type { NannyShell } from "./shell.ts";
 
 export type { NannyOptions } from "./options.ts";
+
+/** The shell. The first start loads it, while the process of its worker loads, too. */
+let loaded: typeof import("./shell.ts") | undefined;
 
 /**
  * Runs a worker in a process of its own, and starts another one when it dies, hangs or uses too much memory.
@@ -58,11 +63,7 @@ export class Nanny implements AsyncDisposable {
     if (address !== undefined) checkArgument("Nanny.start", "address", address, SCHEDULER);
     checkOptions("Nanny.start", options, NANNY_OPTIONS);
     needsDeno("Nanny.start");
-    const { config = currentConfig() } = options;
-    lifetimeOf(options, config); // refuses before a process is started
-    announceConfig(config, "worker");
-    applyErrorLength(config);
-    return new Nanny(await NannyShell.start(address, { ...options, config }));
+    return new Nanny(await startNanny(address, options));
   }
 
   /**
@@ -127,7 +128,7 @@ export class Nanny implements AsyncDisposable {
       if (nanny instanceof Nanny) return nanny.#shell;
       throw wrongArgument(`${what} takes Nannies, and was given ${described(nanny)}`);
     });
-    await NannyShell.closeGracefully(leaving);
+    await loaded?.NannyShell.closeGracefully(leaving);
   }
 
   /** Ends the worker and the nanny. Idempotent. */
@@ -142,3 +143,24 @@ export class Nanny implements AsyncDisposable {
 }
 
 showAs(Nanny.prototype, ({ name, workerAddress, pid }) => ({ name, worker: workerAddress, pid }));
+
+/**
+ * Same as {@linkcode Nanny.start}, for options that were checked.
+ *
+ * @param ahead A process that was started with these options before the scheduler was known. Its starter
+ * disposes of it.
+ */
+export async function startNanny(
+  address: string | undefined,
+  given: NannyOptions,
+  ahead?: WaitingProcess,
+): Promise<NannyShell> {
+  const { config = currentConfig() } = given;
+  const options = { ...given, config };
+  lifetimeOf(options, config); // refuses before a process is started
+  announceConfig(config, "worker");
+  applyErrorLength(config);
+  await using first = ahead ?? await WaitingProcess.start(address, options, config);
+  loaded = await whileSeeding(import("./shell.ts"), options.security, config);
+  return await loaded.NannyShell.start(address, options, first);
+}

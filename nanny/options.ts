@@ -10,8 +10,9 @@ import { timeoutMs } from "../internal/deadline.ts";
 import { BOOLEAN, type Kind, listOf, PORTS, textsByName, TIMEOUT } from "../internal/kinds.ts";
 import type { Kinds } from "../internal/options.ts";
 import type { NannyPlugin } from "../plugins/plugins.ts";
-import { ARGV, MODULES } from "../plugins/preload.ts";
+import { ARGV, MODULES, preloadsOf } from "../plugins/preload.ts";
 import type { KnownNeed } from "../processes/flags.ts";
+import { kindOf } from "../worker/executors.ts";
 import { WORKER_OPTIONS, type WorkerOptions } from "../worker/options.ts";
 import type { SupervisorOptions } from "./state/supervisor.ts";
 
@@ -122,6 +123,15 @@ export function workerOptionsOf(options: NannyOptions): Omit<WorkerOptions, "con
   return Object.fromEntries(
     Object.entries(options).filter(([name]) => Object.hasOwn(WORKER_OPTIONS, name) && !OWN.includes(name)),
   );
+}
+
+/**
+ * Whether a worker's threads may be started before the worker is. Not before its preloads have run: a thread
+ * keeps the permissions that its process had, and a preload may give some up.
+ */
+export function mayStartThreads(options: Omit<WorkerOptions, "plugins">, config: Config): boolean {
+  return kindOf(options, config) === "threads" &&
+    preloadsOf(options, config, "distributed.worker").length === 0;
 }
 
 /** What a worker needs, beside the permissions that it can't do without. */

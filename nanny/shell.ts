@@ -23,8 +23,7 @@ import { NANNY_OPERATIONS } from "../messages/nanny_operations.ts";
 import type { FieldsOf, Operation } from "../messages/operations.ts";
 import type { PluginReply } from "../messages/plugins.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { Child, type OutputLine, passOn } from "../processes/child.ts";
-import { ownFlags } from "../processes/flags.ts";
+import { type Child, type OutputLine, passOn } from "../processes/child.ts";
 import { PluginSet } from "../plugins/plugin_set.ts";
 import type { NannyPlugin, PluginNanny } from "../plugins/plugins.ts";
 import { preloadPlugins } from "../plugins/preload.ts";
@@ -36,19 +35,14 @@ import { linksOf } from "../rpc/links.ts";
 import { Server } from "../rpc/server.ts";
 import { Credentials } from "../security/live/credentials.ts";
 import type { Security } from "../security/security.ts";
-import { executorFlags, pluginRefusal } from "../worker/executors.ts";
+import { pluginRefusal } from "../worker/executors.ts";
 import { checkAddresses, listenForPeers } from "../worker/listening.ts";
-import { moveResults, MOVING_MS } from "../worker/retirement.ts";
+import { MOVING_MS } from "../worker/options.ts";
+import { moveResults } from "../worker/retirement.ts";
 import { addShipped, isPickle, replyOf } from "../worker/shipped_plugin.ts";
+import { type Launch, launchOf, WaitingProcess } from "./launch.ts";
 import { nannyOperations, type ServedNanny } from "./operations.ts";
-import {
-  environmentOf,
-  knownNeeds,
-  type NannyOptions,
-  restartsAfterLifetime,
-  supervisorOptions,
-  workerOptionsOf,
-} from "./options.ts";
+import { type NannyOptions, restartsAfterLifetime, supervisorOptions, workerOptionsOf } from "./options.ts";
 import { ExitCode, type NannyEffect, type NannyStimulus, Supervisor } from "./state/supervisor.ts";
 import { type FromWorker, fromWorker, type ToWorker, type WorkerTask } from "./worker_task.ts";
 
@@ -64,8 +58,9 @@ interface Made {
   readonly server: Server;
   readonly listener: Listener;
   readonly schedulerAddress: Address;
-  readonly flags: readonly string[];
-  readonly env: Record<string, string>;
+  readonly launch: Launch;
+  /** The process for the first worker. */
+  readonly first: WaitingProcess;
   /** Modules that it has loaded. */
   readonly preloads: readonly NannyPlugin[];
 }
@@ -117,14 +112,15 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     this.#stopTicking = platform.clock.every(TICK_MS, () => this.#handle({ op: "tick" }));
   }
 
-  /** See `Nanny.start`. */
+  /** See `Nanny.start`. The caller disposes of `first`, which is the first worker's process if it can be. */
   static async start(
     address: string | undefined,
-    options: NannyOptions = {},
+    options: NannyOptions,
+    first: WaitingProcess,
     platform: Platform = systemPlatform,
   ): Promise<NannyShell> {
     return await startSteadily(
-      (timeout) => NannyShell.#start(address, options, platform, timeout),
+      (timeout) => NannyShell.#start(address, options, first, platform, timeout),
       { clock: platform.clock, logger, signal: options.signal, timeout: options.deathTimeout },
     );
   }
@@ -132,18 +128,12 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   static async #start(
     address: string | undefined,
     options: NannyOptions,
+    first: WaitingProcess,
     platform: Platform,
     timeout: number,
   ): Promise<NannyShell> {
     const { config = currentConfig(), signal } = options;
-    await Child.checkAllowed();
-    const flags = await ownFlags({
-      needed: ["net", "read"],
-      withheld: ["run"],
-      known: knownNeeds(options, config),
-      given: [...options.denoFlags ?? [], ...await executorFlags(options, config)],
-    });
-    const env = await environmentOf(options, config);
+    const launch = await launchOf(options, config);
     const { preloadNanny: preload, preloadNannyArgv: preloadArgv } = options;
     const modules = {
       ...preload !== undefined && { preload },
@@ -177,7 +167,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     );
     const listener = await listenForPeers(server, comm, wishes);
     const schedulerAddress = comm.peerAddress;
-    const made = { config, links, server, listener, schedulerAddress, flags, env, preloads };
+    const made = { config, links, server, listener, schedulerAddress, launch, first, preloads };
     const shell = stack.use(new NannyShell(address, options, made, platform));
     self.shell = shell;
     await shell.#register(comm, signal);
@@ -263,7 +253,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       },
       address: this.address,
       schedulerAddress: this.schedulerAddress,
-      env: this.#made.env,
+      env: this.#made.launch.env,
       restart: () => void this.restart("nanny-plugin").catch(() => {}), // it is logged
     };
   }
@@ -312,10 +302,12 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     if (reply.status === "error") {
       throw new DistributedError("REGISTER", `Cannot register with "${comm.peerAddress}": ${reply.message}`);
     }
-    for (const plugin of [...this.#made.preloads, ...this.#options.plugins ?? []]) {
-      await this.#plugins.add(plugin);
-    }
-    for (const [name, plugin] of Object.entries(reply["nanny-plugins"])) await this.addPlugin(name, plugin);
+    const own = [...this.#made.preloads, ...this.#options.plugins ?? []];
+    const shipped = Object.entries(reply["nanny-plugins"]);
+    // Plugins prepare what a process finds when it starts, such as its environment.
+    if (own.length + shipped.length > 0) await this.#made.first[Symbol.asyncDispose]();
+    for (const plugin of own) await this.#plugins.add(plugin);
+    for (const [name, plugin] of shipped) await this.addPlugin(name, plugin);
     logger.info(`        Start Nanny at: ${this.address.padStart(26)}`);
     this.#handle({ op: "start" });
     let status = "error";
@@ -364,25 +356,21 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   }
 
   #spawn({ isReplacement, followsSignalled }: Extract<NannyEffect, { op: "spawn" }>): void {
-    const { config, flags, env } = this.#made;
+    const { config, launch, first } = this.#made;
     const { security, name } = this.#options;
     const options = workerOptionsOf(this.#options);
     const task: WorkerTask = {
       scheduler: this.#scheduler,
       options: { ...options, ...security !== undefined && { security: { ...security } } }, // with its keys
-      config: recipeOf(config, env),
+      config: recipeOf(config, launch.env),
       nanny: this.address,
       restartsAfterLifetime: restartsAfterLifetime(this.#options, config),
       isReplacement,
       followsSignalled,
     };
     try {
-      const child = Child.start({
-        module: import.meta.resolve("./worker_process.ts"),
-        task,
-        flags,
-        args: [this.schedulerAddress, ...name === undefined ? [] : [name]],
-        env,
+      const waiting = first.isWaiting ? first : new WaitingProcess(launch, this.schedulerAddress, name);
+      const child: Child = waiting.begin(task, {
         onMessage: (message) => this.#onMessage(fromWorker(message)),
         onLine: (line) => this.#onLine(line, child.pid),
       });

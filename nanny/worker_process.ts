@@ -1,5 +1,5 @@
 /**
- * The process of a worker that has a nanny: `shell.ts` starts it. Its arguments are only there for those who
+ * The process of a worker that has a nanny: `launch.ts` starts it. Its arguments are only there for those who
  * list the processes of a machine.
  *
  * @module
@@ -10,11 +10,14 @@ import { getLogger } from "../config/logging.ts";
 import { systemClock } from "../internal/clock.ts";
 import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts";
 import { Parent } from "../processes/parent.ts";
+import { seedTls } from "../security/live/seeding.ts";
+import { startThreadsAhead } from "../worker/executor/threads/launch.ts";
+import { MOVING_MS } from "../worker/options.ts";
 import { RejoiningWorker } from "../worker/rejoining.ts";
-import { MOVING_MS } from "../worker/retirement.ts";
+import { mayStartThreads } from "./options.ts";
 import { ExitCode } from "./state/supervisor.ts";
 import { announceOwnProcess } from "../worker/lost_cores.ts";
-import type { FromWorker, ToWorker, WorkerTask } from "./worker_task.ts";
+import type { FromWorker, Preparation, ToWorker, WorkerTask } from "./worker_task.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -26,16 +29,18 @@ const REPLACEMENT_MS = 30_000;
 /** Whether somebody else than the nanny told this process to end. */
 let wasSignalled = false;
 
-/** Runs a worker until it ends. Returns the exit code. */
-async function run(parent: Parent): Promise<number> {
+/** Runs a worker until it ends. Returns the exit code. `ahead` has the threads that wait for it. */
+async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): Promise<number> {
   const tell = (message: FromWorker) => parent.send(message);
-  const { scheduler, options, config: recipe, nanny, ...task } = parent.task as WorkerTask;
+  const { scheduler, options, config: recipe, nanny, ...task } = given;
   const end = new AbortController();
   let worker: RejoiningWorker;
   try {
     const config = configBy(recipe);
     announceConfig(config, "worker");
     announceOwnProcess();
+    // Its settings can differ from the nanny's: it has variables of its own, and reads the files again.
+    if (!mayStartThreads(options, config)) await ahead[Symbol.asyncDispose]();
     const deathTimeout = options.deathTimeout ?? (task.isReplacement ? REPLACEMENT_MS : undefined);
     const starting = RejoiningWorker.start(scheduler, {
       ...options,
@@ -52,6 +57,7 @@ async function run(parent: Parent): Promise<number> {
   }
   const { address, name, memoryLimit } = worker.shell;
   tell({ op: "up", address, name, memoryLimit: memoryLimit ?? 0 });
+  await ahead[Symbol.asyncDispose](); // those that did not fit its settings
   try {
     await worker.finished;
   } catch (error) {
@@ -117,10 +123,15 @@ if (import.meta.main) {
   globalThis.addEventListener("error", (event) => onCrash(event, event.error));
   globalThis.addEventListener("unhandledrejection", (event) => onCrash(event, event.reason));
   const parent = await Parent.meet();
+  const { speaksTls, nthreads, threadHeap } = parent.task as Preparation;
+  if (speaksTls) void seedTls(); // the exit of this process ends it
+  const ahead = startThreadsAhead(nthreads, threadHeap);
+  const task = await parent.next() as WorkerTask | undefined;
+  if (task === undefined) Deno.exit(0); // the nanny has ended before it needed a worker
   const live = () => parent.mention({ op: "alive", memory: Deno.memoryUsage().rss } satisfies FromWorker);
   live();
   systemClock.every(ALIVE_MS, live);
-  const code = await run(parent);
+  const code = await run(parent, task, ahead);
   // A thread in an endless loop of a task would keep the process alive.
   Deno.exit(code);
 }

@@ -10,6 +10,16 @@ import type { Address } from "../messages/common.ts";
 import type { Security } from "../security/security.ts";
 import type { WorkerOptions } from "../worker/options.ts";
 
+/** What the process is told when it is started. Its task is the first message after that. */
+export interface Preparation {
+  /** Whether it will need TLS. */
+  readonly speaksTls: boolean;
+  /** Number of threads that it will need. */
+  readonly nthreads: number;
+  /** Bytes of JavaScript heap of each. */
+  readonly threadHeap: number;
+}
+
 /** What the process is to do. It may have private keys in it. */
 export interface WorkerTask {
   /** Address of the scheduler, as it was given. */

@@ -46,7 +46,7 @@ export async function preloadPlugins<Host>(
   section: string,
   logger: Logger,
 ): Promise<AnyPlugin<Host>[]> {
-  const modules = options.preload ?? textsOf(config, `${section}.preload`);
+  const modules = preloadsOf(options, config, section);
   const argv = options.preloadArgv ?? textsOf(config, `${section}.preload-argv`);
   if (modules.length === 0 && (options.preloadArgv ?? []).length > 0) {
     throw wrongArgument("There are arguments for modules, and no modules: leave them out, or add preload");
@@ -58,6 +58,11 @@ export async function preloadPlugins<Host>(
     plugins.push(plugin);
   }
   return plugins;
+}
+
+/** Returns the modules that {@linkcode preloadPlugins} imports. */
+export function preloadsOf({ preload }: PreloadOptions, config: Config, section: string): readonly string[] {
+  return preload ?? textsOf(config, `${section}.preload`);
 }
 
 async function load(module: string): Promise<Readonly<Record<string, unknown>>> {

@@ -34,6 +34,12 @@ import { EXECUTOR_OPTIONS, type ExecutorChoice, hasProfile, pluginRefusal } from
 import type { MemorySettings } from "./memory/worker_memory.ts";
 import type { WorkerStateOptions } from "./state/worker_state.ts";
 
+/**
+ * Milliseconds to move results where something waits for the end, such as a signal's sender. Dask gives its
+ * nannies as much (`distributed/cli/dask_worker.py`).
+ */
+export const MOVING_MS = 10_000;
+
 /** Number of threads of a worker. */
 export const THREADS: Kind = whole(1, NTHREADS_MAX);
 
@@ -256,9 +262,7 @@ export function workerSettings(options: WorkerOptions, config: Config): WorkerSe
     pluginRefusal: pluginRefusal(options, config),
     showsArguments: config.boolean(`${WORKER}.log-arguments`) ?? true,
     hasProfile: hasProfile(config),
-    threadHeap: options.threadHeap === undefined
-      ? config.bytes(`${WORKER}.thread-heap`, HEAP_BYTES_MIN) ?? 2 * 2 ** 30
-      : parseBytes(options.threadHeap),
+    threadHeap: threadHeapOf(options, config),
     blockedHandlers: blockedHandlers(config, `${WORKER}.blocked-handlers`),
     memory: memorySettings(options, config),
     limits: linkLimits(config, options.limits),
@@ -298,4 +302,10 @@ function memorySettings({ memoryLimit, localDirectory }: WorkerOptions, config: 
     spillCompression: compressionFrom(config, `${WORKER}.memory.spill-compression`),
     intervalMs: config.milliseconds(`${WORKER}.memory.monitor-interval`) ?? 100,
   };
+}
+
+/** Returns the bytes of JavaScript heap that each thread may use. Throws {@linkcode ConfigError}. */
+export function threadHeapOf({ threadHeap }: Pick<WorkerOptions, "threadHeap">, config: Config): number {
+  if (threadHeap !== undefined) return parseBytes(threadHeap);
+  return config.bytes(`${WORKER}.thread-heap`, HEAP_BYTES_MIN) ?? 2 * 2 ** 30;
 }

@@ -13,12 +13,6 @@ import type { RetireWorkers } from "../messages/membership.ts";
 import type { FieldsOf } from "../messages/operations.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 
-/**
- * Milliseconds to move results where something waits for the end, such as a signal's sender. Dask gives its
- * nannies as much (`distributed/cli/dask_worker.py`).
- */
-export const MOVING_MS = 10_000;
-
 /** How workers leave. */
 export interface LeaveOptions extends DeadlineOptions {
   /**

@@ -7,8 +7,10 @@
 
 import type { Config } from "../../config/config.ts";
 import { type LogLevel, silenceLogs } from "../../config/logging.ts";
-import { Nanny } from "../../nanny/nanny.ts";
+import { launchOf, WaitingProcess } from "../../nanny/launch.ts";
+import { startNanny } from "../../nanny/nanny.ts";
 import { Scheduler } from "../../scheduler/scheduler.ts";
+import { Security } from "../../security/security.ts";
 import type { RemoteWorkerOptions } from "./remote_task.ts";
 import { Worker } from "../../worker/worker.ts";
 import { ClusterRoles } from "./cluster_roles.ts";
@@ -32,9 +34,18 @@ const MEASURES = [
 export async function startLocal(options: LocalClusterOptions): Promise<ClusterRoles> {
   const cores = navigator.hardwareConcurrency;
   const { nWorkers = cores } = options;
-  const plan = await planOf(options);
-  const { protocol, security, config, nthreads, processes } = plan;
+  const wished = planOf(options);
+  const { protocol, config, nthreads, processes } = wished;
+  const { silenceLogs: silence = "warning" } = options;
+  const quiet = quietConfig(config, silence);
   options.signal?.throwIfAborted();
+  await using unused = new AsyncDisposableStack();
+  const waiting = processes ? await startAhead(wished, quiet, nWorkers, unused) : undefined;
+  const [security] = await Promise.all([
+    wished.security ?? (protocol === "tls" ? Security.temporary() : undefined),
+    import("../../scheduler/shell.ts"), // while another thread makes the first key, which takes 40 ms
+  ]);
+  const plan = { ...wished, security };
   return await ClusterRoles.start({
     name: "LocalCluster",
     scheduler: () =>
@@ -45,13 +56,13 @@ export async function startLocal(options: LocalClusterOptions): Promise<ClusterR
         config: schedulerConfig(config, processes),
         ...security !== undefined && { security },
       }),
-    worker: processes ? inProcesses(plan, options.silenceLogs) : inThreads(plan),
+    worker: waiting === undefined ? inThreads(plan) : inProcesses(plan, quiet, waiting),
     workers: {},
     nWorkers,
     maximum: Math.max(Math.floor(cores / nthreads), 1),
     security,
     config,
-    owned: quietness(options.silenceLogs, config),
+    owned: quietness(silence, config),
   }, options);
 }
 
@@ -78,13 +89,33 @@ function inThreads(plan: LocalPlan): StartWorker {
     });
 }
 
+/**
+ * Starts the processes of the first workers, which load while certificates are made and the scheduler starts.
+ * Returns them by the names that the cluster will give. `unused` ends those that get no task.
+ */
+async function startAhead(
+  plan: LocalPlan,
+  config: Config,
+  count: number,
+  unused: AsyncDisposableStack,
+): Promise<Map<string, WaitingProcess>> {
+  const waiting = new Map<string, WaitingProcess>();
+  if (count === 0) return waiting;
+  const found = await launchOf(workerOptions(plan, ""), config);
+  const launch = { ...found, preparation: { ...found.preparation, speaksTls: plan.protocol === "tls" } };
+  for (let i = 0; i < count; i++) {
+    waiting.set(String(i), unused.use(new WaitingProcess(launch, undefined, String(i))));
+  }
+  return waiting;
+}
+
 /** Workers in processes of their own, each with a nanny in this program. */
-function inProcesses(plan: LocalPlan, silence: LogLevel | false = "warning"): StartWorker {
+function inProcesses(plan: LocalPlan, config: Config, waiting: Map<string, WaitingProcess>): StartWorker {
   const { security } = plan;
-  const config = quietConfig(plan.config, silence);
   return async (scheduler, { name, signal }) => {
     const secured = security !== undefined && { security };
-    const nanny = await Nanny.start(scheduler, { ...workerOptions(plan, name), ...secured, config, signal });
+    const options = { ...workerOptions(plan, name), ...secured, config, signal };
+    const nanny = await startNanny(scheduler, options, waiting.get(name));
     return {
       get address() {
         return nanny.workerAddress ?? "";
@@ -110,6 +141,6 @@ function workerOptions(
 }
 
 /** Silences the logs, unless levels are configured. */
-function quietness(level: LogLevel | false = "warning", config: Config): Disposable | undefined {
+function quietness(level: LogLevel | false, config: Config): Disposable | undefined {
   return level === false || isLogged(config) ? undefined : silenceLogs(level);
 }

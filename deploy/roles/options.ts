@@ -12,7 +12,7 @@ import type { LogLevel } from "../../config/logging.ts";
 import { BOOLEAN, either, type Kind, oneOf, RECORD, whole } from "../../internal/kinds.ts";
 import type { Kinds } from "../../internal/options.ts";
 import { RESOURCES } from "../../messages/names.ts";
-import { asksForTls, Security } from "../../security/security.ts";
+import { asksForTls, type Security } from "../../security/security.ts";
 import { EXECUTOR_OPTIONS, type ExecutorChoice, executorWishes } from "../../worker/executors.ts";
 import { MEMORY_LIMIT, THREADS } from "../../worker/options.ts";
 
@@ -99,7 +99,7 @@ export const LOCAL_CLUSTER_OPTIONS: Kinds<LocalClusterOptions> = {
 export interface LocalPlan {
   /** Scheme of every address. */
   readonly protocol: "tls" | "tcp" | "inproc";
-  /** Certificates of all roles; undefined without TLS. */
+  /** Certificates of all roles; undefined without TLS, and until throw-away ones are made. */
   readonly security: Security | undefined;
   /** Number of tasks that a worker runs at once. */
   readonly nthreads: number;
@@ -122,7 +122,7 @@ export interface LocalPlan {
  *
  * @throws {TypeError} If `protocol`, `security` and `processes` contradict each other.
  */
-export async function planOf(options: LocalClusterOptions): Promise<LocalPlan> {
+export function planOf(options: LocalClusterOptions): LocalPlan {
   const { security, threadsPerWorker: nthreads = 1, memoryLimit = "auto", processes = false } = options;
   const { resources, dashboard = false } = options;
   const record = typeof security === "object" ? security : undefined;
@@ -149,7 +149,7 @@ export async function planOf(options: LocalClusterOptions): Promise<LocalPlan> {
   }
   return {
     protocol,
-    security: record ?? (protocol === "tls" ? await Security.temporary() : undefined),
+    security: record,
     nthreads,
     processes,
     memoryLimit,

@@ -8,7 +8,7 @@
 import { silenceLogs } from "../../config/logging.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { mayHaveNanny } from "../../nanny/may_have_nanny.ts";
-import { NannyShell } from "../../nanny/shell.ts";
+import { startNanny } from "../../nanny/nanny.ts";
 import { Parent } from "../../processes/parent.ts";
 import { Scheduler } from "../../scheduler/scheduler.ts";
 import { Worker } from "../../worker/worker.ts";
@@ -26,7 +26,7 @@ async function startRole(
   if (role.role === "scheduler") return await Scheduler.start({ ...role.options, security, config });
   const options = { ...role.options, security, signal };
   if (!await mayHaveNanny()) return await Worker.start(role.scheduler, { ...options, config });
-  const nanny = await NannyShell.start(role.scheduler, {
+  const nanny = await startNanny(role.scheduler, {
     ...options,
     config: quietConfig(config, silenceLogs),
   });

@@ -170,3 +170,23 @@ Deno.test("Nanny.closeGracefully hands results to workers that stay, and to none
   assertEquals(holders, [last.workerAddress, last.workerAddress].map(String) as typeof holders);
   assertEquals([first.pid, second.pid], [undefined, undefined]);
 });
+
+Deno.test("Nanny gives its first worker the environment that its plugins have made", async () => {
+  await using nursery = await Nursery.start({
+    plugins: [{ setup: ({ env }) => void (env["NANNY_TEST"] = "set up") }],
+    denoFlags: ["--allow-all"],
+  });
+  assertEquals(await nursery.client.submit(() => Deno.env.get("NANNY_TEST")).result(), "set up");
+});
+
+Deno.test("Nanny's worker has no threads with a permission that its preload has given up", async () => {
+  const preload = ['data:text/javascript,Deno.permissions.revokeSync({ name: "ffi" })'];
+  // The nanny does not know of a preload that the variables of the process name.
+  for (
+    const options of [{ preload }, { env: { DASK_DISTRIBUTED__WORKER__PRELOAD: JSON.stringify(preload) } }]
+  ) {
+    await using nursery = await Nursery.start({ ...options, denoFlags: ["--allow-all"] });
+    const state = nursery.client.submit(() => Deno.permissions.querySync({ name: "ffi" }).state);
+    assert(await state.result() !== "granted");
+  }
+});

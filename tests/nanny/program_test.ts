@@ -4,7 +4,7 @@ import { assert, assertEquals, assertInstanceOf, assertMatch } from "@std/assert
 import process from "node:process";
 import { Client, Config, KilledWorker, Scheduler, workerClient } from "../../mod.ts";
 import { Certificates } from "../../testing/clusters/process_cluster.ts";
-import { startRole, type TestProcess } from "../../testing/processes.ts";
+import { programCommand, runToEnd, startRole, type TestProcess } from "../../testing/processes.ts";
 
 /** Starts `worker.ts` with the permission to start processes, and waits until its worker is registered. */
 async function startNanny(
@@ -166,4 +166,23 @@ Deno.test("nanny.ts without --allow-run says what is missing", async () => {
   await using refused = startRole("nanny.ts", ["tcp://127.0.0.1:9"]);
   assertEquals((await refused.ended).code, 1);
   assertMatch(refused.stderr, /--allow-run/);
+});
+
+Deno.test("worker.ts has the process of its worker load while it looks for a scheduler, and takes it along", async () => {
+  await using nanny = startRole("worker.ts", ["tcp://127.0.0.1:9", "--nthreads", "1"], ["--allow-run"]);
+  await nanny.line(/Waiting to connect to:/);
+  const pid = await childOf(nanny.pid);
+  assert(pid > 0);
+  nanny.kill("SIGKILL");
+  await gone(pid);
+});
+
+Deno.test("Nanny.start and LocalCluster.start that fail leave no process that keeps their program alive", async () => {
+  const program = `import { LocalCluster, Nanny } from "${import.meta.resolve("../../mod.ts")}";
+    const say = ({ name }: Error) => console.log(name);
+    await Nanny.start("tcp://127.0.0.1:9", { nthreads: 1, deathTimeout: 1 }).catch(say);
+    await LocalCluster.start({ nWorkers: 1, processes: true, security: { tlsCaFile: "nowhere" } }).catch(say);`;
+  const { code, stdout } = await runToEnd({ command: programCommand(program, "--allow-all") });
+  assertEquals(code, 0);
+  assertMatch(stdout, /TimeoutError\nSecurityError\n$/);
 });

@@ -1,5 +1,5 @@
 /**
- * Entry of an executor thread. Started by `threads/thread.ts`, also from a remote URL, with no permissions
+ * Entry of an executor thread. Started by `threads/launch.ts`, also from a remote URL, with no permissions
  * but the worker's.
  *
  * Tasks may do anything in here: replace globals, remove listeners, leave timers behind. So this folder holds
@@ -12,7 +12,7 @@
 import process from "node:process";
 import { clearInterval, setInterval } from "node:timers";
 import { getHeapStatistics } from "node:v8";
-import { workerData } from "node:worker_threads";
+import { parentPort, workerData } from "node:worker_threads";
 import { noteDropped } from "../../../internal/shared_memory.ts";
 import { beginTasks } from "./begin.ts";
 import { Line } from "./line.ts";
@@ -25,15 +25,16 @@ import {
   transferList,
 } from "./packing.ts";
 import { Slots } from "./slots.ts";
+import type { TaskRules } from "./task_rules.ts";
 
 const data = workerData as ThreadData | null;
 const port = data?.port;
 const memory = data?.slots;
-const rules = data?.rules;
 const mail = data?.mail;
-if (!data || port === undefined || memory === undefined || rules === undefined || mail === undefined) {
+if (!data || port === undefined || memory === undefined || mail === undefined) {
   throw new Error("Cannot start an executor thread by itself: a worker starts it");
 }
+const rules = data.rules ?? await new Promise<TaskRules>((resolve) => parentPort?.once("message", resolve));
 delete data.port;
 delete data.slots;
 delete data.rules;

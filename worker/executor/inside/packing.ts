@@ -248,7 +248,7 @@ export interface ThreadData {
   port?: MessagePort;
   /** Memory of its `Line`. */
   mail?: SharedArrayBuffer;
-  /** How it runs tasks. */
+  /** How it runs tasks. A thread that is started ahead gets them as its first message. */
   rules?: TaskRules;
 }
 

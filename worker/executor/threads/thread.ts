@@ -4,14 +4,14 @@
  * @module
  */
 
-import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from "node:worker_threads";
+import type { MessagePort, Worker } from "node:worker_threads";
 import { messageOf } from "../../../internal/errors.ts";
 import type { FunctionHash } from "../../../messages/common.ts";
 import type { Profile } from "../../../messages/profile.ts";
 import type { ExecutionOutcome, ExecutionRequest, LineLevel, StopReason } from "../executor.ts";
 import { type LinkMessage, type LinkServer, NO_LINKS, type ServeLinks } from "../links.ts";
 import { TaskPacker, unpackOutcome } from "../inside/handover.ts";
-import { Line, LINE_BYTES } from "../inside/line.ts";
+import { Line } from "../inside/line.ts";
 import {
   movedWith,
   OutcomeKind,
@@ -20,12 +20,12 @@ import {
   SLOTS,
   SlotState,
   type ThreadCommand,
-  type ThreadData,
   type ThreadReport,
   transferList,
 } from "../inside/packing.ts";
-import { ALL, Slots, StopOrder } from "../inside/slots.ts";
+import { ALL, type Slots, StopOrder } from "../inside/slots.ts";
 import type { TaskRules } from "../inside/task_rules.ts";
+import { launchThread } from "./launch.ts";
 
 const NO_BODY = new Uint8Array(0);
 
@@ -111,7 +111,7 @@ export class ExecutorThread {
   readonly #worker: Worker;
   readonly #port: MessagePort;
   readonly #line: Line<ThreadCommand, ThreadReport>;
-  readonly #slots = new Slots();
+  readonly #slots: Slots;
   readonly #freeSlots: Int32Array;
   #freeCount = SLOTS;
   /** Entries by slot, in the order they were added. */
@@ -129,7 +129,7 @@ export class ExecutorThread {
   #isReady = false;
   #timeOrigin = 0;
   /** `performance.now()` of this thread when it was started, and when that of the other was 0. */
-  readonly #startedAt = performance.now();
+  readonly #startedAt: number;
   #zeroAt = 0;
   /** Entries that are to end. */
   readonly #stopped = new Set<Entry>();
@@ -152,21 +152,18 @@ export class ExecutorThread {
     this.#overlaps = options.rules.tasksPerThread > 1;
     this.#serveLinks = options.serveLinks;
     this.#freeSlots = Int32Array.from({ length: SLOTS }, (_, i) => SLOTS - 1 - i);
-    const { port1, port2 } = new MessageChannel();
-    this.#port = port1;
-    const mail = new SharedArrayBuffer(LINE_BYTES);
-    this.#line = new Line(port1, mail, true);
-    const workerData: ThreadData = { slots: this.#slots.memory, port: port2, rules: options.rules, mail };
-    // worker_threads take no remote URL: a data: module imports it.
-    const url = new URL(`data:text/javascript,import ${encodeURIComponent(JSON.stringify(options.entry))}`);
-    this.#worker = new Worker(url, {
-      workerData,
-      transferList: [port2],
-      env: SHARE_ENV, // a copy would be made now, for which Deno asks on a terminal
-      resourceLimits: { maxOldGenerationSizeMb: options.heapMib },
-    });
+    const { worker, port, mail, slots, startedAt } = launchThread(
+      options.entry,
+      options.heapMib,
+      options.rules,
+    );
+    this.#worker = worker;
+    this.#port = port;
+    this.#slots = slots;
+    this.#startedAt = startedAt;
+    this.#line = new Line(port, mail, true);
     this.#line.listen((report) => this.#onReport(report));
-    port1.on("close", () => {
+    port.on("close", () => {
       this.#isPortClosed = true;
       this.#endIfDone();
     });

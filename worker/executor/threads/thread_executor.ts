@@ -20,6 +20,7 @@ import { heapMibOf, rulesOf } from "../inside/task_rules.ts";
 import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
 import { AbandonedThreads } from "./abandoned_threads.ts";
+import { ENTRY } from "./launch.ts";
 import { StackHistory } from "./stack_history.ts";
 import { Entry, ExecutorThread, type ThreadEnd, type ThreadListener, type ThreadOptions } from "./thread.ts";
 
@@ -78,7 +79,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     this.#onThreads = options.onThreads ?? (() => {});
     this.#closeGraceMs = options.closeGraceMs ?? CLOSE_GRACE_MS_DEFAULT;
     this.#threadOptions = {
-      entry: options.entry ?? import.meta.resolve("../inside/entry.ts"),
+      entry: options.entry ?? ENTRY,
       heapMib: heapMibOf(options),
       rules: rulesOf(options),
       serveLinks: options.serveLinks,

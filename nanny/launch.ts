@@ -1,0 +1,111 @@
+/**
+ * Starts the processes of workers. One needs longer to load its modules than its nanny to load its own and to
+ * register, so the first is started ahead, and waits to be told what to do. Nothing here loads the shell.
+ *
+ * @module
+ */
+
+import type { Config } from "../config/config.ts";
+import { relayedLine } from "../config/logging.ts";
+import { Child, type ChildOptions, passOn } from "../processes/child.ts";
+import { ownFlags } from "../processes/flags.ts";
+import { hasAuthority } from "../security/live/seeding.ts";
+import { executorFlags } from "../worker/executors.ts";
+import { threadHeapOf } from "../worker/options.ts";
+import { environmentOf, knownNeeds, mayStartThreads, type NannyOptions } from "./options.ts";
+import type { Preparation, WorkerTask } from "./worker_task.ts";
+
+/** What all processes of a nanny are started with. */
+export interface Launch {
+  /** Flags of Deno. */
+  readonly flags: readonly string[];
+  /** Environment variables. Plugins of the nanny may change them. */
+  readonly env: Record<string, string>;
+  /** What a process can get ready before it has its task. */
+  readonly preparation: Preparation;
+}
+
+/** Who hears of a process. */
+export type ProcessListener = Pick<ChildOptions, "onMessage" | "onLine">;
+
+/**
+ * Works out how processes are started.
+ *
+ * @throws {DistributedError} With code `"PROCESS"` or `"PERMISSION"`, if they can't be started, or can't get
+ * what they need.
+ * @throws {ConfigError} If a setting for them can't be used.
+ */
+export async function launchOf(options: NannyOptions, config: Config): Promise<Launch> {
+  await Child.checkAllowed();
+  const flags = await ownFlags({
+    needed: ["net", "read"],
+    withheld: ["run"],
+    known: knownNeeds(options, config),
+    given: [...options.denoFlags ?? [], ...await executorFlags(options, config)],
+  });
+  const env = await environmentOf(options, config);
+  return { flags, env, preparation: preparationOf(options, config) };
+}
+
+function preparationOf(options: NannyOptions, config: Config): Preparation {
+  const speaksTls = hasAuthority(options.security, config);
+  const { nthreads = navigator.hardwareConcurrency } = options;
+  if (!mayStartThreads(options, config)) return { speaksTls, nthreads: 0, threadHeap: 0 };
+  return { speaksTls, nthreads, threadHeap: threadHeapOf(options, config) };
+}
+
+/** The process of a worker until it has its task. Disposing ends it, unless it has one. */
+export class WaitingProcess implements AsyncDisposable {
+  readonly #child: Child;
+  #listener: ProcessListener | undefined;
+  #isWaiting = true;
+
+  /**
+   * Starts it. `scheduler` and `name` are for those who list the processes of a machine.
+   *
+   * @throws {DistributedError} With code `"PROCESS"`, if it can't be started.
+   */
+  constructor({ flags, env, preparation }: Launch, scheduler: string | undefined, name: string | undefined) {
+    this.#child = Child.start({
+      module: import.meta.resolve("./worker_process.ts"),
+      task: preparation,
+      flags,
+      args: [scheduler, name].filter((one) => one !== undefined),
+      env,
+      onMessage: (message) => this.#listener?.onMessage(message),
+      onLine: (line) => {
+        if (this.#listener !== undefined) return this.#listener.onLine(line);
+        passOn({ ...line, text: relayedLine(line.text, name ?? `worker ${this.#child.pid}`) }); // from Deno
+      },
+    });
+  }
+
+  /** Starts the first process of a nanny with these options; throws as {@linkcode launchOf}. */
+  static async start(
+    scheduler: string | undefined,
+    options: NannyOptions,
+    config: Config,
+  ): Promise<WaitingProcess> {
+    return new WaitingProcess(await launchOf(options, config), scheduler, options.name);
+  }
+
+  /** Whether it neither got a task nor was disposed of. */
+  get isWaiting(): boolean {
+    return this.#isWaiting;
+  }
+
+  /** Gives it its task. From now on the caller owns the process. */
+  begin(task: WorkerTask, listener: ProcessListener): Child {
+    this.#isWaiting = false;
+    this.#listener = listener;
+    this.#child.send(task);
+    return this.#child;
+  }
+
+  /** Ends it, unless it has a task. Idempotent. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.#listener !== undefined) return;
+    this.#isWaiting = false;
+    await this.#child[Symbol.asyncDispose]();
+  }
+}

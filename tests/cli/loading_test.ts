@@ -1,0 +1,57 @@
+/** What programs load before their first line runs. Each module costs each start a third of a millisecond. */
+
+import { assert, assertEquals } from "@std/assert";
+import { runToEnd } from "../../testing/processes.ts";
+
+const ROOT = new URL("../../", import.meta.url).href;
+
+/** A module, as `deno info --json` has it. */
+interface Module {
+  readonly specifier: string;
+  readonly dependencies?: readonly { readonly code?: { readonly specifier: string }; isDynamic?: boolean }[];
+}
+
+/** Returns the modules that `entry` leads to without `import()`; those of this package by their paths. */
+async function loadedBy(entry: string): Promise<string[]> {
+  const { stdout } = await runToEnd({ command: [Deno.execPath(), "info", "--json", ROOT + entry] });
+  const { modules } = JSON.parse(stdout) as { modules: readonly Module[] };
+  const imports = new Map(modules.map(({ specifier, dependencies = [] }) => [specifier, dependencies]));
+  const found = new Set([ROOT + entry]);
+  for (const module of found) {
+    for (const { code, isDynamic } of imports.get(module) ?? []) {
+      if (code !== undefined && isDynamic !== true) found.add(code.specifier);
+    }
+  }
+  return Array.from(found, (module) => module.replace(ROOT, ""));
+}
+
+/** By entry: a module that it needs, and beginnings of those that it does without. */
+const ENTRIES: Readonly<Record<string, readonly [needed: string, ...unneeded: string[]]>> = {
+  "scheduler.ts": ["scheduler/shell.ts", "node:fs", "http/http_side.ts", "worker/", "client/"],
+  "worker.ts": [
+    "nanny/launch.ts",
+    "node:fs",
+    "nanny/shell.ts",
+    "worker/shell.ts",
+    "worker/executor/",
+    "rpc/",
+    "messages/scheduler_operations.ts",
+    "protocol/values.ts",
+  ],
+  "nanny/worker_process.ts": [
+    "worker/shell.ts",
+    "node:fs",
+    "http/http_side.ts",
+    "worker/executor/processes/process_executor.ts",
+    "nanny/shell.ts",
+  ],
+  "mod.ts": ["client/session.ts", "scheduler/state/", "worker/state/", "nanny/shell.ts"],
+};
+
+for (const [entry, [needed, ...unneeded]] of Object.entries(ENTRIES)) {
+  Deno.test(`${entry} does not load what its start does without`, async () => {
+    const loaded = await loadedBy(entry);
+    assert(loaded.includes(needed), loaded.join());
+    assertEquals(loaded.filter((module) => unneeded.some((start) => module.startsWith(start))), []);
+  });
+}

@@ -1,0 +1,29 @@
+import { assert, assertEquals } from "@std/assert";
+import type { Address } from "../../../messages/common.ts";
+import { Harness } from "../../../testing/executor_harness.ts";
+import { startThreadsAhead } from "./launch.ts";
+
+const HEAP = 2 ** 28;
+
+/** Threads are numbered in the order of their starts. */
+function threadOf(harness: Harness): Promise<number> {
+  return harness.run(async () => (await import("node:worker_threads")).threadId) as Promise<number>;
+}
+
+Deno.test("startThreadsAhead has a thread wait for an executor with its heap, which gives it its rules", async () => {
+  await using _ahead = startThreadsAhead(1, HEAP);
+  await using other = await Harness.start({ heapBytes: 2 * HEAP });
+  const address = "tcp://127.0.0.1:1" as Address;
+  await using fitting = await Harness.start({ heapBytes: HEAP, address });
+  assert(await threadOf(fitting) < await threadOf(other));
+  const told = async (module: string) => (await import(module)).currentTask().worker as string;
+  assertEquals(await fitting.run(told, [import.meta.resolve("../current_task.ts")]), address);
+});
+
+Deno.test("startThreadsAhead leaves no thread to executors once it is disposed of", async () => {
+  const ahead = startThreadsAhead(1, HEAP);
+  await using other = await Harness.start({ heapBytes: 2 * HEAP });
+  await ahead[Symbol.asyncDispose]();
+  await using later = await Harness.start({ heapBytes: HEAP });
+  assert(await threadOf(later) > await threadOf(other));
+});
