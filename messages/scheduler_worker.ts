@@ -98,6 +98,11 @@ export function inputsOf( // hot: per task
 export interface FreeKeys extends AboutKeys {
   /** Operation. */
   readonly op: "free-keys";
+  /**
+   * Not in Dask: the scheduler knew of these results here, and counts them as gone already. The worker need
+   * not confirm those of which it told only that it had computed them.
+   */
+  readonly quiet?: true;
 }
 
 /**
@@ -292,6 +297,13 @@ function withHolders(message: RawMessage): RawMessage { // hot: per task
   return isCanonical ? message : { ...message, who_has: whoHas, nbytes };
 }
 
+const keysToFree = aboutKeys("free-keys");
+
+function parseFreeKeys(message: RawMessage): FreeKeys {
+  const parsed = keysToFree(message);
+  return message["quiet"] === true ? { ...parsed, quiet: true } : parsed;
+}
+
 function parseAboutTask<T extends StealRequest | CancelCompute>(message: RawMessage): T {
   checkString(message, "stimulus_id");
   return checkAboutKey(message) as unknown as T;
@@ -332,7 +344,7 @@ function parseTellConsole(message: RawMessage): TellConsole {
 /** Messages from the scheduler on a worker's stream, after the registration. */
 export const WORKER_COMMANDS = named({
   "compute-task": { access: THE_SCHEDULER, parse: parseComputeTask },
-  "free-keys": { access: THE_SCHEDULER, parse: aboutKeys("free-keys"), parts: keyParts, isPatient: true },
+  "free-keys": { access: THE_SCHEDULER, parse: parseFreeKeys, parts: keyParts, isPatient: true },
   "recall-tasks": { access: THE_SCHEDULER, parse: aboutKeys("recall-tasks"), parts: keyParts },
   "steal-request": { access: THE_SCHEDULER, parse: parseAboutTask<StealRequest> },
   "cancel-compute": { access: THE_SCHEDULER, parse: parseAboutTask<CancelCompute> },

@@ -261,7 +261,7 @@ export class Performer {
       return;
     }
     const traceparent = this.#parts.spans?.begin(execute);
-    const start = this.now();
+    const start = execute.dependencies.length === 0 ? 0 : this.now(); // only inputs can take time
     const values = this.#operands.take(execute, (read) => {
       this.fine.read(execute.key, this.now() - start);
       if (this.#isClosed) return;

@@ -50,14 +50,19 @@ export class OutboxBuilder {
     this.tellClient(cs, { op: "heard", number: cs.heard });
   }
 
-  /** Tells a worker to free a key. Consecutive keys of one stimulus share a message. */
-  freeKey(ws: WorkerState, key: Key, stimulusId: string): void { // hot: per task
+  /**
+   * Tells a worker to free a key. Consecutive keys of one stimulus share a message.
+   *
+   * @param quiet See {@linkcode FreeKeys.quiet}.
+   */
+  freeKey(ws: WorkerState, key: Key, stimulusId: string, quiet?: true): void { // hot: per task
     ws.frees++;
     const last = ws.outbox.at(-1);
-    if (last !== undefined && last.op === "free-keys" && last.stimulus_id === stimulusId) {
+    if (last?.op === "free-keys" && last.stimulus_id === stimulusId && last.quiet === quiet) {
       (last as FreeKeys & { readonly keys: Key[] }).keys.push(key);
     } else {
-      this.tellWorker(ws, { op: "free-keys", keys: [key], stimulus_id: stimulusId });
+      const message = { op: "free-keys", keys: [key], stimulus_id: stimulusId } as const;
+      this.tellWorker(ws, quiet === undefined ? message : { ...message, quiet });
     }
   }
 

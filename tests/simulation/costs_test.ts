@@ -27,15 +27,15 @@ class Traffic implements Disposable {
 
 const TASKS = 1000;
 
-/** What one small task may cost, so that a change that makes it dearer is noticed. */
+/** What one small task may cost, with its release, so that a change that makes it dearer is noticed. */
 const MOST = {
   bytes: {
-    "client to scheduler": 60,
-    "scheduler to worker": 170,
-    "worker to scheduler": 220,
+    "client to scheduler": 100,
+    "scheduler to worker": 210,
+    "worker to scheduler": 230,
     "scheduler to client": 100,
   },
-  transitions: 5,
+  transitions: 7,
 };
 
 Deno.test("A small task takes a few hundred bytes on its links, and few transitions", async () => {
@@ -49,6 +49,9 @@ Deno.test("A small task takes a few hundred bytes on its links, and few transiti
     using traffic = new Traffic();
     const futures = client.map((x: number) => x + 1, Array.from({ length: TASKS }, (_, i) => i));
     await client.gather(futures);
+    for (const future of futures) future.release();
+    // Each worker hears of these after it has freed the others.
+    await client.gather(client.map((x: number) => x, [1, 2, 3, 4]));
     return traffic.bytes;
   })();
   for (const [way, most] of Object.entries(MOST.bytes)) {

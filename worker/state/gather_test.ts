@@ -159,3 +159,19 @@ Deno.test("A result that is dropped is fetched again for tasks that wait for a t
   feed(running, compute("y", { x: [PEER] }), gathered(PEER, "x"), drop);
   assertEquals([running.stateOf("x" as Key), running.stateOf("y" as Key)], ["released", "executing"]);
 });
+
+Deno.test("A quiet free-keys is confirmed only for results that were fetched, or given by a client", () => {
+  const confirmed = (more: { readonly quiet?: true }) => {
+    const state = make();
+    feed(state, compute("computed"), compute("given", {}, { priority: [9] }), acquire({ fetched: [PEER] }));
+    feed(state, succeeded("computed"));
+    feed(state, succeeded("given"), gathered(PEER, "fetched"));
+    feed(state, { op: "update-data", data: new Map([["given" as Key, 1]]), stimulus_id: "give" });
+    const keys = ["computed", "fetched", "given"] as Key[];
+    const said = feed(state, { op: "free-keys", keys, stimulus_id: "free", ...more });
+    assertEquals(state.taskCount, 0);
+    return said.flatMap((one) => one.op === "release-worker-data" ? [String(one.key)] : []).sort();
+  };
+  assertEquals(confirmed({ quiet: true }), ["fetched", "given"]);
+  assertEquals(confirmed({}), ["computed", "fetched", "given"]);
+});

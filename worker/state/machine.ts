@@ -153,6 +153,8 @@ export class WorkerMachine {
   instructions: Instruction[] = [];
   /** Keys of the `add-keys` message of the running stimulus. */
   addedKeys: Key[] | null = null;
+  /** Whether the running stimulus is a `free-keys` that is `quiet`. */
+  isQuiet = false;
   /** Id of the running stimulus. */
   stimulusId = "";
   /** Time of the running stimulus, in seconds. */

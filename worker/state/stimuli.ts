@@ -44,6 +44,7 @@ import { runTransitions } from "./transitions.ts";
 export function handleStimulus(m: WorkerMachine, stimulus: Stimulus): void { // hot: per task
   m.stimulusId = stimulus.stimulus_id;
   m.addedKeys = null;
+  m.isQuiet = stimulus.op === "free-keys" && stimulus.quiet === true;
   if (stimulus.op === "execute-success") {
     const ts = executeSuccess(m, stimulus);
     runTransitions(m);

@@ -155,6 +155,11 @@ export class TaskState implements HeapItem {
   whoHas: Members<Address> = NONE;
   /** The peer it is being gathered from. */
   comingFrom: Address | null = null;
+  /**
+   * Whether its result was ever fetched, or given by a client. News of that can reach the scheduler after it
+   * has freed the result; unlike `task-finished`, it has no number by which it is known to be old.
+   */
+  wasAdded: boolean = false;
   /** Number of failed transfers in a row. */
   failedTransfers: number = 0;
   /** Abstract resources that it needs to run. */

@@ -73,6 +73,7 @@ export function updateData(m: WorkerMachine, stimulus: UpdateData): void {
   for (const [key, nbytes] of stimulus.data) {
     assert(nbytes >= 0, () => `"${key}" was given with ${nbytes} bytes`);
     const ts = m.ensureTask(key, NO_PRIORITY);
+    ts.wasAdded = true;
     if (ts.state === State.MEMORY) {
       m.nbytes += nbytes - ts.nbytes;
       ts.nbytes = nbytes;

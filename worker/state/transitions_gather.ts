@@ -83,6 +83,7 @@ export function receiveData(m: WorkerMachine, ts: TaskState): void {
 /** Tells the scheduler of a replica. */
 export function sendAddKeys(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.state === State.MEMORY, ts, "is said to be here, and is not");
+  ts.wasAdded = true;
   // Dask sends a message per key.
   if (m.addedKeys === null) {
     m.addedKeys = [];

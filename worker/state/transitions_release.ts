@@ -48,7 +48,9 @@ export function memoryReleased(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.nbytes <= m.nbytes, ts, "has a result that is larger than all results together");
   m.nbytes -= ts.nbytes;
   toReleased(m, ts);
-  m.instructions.push({ op: "release-worker-data", key: ts.key, stimulus_id: m.stimulusId });
+  if (!m.isQuiet || ts.wasAdded) {
+    m.instructions.push({ op: "release-worker-data", key: ts.key, stimulus_id: m.stimulusId });
+  }
   for (const dependent of ts.dependents.list) {
     if (dependent.isReady()) {
       const heap = dependent.state === State.READY ? m.ready : m.constrained;
