@@ -103,7 +103,10 @@ export interface Member<T> {
   readonly alone: Members<T>;
 }
 
-/** Returns the set with one more member. Sets of few members may be shared, and are never changed. */
+/**
+ * Returns the set with one more member. Sets of few members may be shared, and are never changed. Larger ones
+ * are changed in place.
+ */
 export function including<T>(set: Members<T>, member: T): Members<T> { // hot: per task
   if (set.size === 0) return new Few([member]);
   if (set instanceof Many) return set.add(member);

@@ -7,12 +7,13 @@
 
 import type { Config } from "../config/config.ts";
 import { relayedLine } from "../config/logging.ts";
+import { preloadsOf } from "../plugins/preload.ts";
 import { Child, type ChildOptions, passOn } from "../processes/child.ts";
 import { ownFlags } from "../processes/flags.ts";
 import { hasAuthority } from "../security/live/seeding.ts";
 import { executorFlags } from "../worker/executors.ts";
 import { threadHeapOf } from "../worker/options.ts";
-import { environmentOf, knownNeeds, mayStartThreads, type NannyOptions } from "./options.ts";
+import { environmentOf, knownNeeds, mayStartThreads, type NannyOptions, nannyPreloads } from "./options.ts";
 import type { Preparation, WorkerTask } from "./worker_task.ts";
 
 /** What all processes of a nanny are started with. */
@@ -56,6 +57,8 @@ function preparationOf(options: NannyOptions, config: Config): Preparation {
 
 /** The process of a worker until it has its task. Disposing ends it, unless it has one. */
 export class WaitingProcess implements AsyncDisposable {
+  /** Resolves when the process has ended. */
+  readonly ended: Promise<void>;
   readonly #child: Child;
   #listener: ProcessListener | undefined;
   #isWaiting = true;
@@ -78,18 +81,24 @@ export class WaitingProcess implements AsyncDisposable {
         passOn({ ...line, text: relayedLine(line.text, name ?? `worker ${this.#child.pid}`) }); // from Deno
       },
     });
+    this.ended = this.#child.ended.then(() => void (this.#isWaiting = false));
   }
 
-  /** Starts the first process of a nanny with these options; throws as {@linkcode launchOf}. */
+  /**
+   * Starts the first process of a nanny with these options; throws as {@linkcode launchOf}. Starts none if
+   * the nanny has plugins: they prepare what a process finds, and may even change its user.
+   */
   static async start(
     scheduler: string | undefined,
     options: NannyOptions,
     config: Config,
-  ): Promise<WaitingProcess> {
+  ): Promise<WaitingProcess | undefined> {
+    const preloads = preloadsOf(nannyPreloads(options), config, "distributed.nanny");
+    if (preloads.length > 0 || (options.plugins ?? []).length > 0) return undefined;
     return new WaitingProcess(await launchOf(options, config), scheduler, options.name);
   }
 
-  /** Whether it neither got a task nor was disposed of. */
+  /** Whether it runs, and has no task yet. */
   get isWaiting(): boolean {
     return this.#isWaiting;
   }

@@ -128,7 +128,7 @@ export class Nanny implements AsyncDisposable {
       if (nanny instanceof Nanny) return nanny.#shell;
       throw wrongArgument(`${what} takes Nannies, and was given ${described(nanny)}`);
     });
-    await loaded?.NannyShell.closeGracefully(leaving);
+    await loaded?.NannyShell.closeGracefully(leaving); // if it is not loaded, there are no nannies
   }
 
   /** Ends the worker and the nanny. Idempotent. */
@@ -147,8 +147,8 @@ showAs(Nanny.prototype, ({ name, workerAddress, pid }) => ({ name, worker: worke
 /**
  * Same as {@linkcode Nanny.start}, for options that were checked.
  *
- * @param ahead A process that was started with these options before the scheduler was known. Its starter
- * disposes of it.
+ * @param ahead A process that was started with these options before the scheduler was known. It is ended
+ * here if it gets no task.
  */
 export async function startNanny(
   address: string | undefined,

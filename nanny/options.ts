@@ -10,7 +10,7 @@ import { timeoutMs } from "../internal/deadline.ts";
 import { BOOLEAN, type Kind, listOf, PORTS, textsByName, TIMEOUT } from "../internal/kinds.ts";
 import type { Kinds } from "../internal/options.ts";
 import type { NannyPlugin } from "../plugins/plugins.ts";
-import { ARGV, MODULES, preloadsOf } from "../plugins/preload.ts";
+import { ARGV, MODULES, type PreloadOptions, preloadsOf } from "../plugins/preload.ts";
 import type { KnownNeed } from "../processes/flags.ts";
 import { kindOf } from "../worker/executors.ts";
 import { WORKER_OPTIONS, type WorkerOptions } from "../worker/options.ts";
@@ -78,14 +78,21 @@ export function supervisorOptions({ hangTimeout }: NannyOptions, config: Config)
   };
 }
 
+/** Returns the modules that the nanny itself loads first, under the names that other roles have for them. */
+export function nannyPreloads(
+  { preloadNanny: preload, preloadNannyArgv: preloadArgv }: NannyOptions,
+): PreloadOptions {
+  return { ...preload !== undefined && { preload }, ...preloadArgv !== undefined && { preloadArgv } };
+}
+
 /** Fills in whether another worker follows one whose lifetime is over. */
 export function restartsAfterLifetime({ lifetimeRestart }: NannyOptions, config: Config): boolean {
   return lifetimeRestart ?? config.boolean("distributed.worker.lifetime.restart") ?? false;
 }
 
 /**
- * Has glibc give large buffers back to the system when they are free. Else it keeps up to 64 MiB for each of
- * its arenas, so that a worker would reach its memory limit without results. The second has it keep a little.
+ * These have glibc give all but a little free memory back to the system. Else it keeps up to 64 MiB for each
+ * of its arenas, so that a worker would reach its memory limit without results.
  */
 const TRIM: readonly string[] = ["MALLOC_TRIM_THRESHOLD_", "MALLOC_TOP_PAD_"];
 

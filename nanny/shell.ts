@@ -42,7 +42,13 @@ import { moveResults } from "../worker/retirement.ts";
 import { addShipped, isPickle, replyOf } from "../worker/shipped_plugin.ts";
 import { type Launch, launchOf, WaitingProcess } from "./launch.ts";
 import { nannyOperations, type ServedNanny } from "./operations.ts";
-import { type NannyOptions, restartsAfterLifetime, supervisorOptions, workerOptionsOf } from "./options.ts";
+import {
+  type NannyOptions,
+  nannyPreloads,
+  restartsAfterLifetime,
+  supervisorOptions,
+  workerOptionsOf,
+} from "./options.ts";
 import { ExitCode, type NannyEffect, type NannyStimulus, Supervisor } from "./state/supervisor.ts";
 import { type FromWorker, fromWorker, type ToWorker, type WorkerTask } from "./worker_task.ts";
 
@@ -59,8 +65,8 @@ interface Made {
   readonly listener: Listener;
   readonly schedulerAddress: Address;
   readonly launch: Launch;
-  /** The process for the first worker. */
-  readonly first: WaitingProcess;
+  /** The process for the first worker, if one was started ahead. */
+  readonly first: WaitingProcess | undefined;
   /** Modules that it has loaded. */
   readonly preloads: readonly NannyPlugin[];
 }
@@ -116,7 +122,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   static async start(
     address: string | undefined,
     options: NannyOptions,
-    first: WaitingProcess,
+    first: WaitingProcess | undefined,
     platform: Platform = systemPlatform,
   ): Promise<NannyShell> {
     return await startSteadily(
@@ -128,17 +134,13 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   static async #start(
     address: string | undefined,
     options: NannyOptions,
-    first: WaitingProcess,
+    first: WaitingProcess | undefined,
     platform: Platform,
     timeout: number,
   ): Promise<NannyShell> {
     const { config = currentConfig(), signal } = options;
     const launch = await launchOf(options, config);
-    const { preloadNanny: preload, preloadNannyArgv: preloadArgv } = options;
-    const modules = {
-      ...preload !== undefined && { preload },
-      ...preloadArgv !== undefined && { preloadArgv },
-    };
+    const modules = nannyPreloads(options);
     const preloads = await preloadPlugins<PluginNanny>(modules, config, "distributed.nanny", logger);
     const links = await linkOptions(options.security, "worker", config);
     checkAddresses(address, workerOptionsOf(options), links, config);
@@ -305,7 +307,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const own = [...this.#made.preloads, ...this.#options.plugins ?? []];
     const shipped = Object.entries(reply["nanny-plugins"]);
     // Plugins prepare what a process finds when it starts, such as its environment.
-    if (own.length + shipped.length > 0) await this.#made.first[Symbol.asyncDispose]();
+    if (shipped.length > 0) await this.#made.first?.[Symbol.asyncDispose]();
     for (const plugin of own) await this.#plugins.add(plugin);
     for (const [name, plugin] of shipped) await this.addPlugin(name, plugin);
     logger.info(`        Start Nanny at: ${this.address.padStart(26)}`);
@@ -369,7 +371,9 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       followsSignalled,
     };
     try {
-      const waiting = first.isWaiting ? first : new WaitingProcess(launch, this.schedulerAddress, name);
+      const waiting = first?.isWaiting === true
+        ? first
+        : new WaitingProcess(launch, this.schedulerAddress, name);
       const child: Child = waiting.begin(task, {
         onMessage: (message) => this.#onMessage(fromWorker(message)),
         onLine: (line) => this.#onLine(line, child.pid),

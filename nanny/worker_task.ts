@@ -14,7 +14,7 @@ import type { WorkerOptions } from "../worker/options.ts";
 export interface Preparation {
   /** Whether it will need TLS. */
   readonly speaksTls: boolean;
-  /** Number of threads that it will need. */
+  /** Number of threads that it starts ahead; 0 if it may start none. */
   readonly nthreads: number;
   /** Bytes of JavaScript heap of each. */
   readonly threadHeap: number;

@@ -5,6 +5,7 @@
  */
 
 import { recentLines } from "../config/logging.ts";
+import { assert } from "../internal/assert.ts";
 import { systemClock } from "../internal/clock.ts";
 import { sum } from "../internal/sum.ts";
 import { sameHost } from "../comm/host.ts";
@@ -214,7 +215,8 @@ function pickPlain(
   const others = values.filter(([key, value]) => { // hot: per result
     const frame = smallFrame(value);
     if (frame === undefined || (bytes += frame.length) > PLAIN_BYTES) return true;
-    place = keys.indexOf(key, place + 1); // they are in the order of the keys
+    place = keys.indexOf(key, place + 1);
+    assert(place >= 0, "Results are not in the order of their keys");
     plain[place] = frame;
     return false;
   });

@@ -120,7 +120,7 @@ export class Worker implements AsyncDisposable {
       if (worker instanceof Worker) return worker.#worker;
       throw wrongArgument(`${what} takes Workers, and was given ${described(worker)}`);
     });
-    await loaded?.RejoiningWorker.closeGracefully(leaving, options);
+    await loaded?.RejoiningWorker.closeGracefully(leaving, options); // if it is not loaded, there are none
   }
 
   /**

@@ -24,7 +24,7 @@ interface OpenTask extends LinkedArguments {
   readonly call: DelayedCall;
   /** What stands for results in its arguments, and where. */
   readonly handles: readonly (readonly [Handle, path: readonly PathStep[]])[];
-  /** One for each handle that is submitted. */
+  /** One for each of the first handles. Their number tells which is next. */
   readonly references: Reference[];
   readonly inputs: KeyState[];
 }
@@ -95,47 +95,52 @@ export class GraphSubmission {
   #submitWithInputs(first: Delayed<unknown>): void { // hot: per task
     const plan = planOf(first);
     if (isFuture(plan) || this.#states.has(first)) return;
-    const path: OpenTask[] = [];
-    this.#begin(first, plan, path);
-    for (let open = path.at(-1); open !== undefined; open = path.at(-1)) {
+    const stack: OpenTask[] = [];
+    this.#begin(first, plan, stack);
+    for (let open = stack.at(-1); open !== undefined; open = stack.at(-1)) {
       const next = open.handles[open.references.length];
-      if (next !== undefined) this.#link(open, next[0], next[1], path);
+      if (next !== undefined) this.#link(open, next[0], next[1], stack);
       else {
         this.#submitCall(open.task, open.call, open);
-        path.pop();
+        stack.pop();
       }
     }
   }
 
-  /** Submits a task with plain arguments, and adds any other to `path`. Returns the state of the former. */
-  #begin(task: Delayed<unknown>, call: DelayedCall, path: OpenTask[]): KeyState | undefined { // hot: per task
+  /** Submits a task with plain arguments, and adds any other to `stack`. Returns the state of the former. */
+  // hot: per task
+  #begin(task: Delayed<unknown>, call: DelayedCall, stack: OpenTask[]): KeyState | undefined {
     if (isFlat(call.args)) {
       return this.#submitCall(task, call, { args: call.args, references: NONE, inputs: NONE });
     }
     const handles: [Handle, readonly PathStep[]][] = [];
-    const args = replaceHandles(call.args, isHandle, (handle, at) => {
-      handles.push([handle, at]);
+    const args = replaceHandles(call.args, isHandle, (handle, path) => {
+      handles.push([handle, path]);
       return null;
     }, IN_ARGUMENTS) as readonly unknown[];
     this.#states.set(task, null);
-    path.push({ task, call, args, handles, references: [], inputs: [] });
+    stack.push({ task, call, args, handles, references: [], inputs: [] });
     return undefined;
   }
 
-  /** Gives `open` the reference to its next input, unless the inputs of that have to be submitted first. */
-  #link(open: OpenTask, handle: Handle, at: readonly PathStep[], path: OpenTask[]): void { // hot: per input
+  /**
+   * Gives `open` the reference to its next input. If that has inputs itself, it goes on the stack instead,
+   * and this is called again when it is submitted.
+   */
+  // hot: per input
+  #link(open: OpenTask, handle: Handle, path: readonly PathStep[], stack: OpenTask[]): void {
     const plan = isDelayed(handle) ? planOf(handle) : handle;
     if (isFuture(plan)) {
-      open.references.push(referenceTo(plan, at, refusalBy(this.#host)));
+      open.references.push(referenceTo(plan, path, refusalBy(this.#host)));
       open.inputs.push(...ownStates(this.#host, [plan]));
       return;
     }
     const task = handle as Delayed<unknown>;
     const known = this.#states.get(task);
     if (known === null) throw wrongArgument(`Cannot submit "${task.name}": it needs its own result`);
-    const state = known ?? this.#begin(task, plan, path);
+    const state = known ?? this.#begin(task, plan, stack);
     if (state === undefined) return;
-    open.references.push(referenceAt(state.key, at));
+    open.references.push(referenceAt(state.key, path));
     open.inputs.push(state);
   }
 

@@ -232,7 +232,7 @@ export class ClusterRoles {
     if (worker === undefined) throw this.#cannotGrow();
     return Array.from({ length: count }, () => {
       while (Object.hasOwn(this.#plan.workers, this.#nextName)) this.#nextName++;
-      return [String(this.#nextName++), worker] as const;
+      return [String(this.#nextName++), worker] as const; // `local.ts` starts processes ahead by these names
     });
   }
 

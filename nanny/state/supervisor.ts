@@ -141,7 +141,7 @@ export class Supervisor {
       case "exit":
         return this.#onExit(stimulus.code, stimulus.signal);
       case "restart":
-        if (this.#isEnding) return;
+        if (this.#isEnding || !this.#hasSpawned) return; // the first is as new as can be
         if (this.#phase === "waiting") return this.#spawn();
         this.#isWanted = true;
         return this.#close(false, stimulus.reason);
@@ -194,7 +194,7 @@ export class Supervisor {
     this.#age++;
     this.#silence++;
     if (this.#phase === "waiting") {
-      if (--this.#countdown <= 0) this.#spawn();
+      if (this.#hasSpawned && --this.#countdown <= 0) this.#spawn();
     } else if (this.#phase === "closing") {
       if (--this.#countdown > 0) return;
       this.#log("warning", "Worker process still alive after it was told to close, killing");

@@ -169,3 +169,11 @@ Deno.test("Supervisor tells the operator what happened, and what it does", () =>
     "warning: Worker process still alive after it was told to close, killing",
   ]);
 });
+
+Deno.test("Supervisor starts no process before it is told to, however long that takes", () => {
+  const supervisor = new Supervisor(OPTIONS);
+  for (const early of [...ticks(3), { op: "restart", reason: "early" } as const]) {
+    assertEquals(supervisor.handle(early), []);
+  }
+  assertEquals(supervisor.handle({ op: "start" }).map(short), ["spawn"]);
+});

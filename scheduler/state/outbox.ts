@@ -53,16 +53,16 @@ export class OutboxBuilder {
   /**
    * Tells a worker to free a key. Consecutive keys of one stimulus share a message.
    *
-   * @param quiet See {@linkcode FreeKeys.quiet}.
+   * @param isQuiet See {@linkcode FreeKeys.quiet}.
    */
-  freeKey(ws: WorkerState, key: Key, stimulusId: string, quiet?: true): void { // hot: per task
+  freeKey(ws: WorkerState, key: Key, stimulusId: string, isQuiet = false): void { // hot: per task
     ws.frees++;
     const last = ws.outbox.at(-1);
-    if (last?.op === "free-keys" && last.stimulus_id === stimulusId && last.quiet === quiet) {
+    if (last?.op === "free-keys" && last.stimulus_id === stimulusId && (last.quiet === true) === isQuiet) {
       (last as FreeKeys & { readonly keys: Key[] }).keys.push(key);
     } else {
       const message = { op: "free-keys", keys: [key], stimulus_id: stimulusId } as const;
-      this.tellWorker(ws, quiet === undefined ? message : { ...message, quiet });
+      this.tellWorker(ws, isQuiet ? { ...message, quiet: true } : message);
     }
   }
 

@@ -21,8 +21,10 @@ export const MANY_WORKERS = 20;
 const MAX_SHORT_TASKS_PER_THREAD = 256;
 /** The same for a Python worker, which needs half a millisecond for the shortest task. */
 const MAX_PYTHON_TASKS_PER_THREAD = 32;
-/** Mean bytes of the results of a group, from which on Python workers get its tasks by Dask's rule. */
-const SMALL_BYTES = 2 ** 20;
+/** After a result of so many bytes, Python workers get the tasks of its group by Dask's rule. */
+const LARGE_BYTES = 2 ** 20;
+/** So they do if a task has more dependents: these would be looked through again and again. */
+const FEW_DEPENDENTS = 8;
 
 /** Returns the pool of workers that can run a task. */
 export function poolOf(ts: TaskState): Pool {
@@ -86,7 +88,7 @@ export function totalOccupancy(m: SchedulerMachine, pool: Pool): number {
  * join, more urgent tasks downstream. A task of unknown or long duration fills one thread, so the first tasks
  * are sent by Dask's rule, and their durations are learned.
  *
- * @param candidate The task that it would get. Default: the first of the queue.
+ * @param candidate The task that it would get, if that is known.
  */
 export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: TaskState): boolean {
   if (m.workerSaturation === Infinity) return false;
@@ -94,24 +96,25 @@ export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: T
   assert(busy >= 0, "A worker has more tasks that left their threads than tasks");
   if (nthreads === 0) return true;
   if (busy < Math.max(Math.ceil(m.workerSaturation * nthreads), 1)) return false;
-  if (busy >= nthreads * shortTasksPerThread(m, ws, candidate)) return true;
+  // All tasks of a worker that died are suspects. If they stayed together, all would fail for one.
+  if (candidate !== undefined && candidate.suspicious > 0) return true;
+  const most = ws.pool.runtime === "python"
+    ? pythonTasksPerThread(m, ws, candidate ?? ws.pool.queued.peek())
+    : MAX_SHORT_TASKS_PER_THREAD;
+  if (busy >= nthreads * most) return true;
   return secondsOf(ws.prefixCounts, m.workerQueueTime) >= nthreads * m.workerQueueTime;
 }
 
 /**
- * Returns how many short tasks a worker may have per thread, if it is to take one more. Programs in Python
- * count on queuing to save memory, and tasks of one name can be unlike. So results of the very group
+ * Returns how many short tasks a Python worker may have per thread, if it is to take `next`. Programs in
+ * Python count on queuing to save memory, and tasks of one name can be unlike. So results of the very group
  * must have shown that they are small (`docs/decisions/0099-python-workers-are-fed-ahead.md`).
  */
 // hot: per task
-function shortTasksPerThread(m: SchedulerMachine, ws: WorkerState, candidate: TaskState | undefined): number {
-  // All tasks of a worker that died are suspects. If they stayed together, all would fail for one.
-  if (candidate !== undefined && candidate.suspicious > 0) return 0;
-  if (ws.pool.runtime !== "python") return MAX_SHORT_TASKS_PER_THREAD;
-  const next = candidate ?? ws.pool.queued.peek();
+function pythonTasksPerThread(m: SchedulerMachine, ws: WorkerState, next: TaskState | undefined): number {
   if (next === undefined || m.allowedFailures === 0) return 0;
-  const { group: { heldBytes, counts }, dependents } = next;
-  if (heldBytes >= (counts[State.MEMORY] ?? 0) * SMALL_BYTES) return 0;
+  const { group: { largestBytes, counts }, dependents } = next;
+  if (counts[State.MEMORY] === 0 || largestBytes >= LARGE_BYTES || dependents.size > FEW_DEPENDENTS) return 0;
   // As in Dask, chains end before further ones begin.
   if (dependents.list.some(({ dependencies }) => dependencies.size === 1)) return 0;
   // One that was full gets many tasks at once later. They are neighbours, whose results are used together.

@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../messages/common.ts";
 import { A, ALICE, B, keys, METRICS, SchedulerFixture, status } from "../../testing/scheduler_fixture.ts";
-import { updateGraph } from "../../testing/scheduler_simulation.ts";
+import { type GraphRowSpec, taskFinished, updateGraph } from "../../testing/scheduler_simulation.ts";
 import { MANY_WORKERS } from "./placement.ts";
 
 Deno.test("SchedulerState takes default durations by the function part of the key", () => {
@@ -142,4 +142,22 @@ Deno.test("SchedulerState passes over a worker without threads when many busy on
   fixture.client(ALICE, updateGraph(Array.from({ length: count }, (_, i) => [`x${i}`, [], `f${i}`])));
   const given = fixture.state.processing();
   assertEquals([given.get(A), [...given.values()].flat().length], [[], count]);
+});
+
+Deno.test("Tasks that become ready leave the room that a batch of results made to more urgent ones in the queue", () => {
+  const fixture = new SchedulerFixture();
+  fixture.addWorker(A, 8);
+  const many = (name: string, inputs: string[]) =>
+    Array.from({ length: 500 }, (_, i): GraphRowSpec => [`${name}-${i}`, inputs, name]);
+  const given = (name: string) =>
+    fixture.state.processing().get(A)?.filter((key) => key.startsWith(name)) ?? [];
+  fixture.client(ALICE, updateGraph([["input"], ...many("low", ["input"])], { priority: -10 }));
+  fixture.client(ALICE, updateGraph(many("high", []), { priority: 10 }));
+  fixture.finish(given("high")[0] ?? "", 8, 0.01);
+  const messages = [...given("high"), "input"].map((key) =>
+    taskFinished(key, fixture.state.tasks.get(key as Key)?.runId ?? -1, 8, 0.01)
+  );
+  fixture.state.handle([{ op: "worker-messages", worker: A, messages }], fixture.now++);
+  assertEquals(given("low"), []);
+  assert(given("high").length >= messages.length - 1);
 });

@@ -238,3 +238,27 @@ Deno.test("A Python worker gets tasks by Dask's rule if its death could be their
   fixture.removeWorker(A);
   assertEquals(tasksIn(fixture.join(C)).length, 3);
 });
+
+Deno.test("One large result ends the feeding ahead of a Python worker, however many of its name were small", () => {
+  const fixture = new Fixture([A]);
+  const given = submitMany(fixture, "x");
+  const held = () => fixture.state.workers.get(A)?.processing.size;
+  for (const [i, key] of given.entries()) { // grows
+    given.push(...tasksIn(fixture.finish(key, i === 10 ? 2 ** 20 : 8)));
+    if (i === 100) assertEquals(held(), 3);
+  }
+  assertEquals(given.length, 200);
+});
+
+Deno.test("A Python worker gets tasks whose results very many others take by Dask's rule", () => {
+  const sent = (users: number) => {
+    const fixture = new Fixture([A]);
+    const roots = Array.from({ length: 20 }, (_, i) => `root-${i}`);
+    const ends = Array.from({ length: users }, (_, i) => [`end-${i}`, roots] as const);
+    const [first = ""] = tasksIn(
+      fixture.submit([...roots.map((root) => [root] as const), ...ends], ends.map(([key]) => key)),
+    );
+    return tasksIn(fixture.finish(first)).length;
+  };
+  assertEquals([sent(8), sent(9)], [17, 1]);
+});

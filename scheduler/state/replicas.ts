@@ -54,7 +54,7 @@ export function isToFetch(m: SchedulerMachine, ts: TaskState, ws: WorkerState): 
 export function freeReplicas(m: SchedulerMachine, ts: TaskState): void {
   for (const ws of ts.whoHas.list) {
     if (ts.isData) freeValue(m, ts.key, ws);
-    else m.outbox.freeKey(ws, ts.key, m.stimulusId, ws.pool.runtime === "deno" || undefined);
+    else m.outbox.freeKey(ws, ts.key, m.stimulusId, ws.pool.runtime === "deno");
     ws.nbytes -= ts.size;
     assert(ws.hasWhat.delete(ts), "A task frees a copy that its holder does not know of");
   }

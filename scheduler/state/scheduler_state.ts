@@ -134,7 +134,7 @@ export class SchedulerState {
         ws.lastSeen = now;
         m.begin(causeOf(message), now);
         handleWorker(m, ws, message);
-        // The room that results make is filled in one go, or their worker is full and not full in turn.
+        // Further tasks are sent after a run of results. That takes less time than one for each result.
         if (message.op === "task-finished" && message !== last) runTransitions(m);
         else this.#settle(undefined);
       }

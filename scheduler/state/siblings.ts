@@ -24,7 +24,8 @@ export function joinSiblings(m: SchedulerMachine, ts: TaskState): WorkerState | 
   const { group } = ts;
   const ws = group.lastWorker;
   if (ws === null || group.lastWorkerTasksLeft <= 0 || m.workerSaturation === Infinity) return null;
-  if (ws.outbox.length === 0 || !ws.pool.notFull.has(ws) || goesAlone(ts)) return null;
+  if (ws.outbox.length === 0) return null; // the batch has left
+  if (!ws.pool.notFull.has(ws) || goesAlone(ts)) return null;
   group.lastWorkerTasksLeft--;
   ws.pool.joined++;
   return ws;

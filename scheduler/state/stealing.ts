@@ -52,9 +52,9 @@ export function stealTasks(m: SchedulerMachine, now: number): void { // hot: per
     m.stealAt = Infinity;
     return;
   }
-  if (m.stealAt === Infinity) {
-    m.stealAt = Math.max(now + Math.min(m.stealingInterval, FIRST_LOOK), m.stoleAt + m.stealingPause);
-  }
+  // A look that is planned for much later was planned for the case that nothing happens until then.
+  const soon = Math.max(now + Math.min(m.stealingInterval, FIRST_LOOK), m.stoleAt + m.stealingPause);
+  m.stealAt = Math.min(m.stealAt, soon);
   if (now < m.stealAt) return;
   m.stoleAt = now;
   m.begin(`steal-${now}`, now);

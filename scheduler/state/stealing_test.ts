@@ -204,3 +204,13 @@ Deno.test("The next look for tasks to move is not put off after one at few tasks
   const { stealingPause, stealingInterval } = fixture.state.machine;
   assertEquals(stealingPause, stealingInterval);
 });
+
+Deno.test("A look that is planned for much later comes sooner when something happens", () => {
+  const fixture = crowded("input");
+  fixture.finish("input", 25e9); // 250 s at 100 MB/s
+  fixture.client(ALICE, updateGraph([["x", ["input"]], ["y", ["input"]]]));
+  assertEquals(wait(fixture), []);
+  fixture.copy(B, "input");
+  fixture.worker(B, { op: "keep-alive" });
+  assertEquals(wait(fixture), [`${A} recall-tasks y`]);
+});

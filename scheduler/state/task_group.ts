@@ -38,6 +38,8 @@ export class TaskGroup {
   size = 0;
   /** Bytes of the results that workers hold, without copies. Peers name them: the sum can be inexact. */
   heldBytes = 0;
+  /** Bytes of the largest result since the group was last empty. */
+  largestBytes = 0;
   /** Number of tasks whose results are waited for. */
   waitedFor = 0;
   /** What counts for its placement. */
@@ -109,6 +111,7 @@ export class TaskGroup {
     this.counts[State.FORGOTTEN] = 0; // all tasks are there
     this.size = 0;
     this.heldBytes = 0;
+    this.largestBytes = 0;
     this.dependencies = NO_GROUPS;
     this.lastWorker = null;
     this.span = null;

@@ -250,6 +250,7 @@ export class TaskState extends DetailedTask {
     const difference = nbytes - (this.nbytes >= 0 ? this.nbytes : 0);
     for (const ws of this.whoHas.list) ws.nbytes += difference;
     if (this.whoHas.size > 0) this.group.heldBytes += difference;
+    this.group.largestBytes = Math.max(this.group.largestBytes, nbytes);
     this.nbytes = nbytes;
   }
 

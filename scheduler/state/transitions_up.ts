@@ -14,7 +14,7 @@ import { notePlaced, promoteFollower } from "./followers.ts";
 import { decideWorker, decideWorkerNonRootish, decideWorkerRootish, isRootish, poolOf } from "./placement.ts";
 import { addReplica, addToProcessing, exitProcessing } from "./replicas.ts";
 import { holders, sendTask, tellWanters } from "./reports.ts";
-import { secondsBetween, State, type TaskState, tickOf } from "./task_state.ts";
+import { runsBefore, secondsBetween, State, type TaskState, tickOf } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /** Sends a ready task to a worker, or recommends the state in which it waits for one. */
@@ -24,7 +24,8 @@ export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
   ts.readyAt = tickOf(m.now);
   if (takesDetour(m, ts)) return;
   if (isRootish(ts)) {
-    const ws = decideWorkerRootish(m, ts);
+    const first = poolOf(ts).queued.peek(); // there can be room that the queue was not offered yet
+    const ws = first !== undefined && runsBefore(first, ts) ? null : decideWorkerRootish(m, ts);
     if (ws !== null) place(m, ts, ws);
     else m.recommendations.add(ts, m.workerSaturation === Infinity ? State.NO_WORKER : State.QUEUED);
   } else {

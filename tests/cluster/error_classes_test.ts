@@ -31,6 +31,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "scheduler/state/errors.ts",
     "scheduler/state/requests.ts RequestError",
     "worker/executor/inside/load_function.ts FunctionLoadError",
+    "worker/executor/processes/permission_error.ts",
     "worker/executor/processes/process_executor.ts",
     "worker/executor/threads/thread_executor.ts ThreadEndedError",
   ],

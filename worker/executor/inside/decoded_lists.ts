@@ -18,7 +18,8 @@ export class DecodedLists {
 
   /** Returns the plain data in the frame of `value` for one of its users, who may change it. */
   decode(value: PackedValue, frame: Uint8Array): unknown { // hot: per input
-    const isLast = --value[1] === 0;
+    const usersLeft = --value[1];
+    const isLast = usersLeft === 0;
     const known = this.#lists?.get(value);
     if (known !== undefined) {
       if (!isLast) return known.slice();
