@@ -66,7 +66,7 @@ export function desireKeys(m: SchedulerMachine, cs: ClientState, keys: readonly 
 /** A client no longer wants keys. */
 export function releaseKeys(m: SchedulerMachine, cs: ClientState, keys: readonly Key[]): void {
   for (const key of keys) {
-    const ts = m.tasks.get(key);
+    const ts = m.find(key, cs.wantsWhat.first);
     if (ts !== undefined && ts.whoWants.has(cs)) releaseTask(m, cs, ts);
   }
 }

@@ -415,4 +415,12 @@ export class SchedulerMachine {
     if (this.awaitedKeys.size > 0 && this.awaitedKeys.delete(key)) this.appearedKeys.push(key);
     return ts;
   }
+
+  /**
+   * Returns the task of a key, which mostly is `likely`. Among a million tasks, the table would have to be
+   * fetched from memory in several places.
+   */
+  find(key: Key, likely: TaskState | undefined): TaskState | undefined { // hot: per task
+    return likely?.key === key ? likely : this.tasks.get(key);
+  }
 }

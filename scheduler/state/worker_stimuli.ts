@@ -90,7 +90,7 @@ function logEvent(m: SchedulerMachine, ws: WorkerState, { topic, msg }: LogEvent
 
 function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinished): void {
   m.hasReplicaNews = true;
-  const ts = m.tasks.get(message.key);
+  const ts = m.find(message.key, ws.processing.first);
   if (
     ts === undefined ||
     (ts.state !== State.PROCESSING && ts.state !== State.MEMORY && ts.state !== State.WAITING)
