@@ -82,3 +82,11 @@ Deno.test({
     await Promise.all(pids.map(untilEnded));
   },
 });
+
+Deno.test("LocalCluster starts the processes of its first workers after the preloads of their nannies", async () => {
+  const preload = ['data:text/javascript,export const daskSetup = ({ env }) => void (env.PREPARED = "yes")'];
+  const config = new Config().with({ "distributed.nanny.preload": preload });
+  await using cluster = await LocalCluster.start({ nWorkers: 1, processes: true, config });
+  await using client = await cluster.connectClient();
+  assertEquals(await client.submit(() => Deno.env.get("PREPARED")).result(), "yes");
+});

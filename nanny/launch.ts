@@ -48,6 +48,12 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
   return { flags, env, preparation: preparationOf(options, config) };
 }
 
+/** Not if the nanny has plugins: they prepare what a process finds, and may even change its user. */
+export function mayStartAhead(options: NannyOptions, config: Config): boolean {
+  const preloads = preloadsOf(nannyPreloads(options), config, "distributed.nanny");
+  return preloads.length === 0 && (options.plugins ?? []).length === 0;
+}
+
 function preparationOf(options: NannyOptions, config: Config): Preparation {
   const speaksTls = hasAuthority(options.security, config);
   const { nthreads = navigator.hardwareConcurrency } = options;
@@ -84,17 +90,13 @@ export class WaitingProcess implements AsyncDisposable {
     this.ended = this.#child.ended.then(() => void (this.#isWaiting = false));
   }
 
-  /**
-   * Starts the first process of a nanny with these options; throws as {@linkcode launchOf}. Starts none if
-   * the nanny has plugins: they prepare what a process finds, and may even change its user.
-   */
+  /** Starts the first process of a nanny with these options, if it may; throws as {@linkcode launchOf}. */
   static async start(
     scheduler: string | undefined,
     options: NannyOptions,
     config: Config,
   ): Promise<WaitingProcess | undefined> {
-    const preloads = preloadsOf(nannyPreloads(options), config, "distributed.nanny");
-    if (preloads.length > 0 || (options.plugins ?? []).length > 0) return undefined;
+    if (!mayStartAhead(options, config)) return undefined;
     return new WaitingProcess(await launchOf(options, config), scheduler, options.name);
   }
 

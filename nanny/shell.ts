@@ -307,7 +307,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const own = [...this.#made.preloads, ...this.#options.plugins ?? []];
     const shipped = Object.entries(reply["nanny-plugins"]);
     // Plugins prepare what a process finds when it starts, such as its environment.
-    if (shipped.length > 0) await this.#made.first?.[Symbol.asyncDispose]();
+    if (own.length + shipped.length > 0) await this.#made.first?.[Symbol.asyncDispose]();
     for (const plugin of own) await this.#plugins.add(plugin);
     for (const [name, plugin] of shipped) await this.addPlugin(name, plugin);
     logger.info(`        Start Nanny at: ${this.address.padStart(26)}`);

@@ -7,7 +7,7 @@
 
 import type { Config } from "../../config/config.ts";
 import { type LogLevel, silenceLogs } from "../../config/logging.ts";
-import { launchOf, WaitingProcess } from "../../nanny/launch.ts";
+import { launchOf, mayStartAhead, WaitingProcess } from "../../nanny/launch.ts";
 import { startNanny } from "../../nanny/nanny.ts";
 import { Scheduler } from "../../scheduler/scheduler.ts";
 import { Security } from "../../security/security.ts";
@@ -100,7 +100,7 @@ async function startAhead(
   unused: AsyncDisposableStack,
 ): Promise<Map<string, WaitingProcess>> {
   const waiting = new Map<string, WaitingProcess>();
-  if (count === 0) return waiting;
+  if (count === 0 || !mayStartAhead({}, config)) return waiting;
   const found = await launchOf(workerOptions(plan, ""), config);
   const launch = { ...found, preparation: { ...found.preparation, speaksTls: plan.protocol === "tls" } };
   for (let i = 0; i < count; i++) {

@@ -145,7 +145,7 @@ Deno.test("A worker that can't reach several others is the one to blame", () => 
 Deno.test("A worker is not believed about results that it was not to fetch", () => {
   const fixture = withResultOnA([B, C]);
   fixture.state.takeEvents();
-  assertEquals(fail(fixture, B), []);
+  assertEquals(fail(fixture, B), [`${B} free-keys x`]);
   assertEquals([fixture.state.takeEvents(), fixture.state.machine.reach.isWhole(fixture.now)], [[], true]);
 });
 
@@ -390,4 +390,15 @@ Deno.test("A task that had no worker is not sent to one that can't fetch its inp
   fail(fixture, B);
   fixture.worker(B, status("running"));
   assertEquals([placeOf(fixture, "x"), fixture.stateOf("y")], [B, "waiting"]);
+});
+
+Deno.test("A worker that fails to fetch a result which it need not have is told to give up", () => {
+  const fixture = new SchedulerFixture();
+  fixture.addWorker(A);
+  fixture.client(ALICE, updateGraph([["x"]]));
+  fixture.addWorker(B);
+  assertEquals(failUnheard(fixture, A, B), [], "it is to compute it now");
+  fixture.finish("x");
+  assertEquals(failUnheard(fixture, A, B), [], "it has it now");
+  assertEquals(failUnheard(fixture, B, A), [`${B} free-keys x`]);
 });

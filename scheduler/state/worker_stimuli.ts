@@ -282,10 +282,16 @@ function isLate(m: SchedulerMachine, { lastSeen }: WorkerState): boolean {
  */
 function fetchFailed(m: SchedulerMachine, ws: WorkerState, { worker, keys, reason }: FetchFailed): void {
   const holder = m.workers.get(worker);
-  const missing = keys.filter((key) => {
+  const missing: Key[] = [];
+  for (const key of keys) {
     const ts = m.tasks.get(key);
-    return ts !== undefined && isToFetch(m, ts, ws);
-  });
+    if (ts === undefined) continue;
+    if (isToFetch(m, ts, ws)) missing.push(key);
+    // It was once to make a copy, and would try for ever. A value is left alone: a client may bring it now.
+    else if (ts.state === State.MEMORY && !ts.isData && !ts.whoHas.has(ws)) {
+      m.outbox.freeKey(ws, key, m.stimulusId);
+    }
+  }
   if (missing.length === 0) return;
   // One that is busy or gone is no fault of the network. The reader asks again, and then more is known.
   if (holder !== undefined && isLate(m, holder)) return;
