@@ -1,7 +1,6 @@
 /**
  * How times grow with tasks, bytes and workers, here and with Python's Dask, over `tls`. Writes three plots
- * to
- * `docs/pictures/`.
+ * to `docs/pictures/`.
  *
  * `deno task bench:scaling [--rounds N]`
  *
