@@ -1,8 +1,8 @@
 /**
- * Compares single tasks and many small ones with other systems: Python's Dask, Ray, BullMQ with Redis, and a
- * plain pool of threads in one process (piscina), the limit of one machine. Each has two workers of one
- * thread, or process. Prints a table, and writes it to `docs/performance.md`. What is not there is installed
- * into the user's cache; without `redis-server` there is no BullMQ.
+ * Compares single tasks and many small ones with other systems: Python's Dask, Ray, HyperQueue, BullMQ with
+ * Redis, and a plain pool of threads in one process (piscina), the limit of one machine. Each has two workers
+ * of one thread, or process. Prints a table, and writes it to `docs/performance.md`. What is not there is
+ * installed into the user's cache; without `redis-server` there is no BullMQ.
  *
  * `deno task bench:peers [--rounds N] [--only TEXT] [--no-write]`
  *
@@ -29,7 +29,6 @@ export interface Measured {
 }
 
 const NODE_PACKAGES = ["bullmq@6.7.12", "ioredis@6.2.0", "piscina@5.4.0"];
-const RAY = "ray";
 
 const programs = new URL("peers/", import.meta.url);
 
@@ -79,14 +78,14 @@ export async function installForNode(): Promise<string> {
   return folder;
 }
 
-/** Returns a Python that has Ray. */
-async function installRay(): Promise<string> {
-  const home = `${cacheFolder()}/dask-distributed/ray`;
+/** Returns a Python that has the package `name`. */
+async function pythonWith(name: string): Promise<string> {
+  const home = `${cacheFolder()}/dask-distributed/${name}`;
   const program = `${home}/bin/python`;
-  const ready = await run([program, "-c", "import ray"], { quiet: true }).catch(() => undefined);
+  const ready = await run([program, "-c", `import ${name}`], { quiet: true }).catch(() => undefined);
   if (ready?.code === 0) return program;
   await must(["python3", "-m", "venv", "--clear", home]);
-  await must([program, "-m", "pip", "install", "--quiet", RAY]);
+  await must([program, "-m", "pip", "install", "--quiet", name]);
   return program;
 }
 
@@ -108,7 +107,8 @@ async function main(): Promise<void> {
   const certificates = stack.use(await makeCertificates());
   const python = await pythonWithDask();
   const nodeFolder = await installForNode();
-  const rayPython = await installRay();
+  const rayPython = await pythonWith("ray");
+  const hyperQueuePython = await pythonWith("hyperqueue");
 
   const peers: Readonly<Record<string, () => Promise<Measured>>> = {
     "this package, tls": () => onCluster({ kind: "deno", protocol: "tls", certificates }),
@@ -116,6 +116,7 @@ async function main(): Promise<void> {
     "Python Dask, tls": () => onCluster({ kind: "python", protocol: "tls", certificates, python }),
     "Python Dask, tcp": () => onCluster({ kind: "python", protocol: "tcp", certificates, python }),
     "Ray, tcp": () => measured([rayPython, pathOf("ray_peer.py")]),
+    "HyperQueue, a process for each task": () => measured([hyperQueuePython, pathOf("hyperqueue_peer.py")]),
     ...await has("redis-server") && { "BullMQ with Redis, tcp": () => bullmq(nodeFolder) },
     "piscina, threads of one process": () => measured(["node", `${nodeFolder}/piscina.mjs`]),
   };

@@ -9,10 +9,10 @@ MANY = 10_000
 ROUNDS = 3
 
 
-def measure(one, many):
+def measure(one, many, singles=SINGLE):
     counter = itertools.count()
     single = []
-    for x in itertools.islice(counter, SINGLE):
+    for x in itertools.islice(counter, singles):
         start = time.perf_counter()
         y = one(x)
         single.append(time.perf_counter() - start)
