@@ -12,6 +12,7 @@ import type { Pool } from "./pool.ts";
 import { joinSiblings, leadSiblings } from "./siblings.ts";
 import type { TaskPrefix } from "./task_prefix.ts";
 import { State, type TaskState } from "./task_state.ts";
+import { warmWorkerOr } from "./warm_worker.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /** Maximum number of workers that are compared for a task; with more, they take turns. */
@@ -252,11 +253,13 @@ export function decideWorkerNonRootish(m: SchedulerMachine, ts: TaskState): Work
   let valid = validWorkers(m, ts);
   if (valid === null && pool.running.size < pool.workers.length) valid = pool.running;
   if (ts.dependencies.size > 0 || valid !== null) return decideWorker(m, ts, valid);
-  if (pool.workers.length < MANY_WORKERS) return leastOccupied(m, pool);
-  const joined = joinSiblings(m, ts);
+  const areMany = pool.workers.length >= MANY_WORKERS;
+  const joined = areMany ? joinSiblings(m, ts) : null;
   if (joined !== null) return joined;
-  const ws = byTurns(pool);
-  if (ws !== null) leadSiblings(m, ts, ws);
+  const inTurn = areMany ? byTurns(pool) : leastOccupied(m, pool);
+  if (inTurn === null) return null;
+  const ws = warmWorkerOr(m, inTurn);
+  if (areMany) leadSiblings(m, ts, ws);
   return ws;
 }
 

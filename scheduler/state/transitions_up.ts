@@ -106,6 +106,7 @@ export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void
   assert(ws.pool.running.has(ws), "A task is placed on a worker that takes none");
   assert(ts.waitingOn.size === 0, "A task is placed before its inputs are there");
   ws.pool.placements++;
+  ws.pool.lastToFinish = null;
   if (ws.memoryLimit > 0) {
     let nbytes = 0;
     for (const dts of ts.dependencies.list) nbytes += Math.max(dts.nbytes, 0);
@@ -134,6 +135,7 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   }
   if (ts.group.span !== null) ts.group.span.addResult(finished);
   ws.progressAt = m.now;
+  ws.pool.lastToFinish = ws;
   m.turns.ended(ts);
   ts.setNbytes(Math.max(finished.nbytes, 0));
   exitProcessing(m, ts);
