@@ -423,20 +423,20 @@ export class Session implements FutureOwner {
       await orAborted(confirmation, deadline.signal);
     }
     const watched = states.filter((state) => !state.ended);
-    let pending = watched.length;
-    if (pending === 0) return;
+    if (watched.length === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const onEnd = () => {
-      if (--pending === 0) resolve();
-    };
-    for (const state of watched) watchers.add(state, onEnd);
+    const unwatch = watchers.addForAll(watched, resolve);
     using deadline = this.deadline(options, describeTasks(watched));
     try {
       await orAborted(promise, deadline.signal);
     } catch (error) {
-      for (const state of watched) watchers.remove(state, onEnd);
+      unwatch();
       throw error;
     }
+    // A task that this client cancels has ended before the scheduler knows of it.
+    const later = this.#performer.confirmation;
+    if (later === undefined || !watched.some(({ status }) => status === "cancelled")) return;
+    await orAborted(later, deadline.signal);
   }
 
   /** Returns the values of states when all have ended. A result that is lost meanwhile is awaited again. */

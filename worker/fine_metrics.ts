@@ -35,6 +35,8 @@ export class FineMetrics {
   readonly #tallies = new TextMap<string, Tally>();
   /** The same by key, or by what similar keys begin with: to find a prefix takes long. */
   readonly #byKey = new TextMap<string, Tally>();
+  /** What was found there last. To compare a new text takes a fraction of the time to hash it. */
+  #last: { readonly head: string; readonly tally: Tally } | undefined = undefined;
   #gathered = { seconds: 0, nbytes: 0 };
 
   /** Counts a run. */
@@ -54,8 +56,10 @@ export class FineMetrics {
   #tallyOf(key: Key): Tally { // hot: per task
     const lastWord = DIGIT.lastIndex = key.lastIndexOf("-") + 1;
     const head = lastWord > 0 && DIGIT.test(key) ? key.slice(0, lastWord) : key;
+    if (head === this.#last?.head) return this.#last.tally;
     let tally = this.#byKey.get(head);
     if (tally === undefined) this.#byKey.set(head, tally = this.#tallyFor(keySplit(keyText(key))));
+    this.#last = { head, tally };
     return tally;
   }
 
@@ -98,6 +102,7 @@ export class FineMetrics {
     }
     this.#tallies.clear();
     this.#byKey.clear();
+    this.#last = undefined;
     this.#gathered = { seconds: 0, nbytes: 0 };
     return taken;
   }

@@ -7,6 +7,7 @@
 
 import { assert } from "../internal/assert.ts";
 import type { Scope } from "../internal/scope.ts";
+import { KeyTable } from "../internal/key_table.ts";
 import { TextMap } from "../internal/text_map.ts";
 import type { Key } from "../messages/common.ts";
 import type { Held, Store } from "./memory/store.ts";
@@ -21,7 +22,7 @@ const NONE: Values = [];
 export class Operands {
   readonly #store: Store;
   readonly #scope: Scope;
-  readonly #held = new TextMap<Key, Held>();
+  readonly #held = new KeyTable<Key, Held>();
   /** Tasks whose inputs are being read. */
   readonly #awaited = new TextMap<Key, Execute>();
 

@@ -117,9 +117,11 @@ export function futuresOf<T>(what: string, futures: Iterable<Future<T>>): Future
   throw wrongArgument(`${what} takes Futures, and item ${wrong} is ${described(all[wrong])}`);
 }
 
+/** What is to be released if a Future is collected. */
 interface Held {
   readonly owner: FutureOwner;
-  readonly state: KeyState;
+  /** Removed at a release: V8 keeps what was registered until its next full collection. */
+  state: KeyState | undefined;
 }
 
 /** Errors that the program has seen, by the key of the task that raised them. */
@@ -166,6 +168,7 @@ export function tellUnseen(owner: FutureOwner, state: KeyState): void {
 
 /** Releases Futures that were garbage collected. */
 const forgotten = new FinalizationRegistry<Held>(({ owner, state }) => {
+  if (state === undefined) return;
   tellUnseen(owner, state);
   owner.drop(state);
 });
@@ -189,14 +192,19 @@ const forgotten = new FinalizationRegistry<Held>(({ owner, state }) => {
 export class Future<out T> implements Disposable {
   #owner: FutureOwner;
   #state: KeyState;
-  #isReleased = false;
+  readonly #held: Held;
 
   private constructor(owner: FutureOwner, state: KeyState) {
     this.#owner = owner;
     this.#state = state;
+    this.#held = { owner, state };
     if (!state.ended) noteRun(state);
     // Garbage is collected by real time, which must not change a simulated run.
-    if (owner.platform.isSimulated !== true) forgotten.register(this, { owner, state }, this);
+    if (owner.platform.isSimulated !== true) forgotten.register(this, this.#held, this);
+  }
+
+  get #isReleased(): boolean {
+    return this.#held.state === undefined;
   }
 
   static {
@@ -204,7 +212,7 @@ export class Future<out T> implements Disposable {
     stateOf = (future) => future.#state;
     ownerOf = (future) => future.#owner;
     isReleased = (future) => future.#isReleased;
-    isFuture = (value) => typeof value === "object" && value !== null && #isReleased in value;
+    isFuture = (value) => typeof value === "object" && value !== null && #held in value;
   }
 
   /** Name of the task, unique in the cluster. A tuple of Python looks as it does there: `('x', 0)`. */
@@ -292,7 +300,7 @@ export class Future<out T> implements Disposable {
   /** Tells the scheduler that this program no longer needs the result. Idempotent. */
   release(): void {
     if (this.#isReleased) return;
-    this.#isReleased = true;
+    this.#held.state = undefined;
     forgotten.unregister(this);
     tellUnseen(this.#owner, this.#state);
     this.#owner.drop(this.#state);

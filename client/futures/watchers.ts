@@ -19,6 +19,25 @@ export class Watchers {
     else if (this.#byState.set(state, [watcher]).size === 1) this.onFirst();
   }
 
+  /**
+   * Calls `watcher` once, when all `states` have ended. Returns a function that removes it. One state is
+   * watched at a time: most tasks end in their order, many of them at once.
+   */
+  addForAll(states: readonly KeyState[], watcher: () => void): () => void {
+    let next = 0;
+    const goOn = (): void => {
+      while (states[next]?.ended === true) next++; // hot: per task
+      const state = states[next];
+      if (state === undefined) watcher();
+      else this.add(state, goOn);
+    };
+    goOn();
+    return () => {
+      const state = states[next];
+      if (state !== undefined) this.remove(state, goOn);
+    };
+  }
+
   /** Whether there is no callback. */
   get isEmpty(): boolean {
     return this.#byState.size === 0;

@@ -7,7 +7,7 @@
  */
 
 import { assert, unreachable } from "../../internal/assert.ts";
-import { TextMap } from "../../internal/text_map.ts";
+import { KeyTable } from "../../internal/key_table.ts";
 import { awaitedKeys, type ClientStreamMessage } from "../../messages/client_scheduler.ts";
 import type { CancelledKeys, KeyInMemory, StillWanted } from "../../messages/scheduler_client.ts";
 import type { ClientId, FunctionHash, Key } from "../../messages/common.ts";
@@ -83,7 +83,7 @@ export class ClientState {
   #now: number;
   #nextHeartbeat: number;
   #wants = 0;
-  readonly #keys = new TextMap<Key, KeyRecord>();
+  readonly #keys = new KeyTable<Key, KeyRecord>();
   readonly #functions = new FunctionUses();
   readonly #outbox: Outbox;
   /** Number of the last message that the scheduler has handled. */

@@ -8,6 +8,7 @@ import { assert, assertTask } from "../../internal/assert.ts";
 import { hasSameBytes } from "../../internal/bytes.ts";
 import { Recommendations } from "../../internal/recommendations.ts";
 import { Story } from "../../internal/story.ts";
+import { KeyTable } from "../../internal/key_table.ts";
 import { TextMap, TextSet } from "../../internal/text_map.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import { type RunSpec, type Runtime, runtimeOf } from "../../messages/run_spec.ts";
@@ -157,7 +158,7 @@ export class SchedulerMachine {
   readonly encodeError: (error: Error) => ErrorPayload;
 
   /** All known tasks. */
-  readonly tasks: Map<Key, TaskState> = new TextMap();
+  readonly tasks: KeyTable<Key, TaskState> = new KeyTable();
   /** Scattered values that were lost lately. */
   readonly lostValues: LostValues = new LostValues();
   /** Which workers can't fetch from which others. */

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { IndexedLine } from "./task_line.ts";
+import { IndexedLine } from "../../internal/indexed_line.ts";
 import type { TaskState } from "./task_state.ts";
 
 /** Shared by sets without such tasks, which are most. */
@@ -14,7 +14,7 @@ const NOTHING: Set<TaskState> = new Set();
  * A set of tasks. Most tasks are in one such set at a time, and stand there in a line; only those that are in
  * several are looked up in a table.
  */
-abstract class TaskSet extends IndexedLine {
+abstract class TaskSet extends IndexedLine<TaskState> {
   /** Tasks that stand in the line of another set. */
   #others: Set<TaskState> = NOTHING;
 

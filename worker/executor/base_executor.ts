@@ -6,7 +6,7 @@
  */
 
 import { getLogger } from "../../config/logging.ts";
-import { TextMap } from "../../internal/text_map.ts";
+import { KeyTable } from "../../internal/key_table.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import type { ExecutionOutcome, ExecutionRequest, ExecutorOptions } from "./executor.ts";
 import { failureOf } from "./reports.ts";
@@ -24,7 +24,7 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   /** Tasks that run at the same time. */
   readonly nthreads: number;
   /** Requests that have no outcome yet. */
-  protected readonly entries: Map<Key, Entry> = new TextMap();
+  protected readonly entries: KeyTable<Key, Entry> = new KeyTable();
   readonly #onOutcomes: ExecutorOptions["onOutcomes"];
   readonly #bodies = new Map<FunctionHash, Uint8Array>();
   /** Functions that ended the place where they ran. */

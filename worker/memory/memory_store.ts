@@ -6,14 +6,14 @@
 
 import { assert } from "../../internal/assert.ts";
 import { noteDropped } from "../../internal/shared_memory.ts";
-import { TextMap } from "../../internal/text_map.ts";
+import { KeyTable } from "../../internal/key_table.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import type { Held, Store, StoredBytes } from "./store.ts";
 
 /** Keeps results in memory, and answers at once. */
 export class MemoryStore implements Store {
-  readonly #values = new TextMap<Key, Serialized>();
+  readonly #values = new KeyTable<Key, Serialized>();
   #memory = 0;
 
   /** See {@linkcode Store.nbytes}. */

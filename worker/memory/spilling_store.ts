@@ -9,6 +9,7 @@ import { assert } from "../../internal/assert.ts";
 import type { Clock } from "../../internal/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import type { Scope } from "../../internal/scope.ts";
+import { KeyTable } from "../../internal/key_table.ts";
 import { TextMap } from "../../internal/text_map.ts";
 import { bytesText } from "../../internal/units.ts";
 import { noteDropped } from "../../internal/shared_memory.ts";
@@ -52,7 +53,7 @@ export interface SpillingStoreParts {
 export class SpillingStore implements Store {
   readonly #parts: SpillingStoreParts;
   /** Results that are too small for the disk. */
-  readonly #small = new TextMap<Key, Serialized>();
+  readonly #small = new KeyTable<Key, Serialized>();
   /** The other results in memory, the least recently used first. */
   readonly #large = new TextMap<Key, Serialized>();
   /** Results on disk. Those that were read again are in memory as well. */

@@ -7,7 +7,7 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import { Heap } from "../../internal/heap.ts";
-import { TextMap } from "../../internal/text_map.ts";
+import { KeyTable } from "../../internal/key_table.ts";
 import type { Address, Key, Priority } from "../../messages/common.ts";
 import { Recommendations } from "../../internal/recommendations.ts";
 import { Story } from "../../internal/story.ts";
@@ -17,7 +17,15 @@ import { FeedAhead } from "./feed_ahead.ts";
 import { LargeInputs } from "./large_inputs.ts";
 import type { Instruction } from "./instruction.ts";
 import { isBefore, TaskHeap } from "./task_heap.ts";
-import { NO_GENERATION, type Payload, State, STATE_NAMES, type StateName, TaskState } from "./task_state.ts";
+import {
+  NO_GENERATION,
+  type Payload,
+  State,
+  STATE_NAMES,
+  type StateName,
+  TaskState,
+  TasksUnderWay,
+} from "./task_state.ts";
 
 /** Options of a worker's state machine. */
 export interface WorkerStateOptions {
@@ -62,7 +70,7 @@ export class WorkerMachine {
   /** Whether everything is checked after every stimulus. */
   readonly validate: boolean;
   /** All tasks. */
-  readonly tasks = new TextMap<Key, TaskState>();
+  readonly tasks = new KeyTable<Key, TaskState>();
   /** Number of tasks in each state. */
   readonly counts: number[] = STATE_NAMES.map(() => 0);
   /** Tasks to be run, first by priority first. Their priority does not change. */
@@ -70,7 +78,7 @@ export class WorkerMachine {
   /** Tasks to be run that need abstract resources. */
   readonly constrained = new Heap<TaskState>(isBefore);
   /** Tasks that take a slot: `EXECUTING`, and cancelled or resumed from it. */
-  readonly executing = new Set<TaskState>();
+  readonly executing = new TasksUnderWay();
   /** Tasks that run without a slot: `LONG_RUNNING`, and cancelled or resumed from it. */
   readonly longRunning = new Set<TaskState>();
   /** Tasks of both that were cancelled; see `cancelled_runs.ts`. */
@@ -84,7 +92,7 @@ export class WorkerMachine {
   /** Tasks in `MISSING`. */
   readonly missing = new Set<TaskState>();
   /** Tasks in `FLIGHT`, and cancelled or resumed from it. */
-  readonly inFlightTasks = new Set<TaskState>();
+  readonly inFlightTasks = new TasksUnderWay();
   /** Requests under way; a peer gets no second one. */
   readonly inFlightWorkers = new Map<Address, Transfer>();
   /** Busy peers, with the time at which they may be asked again. */

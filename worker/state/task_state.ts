@@ -7,6 +7,7 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import type { HeapItem } from "../../internal/heap.ts";
+import { IndexedLine } from "../../internal/indexed_line.ts";
 import { excluding, including, type Members, NONE } from "../../internal/members.ts";
 import { type Address, EMPTY, type Key, type Priority } from "../../messages/common.ts";
 import type { Permissions } from "../../messages/permissions.ts";
@@ -143,6 +144,8 @@ export class TaskState implements HeapItem {
   generation: number;
   /** Written by the heap of tasks to be run. */
   heapIndex: number = -1;
+  /** Written by {@linkcode TasksUnderWay}. */
+  place: number = -1;
   /** Tasks whose results this one needs, each once. */
   dependencies: readonly TaskState[] = NO_DEPENDENCIES;
   /** Tasks that need this one's result. */
@@ -267,5 +270,16 @@ export class TaskState implements HeapItem {
     if (this.state === State.CANCELLED) return `${name}(${stateName(this.previous)})`;
     if (this.state === State.RESUMED) return `${name}(${stateName(this.previous)}->${stateName(this.next)})`;
     return name;
+  }
+}
+
+/** Tasks that the executor has, or those that are being fetched. No task is among both. */
+export class TasksUnderWay extends IndexedLine<TaskState> {
+  protected override placeOf(ts: TaskState): number { // hot: per task
+    return ts.place;
+  }
+
+  protected override setPlace(ts: TaskState, place: number): void { // hot: per task
+    ts.place = place;
   }
 }

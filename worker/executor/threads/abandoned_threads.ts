@@ -6,7 +6,8 @@
  */
 
 import { getLogger } from "../../../config/logging.ts";
-import type { Entry, ExecutorThread } from "./thread.ts";
+import type { Entry } from "./entries.ts";
+import type { ExecutorThread } from "./thread.ts";
 
 const logger = getLogger("distributed.worker.executor");
 

@@ -25,35 +25,10 @@ import {
 } from "../inside/packing.ts";
 import { ALL, type Slots, StopOrder } from "../inside/slots.ts";
 import type { TaskRules } from "../inside/task_rules.ts";
+import { Entries, type Entry } from "./entries.ts";
 import { launchThread } from "./launch.ts";
 
-const NO_BODY = new Uint8Array(0);
-
 type OutcomeReport = Extract<ThreadReport, { readonly op: "outcomes" }>;
-
-/** A request inside the executor. */
-export class Entry {
-  /** As it was given. */
-  readonly request: ExecutionRequest;
-  /** Body of its function when it was given; empty if there was none. */
-  readonly body: Uint8Array;
-  /** Thread that has it. */
-  thread: ExecutorThread | undefined = undefined;
-  /** Slot in that thread's flags. */
-  slot = -1;
-  /** Runs that ended, and whose thread ended before it could report them. */
-  lostOutcomes = 0;
-  /** Why it is to end, if it is. */
-  stopReason: StopReason | undefined = undefined;
-  /** Whether it runs without others beside it, because a thread ended under all of them. */
-  isAlone = false;
-
-  /** Keeps a request and the body of its function. */
-  constructor(request: ExecutionRequest, body: Uint8Array | undefined) {
-    this.request = request;
-    this.body = body ?? NO_BODY;
-  }
-}
 
 /** How a thread ended. */
 export interface ThreadEnd {
@@ -114,8 +89,7 @@ export class ExecutorThread {
   readonly #slots: Slots;
   readonly #freeSlots: Int32Array;
   #freeCount = SLOTS;
-  /** Entries by slot, in the order they were added. */
-  readonly #entries = new Map<number, Entry>();
+  readonly #entries = new Entries();
   readonly #packer = new TaskPacker(shared);
   /** Entries that gave their place to others. */
   readonly #seceded = new Set<Entry>();
@@ -196,7 +170,7 @@ export class ExecutorThread {
     this.#slots.clearOrder(slot);
     entry.thread = this;
     entry.slot = slot;
-    this.#entries.set(slot, entry);
+    this.#entries.add(entry);
     this.#outbox.push(entry);
   }
 
@@ -223,7 +197,7 @@ export class ExecutorThread {
 
   /** Forgets an entry. Its slot is free when the thread says that it passed it. */
   #release(entry: Entry): void { // hot: per task
-    this.#entries.delete(entry.slot);
+    this.#entries.delete(entry);
     if (this.#seceded.size > 0) this.#seceded.delete(entry);
     entry.thread = undefined;
     if (entry.stopReason !== undefined && this.#stopped.delete(entry)) this.#flagStops();
@@ -262,7 +236,7 @@ export class ExecutorThread {
    * Takes back up to `count` entries that have not begun, those first that would run last. In their order.
    */
   withdrawLast(count: number): Entry[] {
-    const entries = [...this.#entries.values()];
+    const entries = [...this.#entries];
     const taken: Entry[] = [];
     for (let i = entries.length - 1; i >= 0 && taken.length < count; i--) {
       const entry = entries[i] as Entry;
@@ -300,13 +274,13 @@ export class ExecutorThread {
   takeEntries(): { readonly begun: Entry[]; readonly others: Entry[] } {
     const begun: Entry[] = [];
     const others: Entry[] = [];
-    for (const entry of this.#entries.values()) {
+    for (const entry of [...this.#entries]) {
+      this.#entries.delete(entry);
       entry.thread = undefined;
       const state = Atomics.load(this.#slots.states, entry.slot);
       const isLost = state === SlotState.finished && ++entry.lostOutcomes > 1;
       (state === SlotState.begun || isLost ? begun : others).push(entry);
     }
-    this.#entries.clear();
     this.#seceded.clear();
     return { begun, others };
   }
@@ -342,13 +316,13 @@ export class ExecutorThread {
    * was heard for `patience` calls, the thread does not work: `"deaf"`.
    */
   findUnanswered(patience: number): readonly Entry[] | "deaf" {
-    const [first] = this.#entries.values();
+    const { first } = this.#entries;
     const seen = this.#seen;
     const isSame = first !== undefined && first === seen.first && this.#reportCount === seen.reportCount;
     this.#seen = { first, reportCount: this.#reportCount, looks: isSame ? seen.looks + 1 : 0 };
     if (!isSame) return [];
     const finished: Entry[] = [];
-    for (const entry of this.#entries.values()) {
+    for (const entry of this.#entries) {
       if (this.#seceded.has(entry)) continue;
       const state = Atomics.load(this.#slots.states, entry.slot);
       if (state === SlotState.queued) break;
@@ -375,9 +349,9 @@ export class ExecutorThread {
       case "stray":
         return this.#listener.onStray(this, report.text);
       case "log":
-        return this.#listener.onLog(report.level, report.text, this.#entries.get(report.slot)?.request);
+        return this.#listener.onLog(report.level, report.text, this.#entries.inSlot(report.slot)?.request);
       case "secede":
-        return this.#onSecede(this.#entries.get(report.slot));
+        return this.#onSecede(this.#entries.inSlot(report.slot));
       case "link":
         return this.#onLink(report.message);
       case "unusable":
@@ -429,7 +403,7 @@ export class ExecutorThread {
   // hot: per task
   #addOutcome(outcomes: ExecutionOutcome[], row: PackedOutcome, { bytes }: OutcomeReport): void {
     const [slot, kind] = row;
-    const entry = this.#entries.get(slot);
+    const entry = this.#entries.inSlot(slot);
     if (kind !== OutcomeKind.skipped && entry !== undefined) {
       const { request } = entry;
       outcomes.push(

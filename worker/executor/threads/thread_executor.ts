@@ -22,7 +22,8 @@ import { timeoutError } from "../stop_errors.ts";
 import { AbandonedThreads } from "./abandoned_threads.ts";
 import { ENTRY } from "./launch.ts";
 import { StackHistory } from "./stack_history.ts";
-import { Entry, ExecutorThread, type ThreadEnd, type ThreadListener, type ThreadOptions } from "./thread.ts";
+import { Entry } from "./entries.ts";
+import { ExecutorThread, type ThreadEnd, type ThreadListener, type ThreadOptions } from "./thread.ts";
 
 const logger = getLogger("distributed.worker.executor");
 

@@ -1,0 +1,67 @@
+/**
+ * Requests inside the executor of threads.
+ *
+ * @module
+ */
+
+import { IndexedLine } from "../../../internal/indexed_line.ts";
+import type { ExecutionRequest, StopReason } from "../executor.ts";
+import { SLOTS } from "../inside/packing.ts";
+import type { ExecutorThread } from "./thread.ts";
+
+const NO_BODY = new Uint8Array(0);
+
+/** A request inside the executor. */
+export class Entry {
+  /** As it was given. */
+  readonly request: ExecutionRequest;
+  /** Body of its function when it was given; empty if there was none. */
+  readonly body: Uint8Array;
+  /** Thread that has it. */
+  thread: ExecutorThread | undefined = undefined;
+  /** Slot in that thread's flags. */
+  slot = -1;
+  /** Written by {@linkcode Entries}. */
+  place = -1;
+  /** Runs that ended, and whose thread ended before it could report them. */
+  lostOutcomes = 0;
+  /** Why it is to end, if it is. */
+  stopReason: StopReason | undefined = undefined;
+  /** Whether it runs without others beside it, because a thread ended under all of them. */
+  isAlone = false;
+
+  /** Keeps a request and the body of its function. */
+  constructor(request: ExecutionRequest, body: Uint8Array | undefined) {
+    this.request = request;
+    this.body = body ?? NO_BODY;
+  }
+}
+
+/** The entries of one thread, in the order in which they were added. */
+export class Entries extends IndexedLine<Entry> {
+  readonly #bySlot = new Array<Entry | undefined>(SLOTS).fill(undefined);
+
+  /** Returns the entry that has a slot, if any. */
+  inSlot(slot: number): Entry | undefined { // hot: per task
+    return this.#bySlot[slot];
+  }
+
+  override add(entry: Entry): void { // hot: per task
+    super.add(entry);
+    this.#bySlot[entry.slot] = entry;
+  }
+
+  override delete(entry: Entry): boolean { // hot: per task
+    if (!super.delete(entry)) return false;
+    this.#bySlot[entry.slot] = undefined;
+    return true;
+  }
+
+  protected override placeOf(entry: Entry): number { // hot: per task
+    return entry.place;
+  }
+
+  protected override setPlace(entry: Entry, place: number): void { // hot: per task
+    entry.place = place;
+  }
+}
