@@ -12,7 +12,6 @@ import type { Platform } from "../../comm/platform.ts";
 import type { GraphAnnotations, TaskRow } from "../../messages/client_scheduler.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
-import { expectKey } from "../../protocol/message.ts";
 import { Pickled, SerializationError } from "../../protocol/serialized.ts";
 import { serializeArguments } from "../../protocol/values.ts";
 import { extractFutures, type Refusal } from "./arguments.ts";
@@ -270,7 +269,6 @@ export class TaskSubmitter {
   }
 
   #send(fn: NamedFunctionBody, task: PreparedTask, isMapped: boolean): Future<unknown> { // hot: per task
-    expectKey(task.row[0]);
     return this.#host.future(this.#register(fn, task, isMapped));
   }
 
