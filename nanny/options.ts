@@ -12,7 +12,7 @@ import type { Kinds } from "../internal/options.ts";
 import type { NannyPlugin } from "../plugins/plugins.ts";
 import { ARGV, MODULES, type PreloadOptions, preloadsOf } from "../plugins/preload.ts";
 import type { KnownNeed } from "../processes/flags.ts";
-import { kindOf } from "../worker/executors.ts";
+import { executorKindOf } from "../worker/executors.ts";
 import { WORKER_OPTIONS, type WorkerOptions } from "../worker/options.ts";
 import type { SupervisorOptions } from "./state/supervisor.ts";
 
@@ -137,7 +137,7 @@ export function workerOptionsOf(options: NannyOptions): Omit<WorkerOptions, "con
  * keeps the permissions that its process had, and a preload may give some up.
  */
 export function mayStartThreads(options: Omit<WorkerOptions, "plugins">, config: Config): boolean {
-  return kindOf(options, config) === "threads" &&
+  return executorKindOf(options, config) === "threads" &&
     preloadsOf(options, config, "distributed.worker").length === 0;
 }
 

@@ -73,7 +73,7 @@ export async function chooseExecutor(wishes: ExecutorChoice, config: Config): Pr
   const permissions = permissionsOf(wishes, config);
   const tasksPerProcess = wishes.tasksPerProcess ?? config.wholeNumber(`${WORKER}.tasks-per-process`, 1);
   const sampling = samplingOf(config);
-  if (kindOf(wishes, config) === "processes") {
+  if (executorKindOf(wishes, config) === "processes") {
     if (sampling !== undefined) throw noProfiler("looks at threads alone, and tasks run in processes");
     const command = await denoCommand(); // now, and not when a scheduler is found
     const { ProcessExecutor } = await import("./executor/processes/process_executor.ts");
@@ -136,7 +136,7 @@ export function pluginRefusal(wishes: ExecutorChoice, config: Config): string | 
 
 /** Returns the flags of Deno that the process of a worker needs for its executor. */
 export async function executorFlags(wishes: ExecutorChoice, config: Config): Promise<string[]> {
-  return kindOf(wishes, config) === "processes" ? [`--allow-run=${await denoCommand()}`] : [];
+  return executorKindOf(wishes, config) === "processes" ? [`--allow-run=${await denoCommand()}`] : [];
 }
 
 async function denoCommand(): Promise<string> {
@@ -144,7 +144,7 @@ async function denoCommand(): Promise<string> {
 }
 
 /** Returns where tasks run. */
-export function kindOf({ executor }: ExecutorChoice, config: Config): "threads" | "processes" {
+export function executorKindOf({ executor }: ExecutorChoice, config: Config): "threads" | "processes" {
   return executor ?? config.oneOf(`${WORKER}.executor`, ["threads", "processes"]) ?? "threads";
 }
 

@@ -46,7 +46,10 @@ export class TaskGroup {
   readonly rules: GroupRules;
   /** Groups that the tasks depend on, at most {@linkcode GroupRules.rootishGroups} of them. */
   dependencies: readonly TaskGroup[] = NO_GROUPS;
-  /** Worker of the last task, if its siblings go to the same worker. */
+  /**
+   * Worker of the last task, if its siblings go to the same worker. Without queuing `placement.ts` writes it,
+   * else `siblings.ts`.
+   */
   lastWorker: WorkerState | null = null;
   /** Number of siblings that still go to that worker. */
   lastWorkerTasksLeft = 0;
