@@ -22,7 +22,6 @@ import {
 } from "../messages/client_scheduler.ts";
 import type { Address, ClientId, Key } from "../messages/common.ts";
 import { isBreak } from "../rpc/breaks.ts";
-import { expectKey } from "../protocol/message.ts";
 import { Pickled } from "../protocol/serialized.ts";
 import { runningWorkers, WorkerLookout } from "./running_workers.ts";
 import type { FieldsOf, Operation } from "../messages/operations.ts";
@@ -258,7 +257,6 @@ export class Session implements FutureOwner {
   /** Returns a Future of `state`. */
   future<T>(state: KeyState): Future<T> {
     this.use.calls++;
-    expectKey(state.key);
     return makeFuture<T>(this, state);
   }
 

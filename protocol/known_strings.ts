@@ -13,8 +13,6 @@ export const KNOWN_BYTES = 64;
 /** Bytes at the end of a string that count for its hash. Keys and addresses differ there. */
 const HASHED_BYTES = 12;
 
-const ASCII = /^[\0-\x7f]*$/;
-
 const FIRST_SLOTS = 4096;
 /** 16 MB, if all strings are of the maximum length. */
 const MOST_SLOTS = 2 ** 17;
@@ -31,38 +29,21 @@ export class KnownStrings {
   read(bytes: Uint8Array, at: number, count: number): string | undefined { // hot: per string
     let hash = count;
     for (let i = Math.max(count - HASHED_BYTES, 0); i < count; i++) {
-      hash = mixed(hash, bytes[at + i] as number);
+      hash = (Math.imul(hash, 31) + (bytes[at + i] as number)) | 0;
     }
-    const slot = this.#slotOf(hash);
-    const known = this.#slots[slot] as string;
+    const slots = this.#slots;
+    const slot = (hash ^ (hash >>> 15)) & (slots.length - 1);
+    const known = slots[slot] as string;
     if (known.length === count) {
       let i = 0;
       while (i < count && codeAt(known, i) === bytes[at + i]) i++;
       if (i === count) return known;
     }
     const text = this.#make(bytes, at, count);
-    if (text !== undefined) this.#put(slot, text);
-    return text;
-  }
-
-  /** Notes a string that will be read. One that is not ASCII is left out. */
-  expect(text: string): void { // hot: per task
-    const count = text.length;
-    if (count > KNOWN_BYTES || !ASCII.test(text)) return;
-    let hash = count;
-    for (let i = Math.max(count - HASHED_BYTES, 0); i < count; i++) hash = mixed(hash, codeAt(text, i));
-    this.#put(this.#slotOf(hash), text);
-  }
-
-  #slotOf(hash: number): number { // hot: per string
-    return (hash ^ (hash >>> 15)) & (this.#slots.length - 1);
-  }
-
-  #put(slot: number, text: string): void { // hot: per new string
-    const slots = this.#slots;
-    const wasTaken = slots[slot] !== "";
+    if (text === undefined) return undefined;
     slots[slot] = text;
-    if (wasTaken && ++this.#replaced > slots.length) this.#grow();
+    if (known !== "" && ++this.#replaced > slots.length) this.#grow();
+    return text;
   }
 
   #make(bytes: Uint8Array, at: number, count: number): string | undefined { // hot: per new string
@@ -77,10 +58,6 @@ export class KnownStrings {
     this.#replaced = 0;
     if (this.#slots.length < MOST_SLOTS) this.#slots = emptySlots(this.#slots.length * 4);
   }
-}
-
-function mixed(hash: number, code: number): number { // hot: per character
-  return (Math.imul(hash, 31) + code) | 0;
 }
 
 function emptySlots(count: number): string[] {

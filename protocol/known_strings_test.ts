@@ -22,10 +22,3 @@ Deno.test("KnownStrings tells strings of one hash apart, and leaves others than 
   assertEquals(read(strings, "größer"), undefined);
   assertEquals(read(strings, "groesser"), "groesser");
 });
-
-Deno.test("KnownStrings takes no bytes for an expected string that they only look like", () => {
-  const strings = new KnownStrings();
-  for (const text of ["key-1", "Ã¶", "x".repeat(KNOWN_BYTES + 1)]) strings.expect(text);
-  assertEquals(read(strings, "key-1"), "key-1");
-  assertEquals(read(strings, "ö"), undefined); // its two bytes are the codes of "Ã¶"
-});

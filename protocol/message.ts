@@ -131,11 +131,6 @@ export function decodeMessage(frames: readonly Uint8Array[], limits: DecodeLimit
 const strings = new KnownStrings();
 const decoder = new Decoder(strings);
 
-/** Has messages that name `key` give this very string, which need not be made and hashed again. */
-export function expectKey(key: string): void { // hot: per task
-  strings.expect(key);
-}
-
 /** Decodes large messages; `undefined` while it does. */
 let spare: Decoder | undefined = new Decoder(strings);
 
