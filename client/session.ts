@@ -433,10 +433,6 @@ export class Session implements FutureOwner {
       unwatch();
       throw error;
     }
-    // A task that this client cancels has ended before the scheduler knows of it.
-    const later = this.#performer.confirmation;
-    if (later === undefined || !watched.some(({ status }) => status === "cancelled")) return;
-    await orAborted(later, deadline.signal);
   }
 
   /** Returns the values of states when all have ended. A result that is lost meanwhile is awaited again. */

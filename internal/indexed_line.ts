@@ -12,7 +12,9 @@ const LONG = 64;
 /**
  * A line of tasks, of which any can leave. A task knows its place, so that no table has to be searched, or to
  * grow as that of a `Set`: with 262,144 tasks this takes 50 ms, and nobody is heard meanwhile. A `Set`
- * through which tasks pass makes new tables all the time, too. A task can be in one line of each kind.
+ * through which tasks pass makes new tables all the time, too.
+ *
+ * Lines are of one kind if they keep the place in the same field. A task can be in one line of each kind.
  */
 export abstract class IndexedLine<Task> implements Iterable<Task> {
   /** Undefined in place of tasks that left, but never as the last. */

@@ -17,7 +17,7 @@ const NO_PLACE = -1;
 const MANY_PLACES = 2 ** 14;
 const PLACES_PER_VALUE = 8;
 
-/** Objects by texts that peers choose, in the order in which they were added. */
+/** A map from keys to objects, in the order of their adding. Like `TextMap`, it is safe for any key. */
 export class KeyTable<K extends string, V extends object> implements ReadonlyMap<K, V> {
   readonly #places = new TextMap<K, number>();
   /** A free place has the number of the next free one. */

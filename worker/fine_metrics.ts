@@ -35,7 +35,7 @@ export class FineMetrics {
   readonly #tallies = new TextMap<string, Tally>();
   /** The same by key, or by what similar keys begin with: to find a prefix takes long. */
   readonly #byKey = new TextMap<string, Tally>();
-  /** What was found there last. To compare a new text takes a fraction of the time to hash it. */
+  /** The last entry of `#byKey` that was used. Comparing a new text is much faster than hashing it. */
   #last: { readonly head: string; readonly tally: Tally } | undefined = undefined;
   #gathered = { seconds: 0, nbytes: 0 };
 

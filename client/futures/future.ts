@@ -120,7 +120,7 @@ export function futuresOf<T>(what: string, futures: Iterable<Future<T>>): Future
 /** What is to be released if a Future is collected. */
 interface Held {
   readonly owner: FutureOwner;
-  /** Removed at a release: V8 keeps what was registered until its next full collection. */
+  /** Undefined once the Future is released: V8 keeps this record until its next full collection. */
   state: KeyState | undefined;
 }
 

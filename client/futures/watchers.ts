@@ -20,13 +20,14 @@ export class Watchers {
   }
 
   /**
-   * Calls `watcher` once, when all `states` have ended. Returns a function that removes it. One state is
-   * watched at a time: most tasks end in their order, many of them at once.
+   * Calls `watcher` once, when each of `states` has had its next end. Returns a function that removes it.
+   * One state is watched at a time: most tasks end in their order, many of them at once.
    */
   addForAll(states: readonly KeyState[], watcher: () => void): () => void {
+    const before = states.map(({ ends }) => ends);
     let next = 0;
     const goOn = (): void => {
-      while (states[next]?.ended === true) next++; // hot: per task
+      while (next < states.length && states[next]?.ends !== before[next]) next++; // hot: per task
       const state = states[next];
       if (state === undefined) watcher();
       else this.add(state, goOn);

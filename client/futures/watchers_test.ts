@@ -16,7 +16,7 @@ function watched(): {
   const remove = watchers.addForAll(wants, () => calls++);
   const end = (i: number) => {
     const want = wants[i] as Want;
-    want.record.status = "finished";
+    want.ends++;
     watchers.tell([want]);
   };
   return { watchers, calls: () => calls, end, remove };

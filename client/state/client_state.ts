@@ -583,6 +583,10 @@ export class ClientState {
   #tell(wants: readonly Want[]): void { // hot: per task
     if (wants.length === 0) return;
     this.#ended ??= [];
-    for (let i = 0; i < wants.length; i++) this.#ended.push(wants[i] as Want);
+    for (let i = 0; i < wants.length; i++) {
+      const want = wants[i] as Want;
+      want.ends++;
+      this.#ended.push(want);
+    }
   }
 }

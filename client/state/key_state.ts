@@ -28,6 +28,8 @@ export interface KeyState extends WantRef {
   readonly status: FutureStatus;
   /** Whether the task has ended, in success or failure. */
   readonly ended: boolean;
+  /** How often waits for it were over. A task ends again if it is retried, or its result was lost. */
+  readonly ends: number;
   /** Workers that were reported to hold the result. */
   readonly workers: readonly Address[];
   /** The result's MessagePack frame, if the report contained it. */
@@ -51,6 +53,7 @@ export class Want implements KeyState {
   record: KeyRecord;
   /** Number of live Futures. */
   futures = 1;
+  ends = 0;
 
   constructor(record: KeyRecord, want: number, since: number, functionHash: FunctionHash | undefined) {
     assert(since >= record.since, "A want is older than what is known of its key");

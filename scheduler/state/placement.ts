@@ -12,7 +12,7 @@ import type { Pool } from "./pool.ts";
 import { joinSiblings, leadSiblings } from "./siblings.ts";
 import type { TaskPrefix } from "./task_prefix.ts";
 import { State, type TaskState } from "./task_state.ts";
-import { warmWorkerOr } from "./warm_worker.ts";
+import { warmWorker } from "./warm_worker.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /** Maximum number of workers that are compared for a task; with more, they take turns. */
@@ -35,7 +35,7 @@ export function poolOf(ts: TaskState): Pool {
 
 /** Whether `ts` has few inputs and many siblings, so that it waits until a worker has room. */
 export function isRootish(ts: TaskState): boolean {
-  if (ts.restrictions !== null || ts.resources !== null || !ts.isQueueable) return false;
+  if (ts.restrictions !== null || ts.resources !== null || !ts.isQueueable || ts.isActor) return false;
   const { size, dependencies, rules } = ts.group;
   if (size <= poolOf(ts).nthreads * 2 || dependencies.length >= rules.rootishGroups) return false;
   let tasks = 0;
@@ -195,7 +195,10 @@ function decideWorkerOvertaking(m: SchedulerMachine, ts: TaskState): WorkerState
   return best;
 }
 
-/** Returns a worker for a root-ish task; `null` if all are full. */
+/**
+ * Returns a worker for a root-ish task; `null` if all are full. Of few workers without work it takes the one
+ * that holds least; many take turns.
+ */
 export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerState | null {
   if (m.workerSaturation === Infinity) return decideWorkerBySiblings(m, ts);
   const joined = joinSiblings(m, ts);
@@ -206,7 +209,7 @@ export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerS
   let load = Infinity;
   let compared = 0;
   for (const ws of notFull) {
-    if (compared === MANY_WORKERS || load === 0) break;
+    if (compared === MANY_WORKERS || (load === 0 && notFull.size > MANY_WORKERS)) break;
     const own = ws.processing.size / ws.nthreads;
     // Durations may have grown since this worker was last checked.
     if (own < load && isWorkerFull(m, ws, ts)) {
@@ -214,7 +217,8 @@ export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerS
       continue;
     }
     compared++;
-    if (own >= load) continue;
+    const holdsLess = own === 0 && best !== null && ws.nbytes < best.nbytes;
+    if (own >= load && !holdsLess) continue;
     best = ws;
     load = own;
   }
@@ -252,14 +256,14 @@ export function decideWorkerNonRootish(m: SchedulerMachine, ts: TaskState): Work
   if (pool.running.size === 0) return null;
   let valid = validWorkers(m, ts);
   if (valid === null && pool.running.size < pool.workers.length) valid = pool.running;
-  if (ts.dependencies.size > 0 || valid !== null) return decideWorker(m, ts, valid);
-  const areMany = pool.workers.length >= MANY_WORKERS;
-  const joined = areMany ? joinSiblings(m, ts) : null;
+  if (ts.dependencies.size > 0 || valid !== null || ts.isActor) return decideWorker(m, ts, valid);
+  const warm = warmWorker(m, pool);
+  if (warm !== null) return warm;
+  if (pool.workers.length < MANY_WORKERS) return leastOccupied(m, pool);
+  const joined = joinSiblings(m, ts);
   if (joined !== null) return joined;
-  const inTurn = areMany ? byTurns(pool) : leastOccupied(m, pool);
-  if (inTurn === null) return null;
-  const ws = warmWorkerOr(m, inTurn);
-  if (areMany) leadSiblings(m, ts, ws);
+  const ws = byTurns(pool);
+  if (ws !== null) leadSiblings(m, ts, ws);
   return ws;
 }
 
@@ -331,8 +335,7 @@ export function decideWorker(
   valid: Set<WorkerState> | null,
 ): WorkerState | null {
   const { running, placements } = poolOf(ts);
-  // An actor stays where it is made, so they are spread, wherever their inputs are.
-  if (ts.isActor && valid?.size !== 0) return fewestActors(valid ?? running);
+  if (ts.isActor && valid?.size !== 0) return m.actors.fewest(valid ?? running);
   let only: WorkerState | null = null;
   let several: Set<WorkerState> | null = null;
   for (const dts of ts.dependencies.list) {
@@ -352,19 +355,6 @@ export function decideWorker(
   if (!ts.looseRestrictions) return null;
   const others = possibleWorkers(m, ts);
   return others?.size === 0 ? null : decideWorker(m, ts, others);
-}
-
-/** Returns the worker with the fewest actors; of equal ones the one with least to do. */
-function fewestActors(candidates: Iterable<WorkerState>): WorkerState | null {
-  const [first] = Array.from(candidates, (ws) => [countActors(ws), ws.busy, ws] as const)
-    .sort((a, b) => a[0] - b[0] || a[1] - b[1]);
-  return first?.[2] ?? null;
-}
-
-function countActors({ processing, hasWhat }: WorkerState): number {
-  let count = 0;
-  for (const tasks of [processing, hasWhat]) for (const ts of tasks) if (ts.isActor) count++;
-  return count;
 }
 
 /** Returns the worker that can start first; of equal ones the one that holds least (`worker_objective`). */

@@ -48,8 +48,10 @@ export class Pool {
   placements = 0;
   /** Number of tasks that joined their siblings on a worker, so that it was nobody's turn. */
   joined = 0;
-  /** The worker that reported the last result, unless a task was placed since. */
-  lastToFinish: WorkerState | null = null;
+  /** The worker that reported the last result, unless a task was placed or has failed since. */
+  warm: WorkerState | null = null;
+  /** Number of results that it held before that one. */
+  warmHeld = 0;
 
   constructor(runtime: Runtime) {
     this.runtime = runtime;
@@ -76,7 +78,7 @@ export class Pool {
   remove(ws: WorkerState): void {
     assert(!this.running.has(ws), () => `Worker ${ws.address} leaves its pool, and takes tasks`);
     this.nthreads -= ws.nthreads;
-    if (this.lastToFinish === ws) this.lastToFinish = null;
+    if (this.warm === ws) this.warm = null;
     this.workers = this.workers.filter((other) => other !== ws);
     assert(this.running.size <= this.workers.length, "More workers take tasks than a pool has");
     assert(this.workers.length > 0 || this.nthreads === 0, "A pool without workers has threads");

@@ -15,6 +15,7 @@ import { decideWorker, decideWorkerNonRootish, decideWorkerRootish, isRootish, p
 import { addReplica, addToProcessing, exitProcessing } from "./replicas.ts";
 import { holders, sendTask, tellWanters } from "./reports.ts";
 import { runsBefore, secondsBetween, State, type TaskState, tickOf } from "./task_state.ts";
+import { noteWarm } from "./warm_worker.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /** Sends a ready task to a worker, or recommends the state in which it waits for one. */
@@ -106,7 +107,8 @@ export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void
   assert(ws.pool.running.has(ws), "A task is placed on a worker that takes none");
   assert(ts.waitingOn.size === 0, "A task is placed before its inputs are there");
   ws.pool.placements++;
-  ws.pool.lastToFinish = null;
+  ws.pool.warm = null;
+  if (ts.isActor) m.actors.add(ts, ws);
   if (ws.memoryLimit > 0) {
     let nbytes = 0;
     for (const dts of ts.dependencies.list) nbytes += Math.max(dts.nbytes, 0);
@@ -135,7 +137,7 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   }
   if (ts.group.span !== null) ts.group.span.addResult(finished);
   ws.progressAt = m.now;
-  ws.pool.lastToFinish = ws;
+  noteWarm(ws);
   m.turns.ended(ts);
   ts.setNbytes(Math.max(finished.nbytes, 0));
   exitProcessing(m, ts);

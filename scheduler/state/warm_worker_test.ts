@@ -1,15 +1,15 @@
-import { assert, assertEquals, assertNotEquals } from "@std/assert";
+import { assertEquals, assertNotEquals } from "@std/assert";
 import type { Address, Key } from "../../messages/common.ts";
 import { ALICE, keys, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
-import { updateGraph } from "../../testing/scheduler_simulation.ts";
+import { type GraphRowSpec, updateGraph } from "../../testing/scheduler_simulation.ts";
 
 /** Workers of one thread, and a client that submits one task after the other. */
 class Fixture extends SchedulerFixture {
   #made = 0;
 
-  constructor(workers: number) {
+  constructor(workers: number, nthreads = 1) {
     super();
-    for (let i = 0; i < workers; i++) this.addWorker(`tls://10.0.1.1:${1000 + i}` as Address);
+    for (let i = 0; i < workers; i++) this.addWorker(`tls://10.0.1.1:${1000 + i}` as Address, nthreads);
   }
 
   /** Submits a task, so many seconds after the last message. Returns its key and its worker. */
@@ -41,12 +41,33 @@ Deno.test("Workers take turns on a quiet cluster", () => {
   assertEquals(new Set(new Fixture(3).run(3, { pause: 0.2 })).size, 3);
 });
 
-Deno.test("Results that are kept are spread over the workers", () => {
+Deno.test("Results that are kept are spread over the workers, whatever those hold", () => {
   for (const workers of [3, 30]) {
-    const byWorker = Map.groupBy(new Fixture(workers).run(4 * workers, { keeps: true }), (worker) => worker);
-    assertEquals(byWorker.size, workers);
-    for (const { length } of byWorker.values()) assert(Math.abs(length - 4) <= 1, `${length} results`);
+    const cluster = new Fixture(workers);
+    const [, ...others] = cluster.state.workers.keys();
+    for (const [i, worker] of others.entries()) cluster.give(worker, `a${i}`, `b${i}`, `c${i}`);
+    assertEquals(new Set(cluster.run(workers, { keeps: true })).size, workers);
   }
+});
+
+Deno.test("Tasks that come together reach as many workers", () => {
+  const cluster = new Fixture(20, 4);
+  cluster.run(1);
+  cluster.now--;
+  const rows = Array.from({ length: 20 }, (_, i): GraphRowSpec => [`g${i}`, [], `g${i}`]);
+  const sent = cluster.client(ALICE, updateGraph(rows)).filter((line) => line.includes("compute-task"));
+  assertEquals(new Set(sent.map((line) => line.split(" ")[0])).size, 20);
+});
+
+Deno.test("A failure does not make a worker warm again", () => {
+  const cluster = new Fixture(2);
+  const [first, , third] = [cluster.submit(), cluster.submit(), cluster.submit()];
+  assertEquals(third.worker, first.worker);
+  cluster.finish(first.key);
+  cluster.client(ALICE, { op: "client-releases-keys", keys: keys(first.key) });
+  cluster.now += 60;
+  cluster.fail(third.key);
+  assertEquals(cluster.state.workers.get(third.worker as Address)?.pool.warm, null);
 });
 
 Deno.test("A warm worker gets one task, and the next one goes elsewhere", () => {

@@ -120,6 +120,7 @@ function taskErred(m: SchedulerMachine, ws: WorkerState, message: TaskErred): vo
   if (ts !== undefined && m.followers.get(ts) === ws) return takeBack(m, ts);
   if (ts === undefined || ts.state !== State.PROCESSING || ts.processingOn !== ws) return;
   ws.progressAt = m.now;
+  ws.pool.warm = null;
   if (ts.runId !== message.run_id) {
     transition(m, ts, State.RELEASED);
     return;

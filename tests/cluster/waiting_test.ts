@@ -91,3 +91,18 @@ Deno.test("Session.open gives up by the clock that it is given if nobody answers
   const opening = Session.open(listener.contactAddress, {}, { ...systemPlatform, clock, network });
   await assertRejects(() => opening, TimeoutError, "did not answer");
 });
+
+Deno.test("Client.gather tells of a failure although another of its results was lost meanwhile", async () => {
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  const { client } = cluster;
+  const fail = (): never => {
+    throw new RangeError("boom");
+  };
+  using failing = client.with({ workers: ["late"] }).submit(fail);
+  using lost = client.with({ workers: ["w0"] }).submit(() => new Uint8Array(100_000));
+  const gathered = assertRejects(() => client.gather([failing, lost], { timeout: 60_000 }), Error, "boom");
+  await lost.exception();
+  await cluster.workers[0]?.close();
+  await cluster.addWorker({ name: "late" });
+  await gathered;
+});

@@ -273,7 +273,7 @@ export class TaskState implements HeapItem {
   }
 }
 
-/** Tasks that the executor has, or those that are being fetched. No task is among both. */
+/** Tasks that the executor has, or those that are being fetched. Both use `place`: no task is among both. */
 export class TasksUnderWay extends IndexedLine<TaskState> {
   protected override placeOf(ts: TaskState): number { // hot: per task
     return ts.place;

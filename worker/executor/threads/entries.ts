@@ -43,7 +43,7 @@ export class Entries extends IndexedLine<Entry> {
 
   /** Returns the entry that has a slot, if any. */
   inSlot(slot: number): Entry | undefined { // hot: per task
-    return this.#bySlot[slot];
+    return Number.isInteger(slot) ? this.#bySlot[slot] : undefined; // a task may have damaged the report
   }
 
   override add(entry: Entry): void { // hot: per task
