@@ -20,7 +20,6 @@ import { MoveTotals } from "./moving_costs.ts";
 import { OpenRequests, type RequestError } from "./requests.ts";
 import { OutboxBuilder } from "./outbox.ts";
 import type { MemoryMeasure } from "../../messages/diagnostics.ts";
-import { ActorPlaces } from "./actor_places.ts";
 import { LatestFailures } from "./latest_failures.ts";
 import { Pool } from "./pool.ts";
 import { Reach } from "./reach.ts";
@@ -160,8 +159,6 @@ export class SchedulerMachine {
 
   /** All known tasks. */
   readonly tasks: KeyTable<Key, TaskState> = new KeyTable();
-  /** Where actors are. */
-  readonly actors: ActorPlaces = new ActorPlaces();
   /** Scattered values that were lost lately. */
   readonly lostValues: LostValues = new LostValues();
   /** Which workers can't fetch from which others. */

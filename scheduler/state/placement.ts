@@ -195,21 +195,18 @@ function decideWorkerOvertaking(m: SchedulerMachine, ts: TaskState): WorkerState
   return best;
 }
 
-/**
- * Returns a worker for a root-ish task; `null` if all are full. Of few workers without work it takes the one
- * that holds least; many take turns.
- */
+/** Returns a worker for a root-ish task; `null` if all are full. Workers without work take turns. */
 export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerState | null {
   if (m.workerSaturation === Infinity) return decideWorkerBySiblings(m, ts);
-  const joined = joinSiblings(m, ts);
-  if (joined !== null) return joined;
   const pool = poolOf(ts);
+  const near = joinSiblings(m, ts) ?? warmWorker(m, ts, pool);
+  if (near !== null) return near;
   const { notFull } = pool;
   let best: WorkerState | null = null;
   let load = Infinity;
   let compared = 0;
   for (const ws of notFull) {
-    if (compared === MANY_WORKERS || (load === 0 && notFull.size > MANY_WORKERS)) break;
+    if (compared === MANY_WORKERS || load === 0) break;
     const own = ws.processing.size / ws.nthreads;
     // Durations may have grown since this worker was last checked.
     if (own < load && isWorkerFull(m, ws, ts)) {
@@ -217,12 +214,11 @@ export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerS
       continue;
     }
     compared++;
-    const holdsLess = own === 0 && best !== null && ws.nbytes < best.nbytes;
-    if (own >= load && !holdsLess) continue;
+    if (own >= load) continue;
     best = ws;
     load = own;
   }
-  if (best !== null && notFull.size > MANY_WORKERS) {
+  if (best !== null && (load === 0 || notFull.size > MANY_WORKERS)) {
     notFull.delete(best); // the others come first next time
     notFull.add(best);
   }
@@ -257,7 +253,7 @@ export function decideWorkerNonRootish(m: SchedulerMachine, ts: TaskState): Work
   let valid = validWorkers(m, ts);
   if (valid === null && pool.running.size < pool.workers.length) valid = pool.running;
   if (ts.dependencies.size > 0 || valid !== null || ts.isActor) return decideWorker(m, ts, valid);
-  const warm = warmWorker(m, pool);
+  const warm = warmWorker(m, ts, pool);
   if (warm !== null) return warm;
   if (pool.workers.length < MANY_WORKERS) return leastOccupied(m, pool);
   const joined = joinSiblings(m, ts);
@@ -335,7 +331,8 @@ export function decideWorker(
   valid: Set<WorkerState> | null,
 ): WorkerState | null {
   const { running, placements } = poolOf(ts);
-  if (ts.isActor && valid?.size !== 0) return m.actors.fewest(valid ?? running);
+  // An actor stays where it is made, so they are spread, wherever their inputs are.
+  if (ts.isActor && valid?.size !== 0) return fewestActors(valid ?? running);
   let only: WorkerState | null = null;
   let several: Set<WorkerState> | null = null;
   for (const dts of ts.dependencies.list) {
@@ -355,6 +352,16 @@ export function decideWorker(
   if (!ts.looseRestrictions) return null;
   const others = possibleWorkers(m, ts);
   return others?.size === 0 ? null : decideWorker(m, ts, others);
+}
+
+/** Returns the worker with a thread that has the fewest actors; of equal ones the one with least to do. */
+function fewestActors(candidates: Iterable<WorkerState>): WorkerState | null {
+  const actorsOf = (ws: WorkerState) => ws.nthreads === 0 ? Number.MAX_SAFE_INTEGER : ws.actors.size;
+  let found: WorkerState | null = null;
+  for (const ws of candidates) {
+    if (found === null || (actorsOf(ws) - actorsOf(found) || ws.busy - found.busy) < 0) found = ws;
+  }
+  return found;
 }
 
 /** Returns the worker that can start first; of equal ones the one that holds least (`worker_objective`). */

@@ -5,6 +5,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
+import type { Key } from "../../messages/common.ts";
 import type { Runtime } from "../../messages/run_spec.ts";
 import type { TaskPrefix } from "./task_prefix.ts";
 import { TaskQueue } from "./task_queue.ts";
@@ -50,8 +51,8 @@ export class Pool {
   joined = 0;
   /** The worker that reported the last result, unless a task was placed or has failed since. */
   warm: WorkerState | null = null;
-  /** Number of results that it held before that one. */
-  warmHeld = 0;
+  /** Key of that result. */
+  warmKey = "" as Key;
 
   constructor(runtime: Runtime) {
     this.runtime = runtime;

@@ -28,12 +28,14 @@ export function addReplica(m: SchedulerMachine, ts: TaskState, ws: WorkerState):
   ws.nbytes += ts.size;
   const count = ws.hasWhat.size;
   ws.hasWhat.add(ts);
+  if (ts.isActor) ws.actors.add(ts);
   assert(ws.hasWhat.size > count, "A worker has a copy that the task does not know of");
 }
 
 /** A worker no longer has a copy. */
 export function removeReplica(ts: TaskState, ws: WorkerState): void {
   assert(ws.hasWhat.delete(ts), "A worker lost a copy that it did not have");
+  if (ws.actors.size > 0) ws.actors.delete(ts);
   ws.nbytes -= ts.size;
   assert(ts.removeHolder(ws), "A worker lost a copy that the task did not know of");
   if (ts.isData && ts.whoHas.size === 0) ts.lost = { key: ts.key, worker: ws.address };
@@ -57,6 +59,7 @@ export function freeReplicas(m: SchedulerMachine, ts: TaskState): void {
     else m.outbox.freeKey(ws, ts.key, m.stimulusId, ws.pool.runtime === "deno");
     ws.nbytes -= ts.size;
     assert(ws.hasWhat.delete(ts), "A task frees a copy that its holder does not know of");
+    if (ws.actors.size > 0) ws.actors.delete(ts);
   }
   ts.clearHolders();
   if (m.copied.size > 0) m.copied.delete(ts);
@@ -107,6 +110,7 @@ export function addToProcessing(m: SchedulerMachine, ts: TaskState, ws: WorkerSt
   assert(ts.processingOn === null, "A task is placed twice");
   assert(ts.pool === ws.pool, "A task is placed on a worker that can't run it");
   ws.processing.add(ts);
+  if (ts.isActor) ws.actors.add(ts);
   ts.processingOn = ws;
   if (ws.busy <= ws.nthreads) ws.progressAt = m.now;
   countTask(ts, ws);
@@ -137,6 +141,7 @@ export function exitProcessing(m: SchedulerMachine, ts: TaskState): WorkerState 
   assert(ws !== null, "A task leaves its worker, and has none");
   ts.processingOn = null;
   assert(ws.processing.delete(ts), "A task leaves a worker that does not know of it");
+  if (ws.actors.size > 0) ws.actors.delete(ts);
   if (ws.longRunning.size === 0 || !ws.longRunning.delete(ts)) discountTask(ts, ws);
   if (ws.recalled.size > 0) ws.recalled.delete(ts);
   if (ws.needsWhat.size > 0) { for (const dts of ts.dependencies.list) needLess(dts, ws); }

@@ -15,9 +15,13 @@ class Fixture extends SchedulerFixture {
   run(name: string, number: number, annotations: GraphAnnotations = {}): Address | undefined {
     const key = `${name}-${number}`;
     this.client(ALICE, updateGraph([[key, [], name]], annotations));
-    const worker = this.state.tasks.get(key as Key)?.processingOn?.address;
+    const worker = this.workerOf(key);
     this.finish(key, 100_000);
     return worker;
+  }
+
+  workerOf(key: string): Address | undefined {
+    return this.state.tasks.get(key as Key)?.processingOn?.address;
   }
 }
 
@@ -44,4 +48,34 @@ Deno.test("A new actor takes the place of one that has ended", () => {
   const workers = Array.from({ length: 4 }, (_, i) => cluster.run("Counter", i, { actor: true }));
   cluster.client(ALICE, { op: "client-releases-keys", keys: keys("Counter-2") });
   assertEquals(cluster.run("Counter", 4, { actor: true }), workers[2]);
+});
+
+Deno.test("A worker that fails all tasks does not get the retries of root-ish ones", () => {
+  const cluster = new Fixture();
+  const [, , broken] = cluster.state.workers.keys();
+  for (let i = 0; i < 40; i++) {
+    const key = `load-${i}`;
+    cluster.client(ALICE, updateGraph([[key, [], "load"]], { retries: 1 }));
+    while (cluster.workerOf(key) === broken) cluster.fail(key);
+    cluster.finish(key, 100_000);
+  }
+});
+
+Deno.test("An actor does not go to a worker that has lost its threads", () => {
+  const cluster = new Fixture();
+  const [lamed] = cluster.state.workers.keys();
+  cluster.worker(lamed as Address, { op: "worker-threads", nthreads: 0, stimulus_id: "lost" });
+  const workers = Array.from({ length: 6 }, (_, i) => cluster.run("Counter", i, { actor: true }));
+  assertEquals([workers.includes(lamed), counts(workers)], [false, [2, 2, 2]]);
+});
+
+Deno.test("Actors whose constructors failed don't count", () => {
+  const cluster = new Fixture();
+  const workers = [...cluster.state.workers.keys()];
+  for (let i = 0; i < 3; i++) {
+    const onFirst = { actor: true, workers: workers.slice(0, 1) };
+    cluster.client(ALICE, updateGraph([[`Broken-${i}`, [], "Broken"]], onFirst));
+    cluster.fail(`Broken-${i}`);
+  }
+  assertEquals(workers.map((_, i) => cluster.run("Counter", i, { actor: true })), workers);
 });

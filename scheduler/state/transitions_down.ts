@@ -245,7 +245,6 @@ function removeTask(m: SchedulerMachine, ts: TaskState): void {
   ts.clearWanters();
   assertTask(m.tasks.delete(ts.key), ts, "is forgotten twice");
   if (m.pauses.size > 0) m.pauses.remove(ts);
-  if (ts.isActor) m.actors.delete(ts);
   const { group } = ts;
   if (group.taskCount > 0) return;
   m.groups.drop(group);

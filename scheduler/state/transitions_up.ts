@@ -108,7 +108,6 @@ export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void
   assert(ts.waitingOn.size === 0, "A task is placed before its inputs are there");
   ws.pool.placements++;
   ws.pool.warm = null;
-  if (ts.isActor) m.actors.add(ts, ws);
   if (ws.memoryLimit > 0) {
     let nbytes = 0;
     for (const dts of ts.dependencies.list) nbytes += Math.max(dts.nbytes, 0);
@@ -137,7 +136,7 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   }
   if (ts.group.span !== null) ts.group.span.addResult(finished);
   ws.progressAt = m.now;
-  noteWarm(ws);
+  noteWarm(ws, ts);
   m.turns.ended(ts);
   ts.setNbytes(Math.max(finished.nbytes, 0));
   exitProcessing(m, ts);

@@ -9,26 +9,27 @@
 
 import type { SchedulerMachine } from "./machine.ts";
 import type { Pool } from "./pool.ts";
+import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /** Seconds after its last result for which a worker counts as warm. */
 const WARM_SECONDS = 0.1;
 
-/** Notes that a worker reports a result, which it does not hold yet. Python's workers always take turns. */
-export function noteWarm(ws: WorkerState): void { // hot: per task
+/** Notes that a worker reports a result. Python's workers always take turns. */
+export function noteWarm(ws: WorkerState, { key }: TaskState): void { // hot: per task
   const { pool } = ws;
   if (pool.runtime === "python") return;
   pool.warm = ws;
-  pool.warmHeld = ws.hasWhat.size;
+  pool.warmKey = key;
 }
 
-/** Returns the warm worker if it is to get the next task without inputs; else null. */
-export function warmWorker(m: SchedulerMachine, pool: Pool): WorkerState | null { // hot: per task
+/** Returns the warm worker if it is to get `ts`, which has no restrictions; else null. */
+// hot: per task
+export function warmWorker(m: SchedulerMachine, ts: TaskState, pool: Pool): WorkerState | null {
   const ws = pool.warm;
   if (ws === null || m.now - ws.progressAt > WARM_SECONDS) return null;
-  const isAlone = m.recommendations.depth === 0;
-  const isFree = pool.idle.has(ws) && ws.processing.size === 0 && ws.nthreads > 0;
+  const isAlone = ts.dependencies.size === 0 && m.recommendations.depth === 0 && pool.queued.size === 0;
+  if (!isAlone || ws.processing.size > 0 || !pool.idle.has(ws) || ws.nthreads === 0) return null;
   // Results that are kept must not pile up on one worker.
-  const wasFreed = ws.hasWhat.size <= pool.warmHeld;
-  return isAlone && isFree && wasFreed ? ws : null;
+  return m.tasks.get(pool.warmKey)?.whoHas.has(ws) === true ? null : ws;
 }

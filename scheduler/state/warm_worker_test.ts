@@ -96,3 +96,32 @@ Deno.test("A warm worker that is paused gets no task", () => {
   cluster.worker(warm as Address, { op: "worker-status-change", status: "paused", stimulus_id: "pause" });
   assertNotEquals(cluster.submit().worker, warm);
 });
+
+Deno.test("A worker is not warm if its last result is kept, though it has freed another one", () => {
+  const cluster = new Fixture(3);
+  const first = cluster.submit();
+  cluster.finish(first.key);
+  cluster.now--;
+  cluster.client(ALICE, updateGraph([["kept", [first.key], "kept"]]));
+  cluster.client(ALICE, { op: "client-releases-keys", keys: keys(first.key) });
+  cluster.finish("kept");
+  assertNotEquals(cluster.submit().worker, first.worker);
+});
+
+Deno.test("Root-ish tasks that follow each other closely stay on one worker, too", () => {
+  const cluster = new Fixture(2);
+  const held = Array.from({ length: 10 }, (_, i): GraphRowSpec => [`g-${i}`, [], "g"]);
+  cluster.client(ALICE, updateGraph(held));
+  for (const [key] of held) cluster.finish(key);
+  const workers = Array.from({ length: 6 }, (_, i) => {
+    const key = `g-${100 + i}`;
+    cluster.now--;
+    cluster.client(ALICE, updateGraph([[key, [], "g"]]));
+    const worker = cluster.state.tasks.get(key as Key)?.processingOn?.address;
+    cluster.finish(key);
+    cluster.now--;
+    cluster.client(ALICE, { op: "client-releases-keys", keys: keys(key) });
+    return worker;
+  });
+  assertEquals(new Set(workers).size, 1);
+});

@@ -125,6 +125,8 @@ export class WorkerState {
   longRunning: Set<TaskState> = NO_TASKS;
   /** Tasks whose results it holds. */
   readonly hasWhat: HeldTasks = new HeldTasks();
+  /** The actors among `processing` and `hasWhat`. */
+  readonly actors: Set<TaskState> = new Set();
   /** Number of keys that it was told to free. */
   frees = 0;
   /** Scattered values that it was told to free, the latest last. */
