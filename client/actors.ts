@@ -82,13 +82,14 @@ export type Actor<T> =
 export class ActorLostError extends DistributedError {
   /** Key of the task that made the actor. */
   readonly key: Key;
-  /** Address of the worker that had it. */
-  readonly worker: Address;
+  /** Address of the worker that had it; undefined if it was lost before the program heard of it. */
+  readonly worker: Address | undefined;
 
   /** Made by the client. */
-  constructor(key: Key, worker: Address, begun?: string, options?: ErrorOptions) {
+  constructor(key: Key, worker: Address | undefined, begun?: string, options?: ErrorOptions) {
     const call = begun === undefined ? "" : `. Whether it had begun "${begun}" is not known`;
-    super("ACTOR_LOST", `Actor "${key}" on ${worker} is lost, and its state with it${call}`, options);
+    const place = worker === undefined ? "" : ` on ${worker}`;
+    super("ACTOR_LOST", `Actor "${key}"${place} is lost, and its state with it${call}`, options);
     this.key = key;
     this.worker = worker;
   }
@@ -317,7 +318,7 @@ export class RemoteActor {
         await this.#untilGone(found === "lost" ? Infinity : RETRY_MS);
         continue;
       }
-      if (this.#worker === undefined || !isLoss(error)) throw error;
+      if (!isLoss(error)) throw error;
       if (this.#remakes === 0) throw new ActorLostError(this.key, this.#worker);
       this.#remakes--;
       this.#isLost = false;

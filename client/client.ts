@@ -393,6 +393,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    *
    * @throws {FunctionSourceError} If `make` can't be sent.
    * @throws {TaskError} If `make` throws.
+   * @throws {ActorLostError} If its worker is lost just after it was made, and no `retries` are left.
    */
   actor<P extends unknown[], T extends object>(make: ActorMaker<P, T>, ...args: P): Promise<Actor<T>> {
     return this.#submitter.actor(make, ...args);

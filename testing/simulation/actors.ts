@@ -36,7 +36,7 @@ export async function simulateActors(options: SimulateOptions): Promise<void> {
 }
 
 async function useActor(cluster: TestCluster, client: Client, remakes: number): Promise<void> {
-  using actor = await client.with({ retries: remakes }).actor(() => {
+  const actor = await client.with({ retries: remakes }).actor(() => {
     const life = Math.random();
     const seen: number[] = [];
     return {
@@ -45,7 +45,11 @@ async function useActor(cluster: TestCluster, client: Client, remakes: number): 
         return { life, seen: [...seen] };
       },
     };
+  }).catch((error) => {
+    if (remakes > 0 || !(error instanceof ActorLostError)) throw error;
   });
+  if (actor === undefined) return;
+  using _release = actor;
   const answered: Diary[] = [];
   let isLost = false;
   let number = 0;

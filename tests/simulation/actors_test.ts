@@ -1,6 +1,6 @@
 /** Actors in virtual time, while workers die, freeze and are cut off. */
 
-import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import { ActorLostError } from "../../mod.ts";
 import { PLANTED_ACTOR_BUGS } from "../../testing/simulation/planted_actor_bugs.ts";
 import { simulateActors } from "../../testing/simulation/actors.ts";
@@ -21,6 +21,26 @@ Deno.test("An actor that a program could not reach for a while answers again, an
   cluster.heal();
   assertEquals(await actor.add(1), 3);
 });
+
+for (const retries of [0, 1]) {
+  Deno.test(`An actor that is lost before its program hears of it, with ${retries} retries`, async () => {
+    await using cluster = await TestCluster.start({ nWorkers: 2 });
+    const making = cluster.client.with({ retries, workers: ["w1"], allowOtherWorkers: true })
+      .actor(async () => {
+        await new Promise((resolve) => setTimeout(resolve, 200));
+        return { one: () => 1 };
+      });
+    const outcome = making.then((actor) => actor.one()).catch((error) => error);
+    await cluster.advance(100);
+    cluster.partition("client", "scheduler");
+    await cluster.advance(500);
+    cluster.killWorker("w1");
+    await cluster.advance(500);
+    cluster.heal();
+    if (retries === 0) assertInstanceOf(await outcome, ActorLostError);
+    else assertEquals(await outcome, 1);
+  });
+}
 
 for (const { name, sign, plant } of PLANTED_ACTOR_BUGS) {
   Deno.test(`Simulation finds that ${name}`, async () => {
