@@ -15,13 +15,9 @@ class Fixture extends SchedulerFixture {
   run(name: string, number: number, annotations: GraphAnnotations = {}): Address | undefined {
     const key = `${name}-${number}`;
     this.client(ALICE, updateGraph([[key, [], name]], annotations));
-    const worker = this.workerOf(key);
+    const worker = this.state.runnerOf(key as Key);
     this.finish(key, 100_000);
     return worker;
-  }
-
-  workerOf(key: string): Address | undefined {
-    return this.state.tasks.get(key as Key)?.processingOn?.address;
   }
 }
 
@@ -56,7 +52,7 @@ Deno.test("A worker that fails all tasks does not get the retries of root-ish on
   for (let i = 0; i < 40; i++) {
     const key = `load-${i}`;
     cluster.client(ALICE, updateGraph([[key, [], "load"]], { retries: 1 }));
-    while (cluster.workerOf(key) === broken) cluster.fail(key);
+    while (cluster.state.runnerOf(key as Key) === broken) cluster.fail(key);
     cluster.finish(key, 100_000);
   }
 });

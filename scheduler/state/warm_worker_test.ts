@@ -17,7 +17,7 @@ class Fixture extends SchedulerFixture {
     const key = `f${this.#made++}`; // of one group they would be root-ish
     this.now += pause - 1; // a message takes a second
     this.client(ALICE, updateGraph([[key, [], key]]));
-    return { key, worker: this.state.tasks.get(key as Key)?.processingOn?.address };
+    return { key, worker: this.state.runnerOf(key as Key) };
   }
 
   /** Runs tasks one after the other. Returns their workers. */
@@ -117,7 +117,7 @@ Deno.test("Root-ish tasks that follow each other closely stay on one worker, too
     const key = `g-${100 + i}`;
     cluster.now--;
     cluster.client(ALICE, updateGraph([[key, [], "g"]]));
-    const worker = cluster.state.tasks.get(key as Key)?.processingOn?.address;
+    const worker = cluster.state.runnerOf(key as Key);
     cluster.finish(key);
     cluster.now--;
     cluster.client(ALICE, { op: "client-releases-keys", keys: keys(key) });
