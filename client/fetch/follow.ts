@@ -27,6 +27,8 @@ export interface FollowHost {
   readonly schedulerAddress: Address;
   /** @throws {SchedulerClosed} If the scheduler is gone. */
   checkOpen(): void;
+  /** Returns the state of a key that the client wants. */
+  get(key: Key): KeyState | undefined;
   /** Resolves when the tasks have ended. */
   waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
 }
@@ -58,11 +60,10 @@ export async function* follow(
       await comm.write({ op: "feed", setup: { progress: keys }, interval: intervalMs / 1000, reply: false });
       // The scheduler waits for tasks that it does not know, and these may have been given up.
       const given = new AbortController();
-      const ended = host.waitFor(states, { signal: given.signal }).catch(() =>
+      const gone = givenUp(host, states, intervalMs, given.signal).catch(() =>
         new Promise<undefined>(() => {})
       );
-      let message = await orAborted(Promise.race([comm.read(), ended]), signal);
-      given.abort();
+      let message = await orAborted(Promise.race([comm.read(), gone]), signal).finally(() => given.abort());
       for (; message !== undefined; message = await orAborted(comm.read(), signal)) {
         const report = parseReport(message);
         yield report;
@@ -83,6 +84,19 @@ export async function* follow(
     yield report;
     if (report.status !== "running") return undefined;
     await clock.sleep(intervalMs, signal);
+  }
+}
+
+/** Resolves when all tasks have ended, and the client no longer wants one of them. */
+async function givenUp(
+  host: FollowHost,
+  states: readonly KeyState[],
+  intervalMs: number,
+  signal: AbortSignal,
+): Promise<void> {
+  await host.waitFor(states, { signal });
+  while (states.every(({ key }) => host.get(key) !== undefined)) {
+    await host.platform.clock.sleep(intervalMs, signal);
   }
 }
 

@@ -23,6 +23,7 @@ Deno.test("progressOf counts the tasks and all that they need, by function, unti
   });
   const counts = reports.map(({ done }) => done);
   assertEquals(counts, counts.toSorted((a, b) => a - b));
+  assertEquals(await Array.fromAsync(progressOf([total])), [last], "also if they have ended before");
   assertEquals(await Array.fromAsync(progressOf([])), []);
 });
 
