@@ -10,6 +10,7 @@ import {
   checkArray,
   type FunctionHash,
   isRecord,
+  isSize,
   isText,
   type Key,
   MessageError,
@@ -49,11 +50,24 @@ export function checkBodies(message: RawMessage): readonly HashedBody[] {
   return bodies as readonly HashedBody[];
 }
 
-/** A task of this package's clients: function, arguments, and the places of other tasks' results. */
+/**
+ * Places in the arguments: their number, then the path to the first. The last step of each further one is
+ * larger by one.
+ */
+export type Places = readonly [count: number, ...path: readonly (string | number)[]];
+
+/** Results that come with a task: the MessagePack frame of a list of them, and their places. */
+export type CarriedInputs = readonly [values: Uint8Array, places: readonly Places[]];
+
+/**
+ * A task of this package's clients: function, arguments, and the places of other tasks' results. On its way
+ * to a worker it can carry some of these, in place of their references.
+ */
 export type NativeSpec = readonly [
   functionHash: FunctionHash,
   args: TaskArguments,
   references: readonly Reference[],
+  carried?: CarriedInputs,
 ];
 
 /** A task that only its own runtime can read: a Python pickle. It is forwarded unchanged. */
@@ -101,8 +115,8 @@ export function isTaskArguments(value: unknown): value is TaskArguments {
 export function parseRunSpec(value: unknown): RunSpec {
   if (value instanceof Pickled) return checkOpaque(value);
   if (
-    Array.isArray(value) && value.length === 3 && typeof value[0] === "string" &&
-    isTaskArguments(value[1]) && isReferenceList(value[2])
+    Array.isArray(value) && typeof value[0] === "string" && isTaskArguments(value[1]) &&
+    isReferenceList(value[2]) && (value.length === 3 || (value.length === 4 && isCarried(value[3])))
   ) return value as unknown as NativeSpec;
   throw new MessageError(
     `Cannot run a task: its run_spec is not one of this package (function, arguments, references), nor pickled`,
@@ -126,6 +140,19 @@ export function isReferenceList(value: unknown): value is readonly Reference[] {
     value.every((reference) =>
       Array.isArray(reference) && reference.length >= 2 && isText(reference[0]) &&
       keyFromWire(reference[0]) !== undefined &&
-      reference.every((step) => typeof step === "string" || typeof step === "number")
+      reference.every(isStep)
     );
+}
+
+function isCarried(value: unknown): value is CarriedInputs {
+  return Array.isArray(value) && value.length === 2 && value[0] instanceof Uint8Array &&
+    Array.isArray(value[1]) && value[1].every(isPlaces);
+}
+
+function isPlaces(value: unknown): value is Places {
+  return Array.isArray(value) && value.length >= 2 && isSize(value[0]) && value.every(isStep);
+}
+
+function isStep(value: unknown): boolean {
+  return typeof value === "string" || typeof value === "number";
 }

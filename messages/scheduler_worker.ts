@@ -78,7 +78,7 @@ export interface ComputeTask {
    * properties have ever new names. Read both forms by {@linkcode inputsOf}.
    */
   readonly inputs?: readonly Input[];
-  /** Not in Dask: a client waits for the result, so {@linkcode TaskFinished} includes it if it is small. */
+  /** Not in Dask: the scheduler has use for the result, so {@linkcode TaskFinished} includes a small one. */
   readonly inline_result?: boolean;
   /** Not in Dask: number of this run, if the task failed before. */
   readonly attempt?: number;

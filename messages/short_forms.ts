@@ -22,8 +22,7 @@ const computeTask: ShortForm<ComputeTask> = { // hot: per task
   size: 12,
   fits: ({ run_spec: spec, inputs, actor, span_id: span }) =>
     inputs !== undefined && isNative(spec) && spec[1] instanceof Uint8Array &&
-    spec[2].length <= REFERENCES_MAX && !actor &&
-    span === null,
+    spec[2].length <= REFERENCES_MAX && spec[3] === undefined && !actor && span === null,
   write(message, to) {
     const [hash, args, references] = message.run_spec as NativeSpec;
     to.value(message.key);

@@ -185,6 +185,7 @@ export function schedulerSettings(options: SchedulerOptions, config: Config): Sc
       transitionCounterMax: config.wholeNumber(`${SCHEDULER}.transition-counter-max`) ?? 0,
       bandwidth: config.bytes(`${SCHEDULER}.bandwidth`) ?? 100_000_000,
       defaultTaskDurations: durations(config),
+      manyInputs: config.wholeNumber(`${SCHEDULER}.many-inputs`, 1) ?? Infinity,
       unknownTaskDuration: Math.max(config.seconds(`${SCHEDULER}.unknown-task-duration`) ?? 0.5, 0),
       workerTtl: seconds(
         options.workerTtl !== undefined ? options.workerTtl : config.milliseconds(`${SCHEDULER}.worker-ttl`),

@@ -11,7 +11,7 @@ import { deserializeArguments, deserializeValue, serializeValue, typenameOf } fr
 import { ActorPlace } from "../worker/executor/inside/actor.ts";
 import { loadFunction, type TaskFunction } from "../worker/executor/inside/load_function.ts";
 import { cleanStack } from "../worker/executor/inside/positions.ts";
-import { placeAt } from "../worker/executor/inside/references.ts";
+import { placeAt, placeCarried } from "../worker/executor/inside/references.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -227,8 +227,9 @@ function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
 }
 
 /** The arguments of a task. Each has its own copy of what it is given, as on a worker. */
-function argumentsOf({ key, args, references, dependencies }: ExecutionRequest): unknown[] {
+function argumentsOf({ key, args, references, dependencies, carried }: ExecutionRequest): unknown[] {
   const values = deserializeArguments(isolated(args));
+  if (carried !== undefined) placeCarried(values, carried);
   const results = new Map(dependencies.map(([name, value]) => [name, deserializeValue(isolated(value))]));
   for (const [name, ...path] of references) {
     if (!results.has(name)) {

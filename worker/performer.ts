@@ -454,11 +454,13 @@ function requestOf(
   dependencies: Values,
   traceparent: string | undefined,
 ): ExecutionRequest {
-  const [functionHash, args, references] = spec;
+  const [functionHash, args, references, carried] = spec;
   const request = { key, runId: run_id, attempt, functionHash, args, references, dependencies };
-  if (timeout === Infinity && permissions === null && traceparent === undefined) return request;
+  const isUsual = timeout === Infinity && permissions === null && traceparent === undefined;
+  if (isUsual && carried === undefined) return request;
   return {
     ...request,
+    ...carried !== undefined && { carried },
     ...timeout < Infinity && { timeout: Math.round(timeout * 1e6) / 1e3 },
     ...permissions !== null && { permissions },
     ...traceparent !== undefined && { traceparent },

@@ -79,6 +79,7 @@ function newData(m: SchedulerMachine, key: Key): TaskState {
 
 function keep(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[], nbytes: number): void {
   if (nbytes >= 0) ts.setNbytes(nbytes);
+  ts.smallResult = null; // the workers may have another value now
   for (const ws of workers) addReplica(m, ts, ws);
   m.hasReplicaNews = true;
   assert(ts.whoHas.size > 0, "A value is kept, and nobody has it");

@@ -12,6 +12,7 @@ import { KeyTable } from "../../internal/key_table.ts";
 import { TextMap, TextSet } from "../../internal/text_map.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import { type RunSpec, type Runtime, runtimeOf } from "../../messages/run_spec.ts";
+import { CarryingRuns } from "./carrying_runs.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Answer, SchedulerEvent } from "./effects.ts";
 import { type Extension, Extensions } from "./extension.ts";
@@ -92,6 +93,10 @@ export interface SchedulerStateOptions {
    * Number of tasks of a chain that a worker is given before their input is there. Default: 0, as in Dask.
    */
   readonly followersMax?: number;
+  /**
+   * Number of inputs from which on a task carries the small ones (`many-inputs`). Default: never, as in Dask.
+   */
+  readonly manyInputs?: number;
   /** Encodes an error that the scheduler raises for a task. Default: its message. */
   readonly encodeError?: (error: Error) => ErrorPayload;
 }
@@ -154,6 +159,8 @@ export class SchedulerMachine {
   readonly awayPerHost: number;
   /** See {@linkcode SchedulerStateOptions.followersMax}. */
   readonly followersMax: number;
+  /** See {@linkcode SchedulerStateOptions.manyInputs}. */
+  readonly manyInputs: number;
   /** See {@linkcode SchedulerStateOptions.encodeError}. */
   readonly encodeError: (error: Error) => ErrorPayload;
 
@@ -230,6 +237,8 @@ export class SchedulerMachine {
   readonly followers: Map<TaskState, WorkerState> = new Map();
   /** Tasks that were placed by the current stimulus, and that something may follow. */
   placed: TaskState[] = [];
+  /** Runs that were sent with inputs a moment ago. */
+  readonly carryingRuns: CarryingRuns = new CarryingRuns();
   /** Failed tasks that run again later. */
   readonly pauses: Pauses = new Pauses();
   /** Tasks and graphs that no worker can run. */
@@ -287,6 +296,7 @@ export class SchedulerMachine {
     this.awayPerHost = options.awayPerHost ?? 4096;
     this.bandwidth = options.bandwidth ?? 100e6;
     this.followersMax = options.followersMax ?? 0;
+    this.manyInputs = options.manyInputs ?? Infinity;
     this.encodeError = options.encodeError ?? ((error) => error.message);
     this.failures = new LatestFailures(options.failuresKept ?? 100);
     this.story = new Story(STATE_NAMES, options.transitionLogLength ?? 16384);

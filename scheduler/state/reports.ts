@@ -8,6 +8,7 @@ import { type Address, EMPTY, type Key } from "../../messages/common.ts";
 import type { Blame, ClientReport } from "../../messages/scheduler_client.ts";
 import type { ComputeTask, Input } from "../../messages/scheduler_worker.ts";
 import { assert, assertTask } from "../../internal/assert.ts";
+import { carryInputs, isToBeCarried } from "./carried_inputs.ts";
 import type { ClientState } from "./client_state.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import type { TaskFailure } from "./task_details.ts";
@@ -28,7 +29,8 @@ export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): v
   assert(m.runId >= ts.runId, "A task had a later run than any task");
   m.extensions.taskPlaced(m, ts, ws);
   ts.runId = ++m.runId;
-  const inputs = ts.dependencies.size === 0 ? NO_INPUTS : inputsFor(m, ts, ws);
+  const carrying = carryInputs(m, ts);
+  const needed = carrying?.others ?? ts.dependencies.list;
   const command: ComputeTask = {
     op: "compute-task",
     key: ts.key,
@@ -37,21 +39,27 @@ export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): v
     stimulus_id: m.stimulusId,
     who_has: EMPTY,
     nbytes: EMPTY,
-    run_spec: runSpec,
+    run_spec: carrying?.spec ?? runSpec,
     resource_restrictions: ts.resources,
     actor: ts.isActor,
     annotations: ts.annotations,
     span_id: ts.group.span?.id ?? null,
-    inputs,
-    inline_result: ts.whoWants.size > 0,
+    inputs: needed.length === 0 ? NO_INPUTS : inputsFor(m, ts, needed, ws),
+    inline_result: ts.whoWants.size > 0 || isToBeCarried(m, ts),
   };
   if (ws.pool.runtime === "python") m.outbox.tellWorker(ws, forPython(command, m.now));
   else m.outbox.tellWorker(ws, ts.failures > 0 ? { ...command, attempt: ts.failures + 1 } : command);
 }
 
-function inputsFor(m: SchedulerMachine, ts: TaskState, ws: WorkerState): Input[] { // hot: per task
+// hot: per task
+function inputsFor(
+  m: SchedulerMachine,
+  ts: TaskState,
+  needed: readonly TaskState[],
+  ws: WorkerState,
+): Input[] {
   const isWhole = m.reach.isWhole(m.now);
-  return ts.dependencies.list.map((dts) => {
+  return needed.map((dts) => {
     if (dts.whoHas.size > 0) return [dts.key, dts.nbytes, isWhole ? holders(dts) : m.reach.holders(ws, dts)];
     assert(ts.processingOn === null, "A task is sent before its inputs are there, and not ahead");
     return [dts.key, dts.nbytes, ws.addresses]; // it is being made there
@@ -77,6 +85,24 @@ export function holders(ts: TaskState): readonly Address[] { // hot: per task
   const addresses: Address[] = [];
   for (const ws of ts.whoHas.list) addresses.push(ws.address);
   return addresses;
+}
+
+/** Tells a worker to fetch copies of results. */
+export function askFor(
+  m: SchedulerMachine,
+  receiver: WorkerState,
+  tasks: readonly TaskState[],
+  stimulusId: string,
+): void {
+  assert(tasks.length > 0, () => `Worker ${receiver.address} is asked for nothing`);
+  // Without a prototype, because a key can have any name.
+  const whoHas: Record<string, readonly Address[]> = Object.create(null);
+  const nbytes: Record<string, number> = Object.create(null);
+  for (const ts of tasks) {
+    whoHas[ts.key] = holders(ts);
+    nbytes[ts.key] = ts.nbytes;
+  }
+  m.outbox.tellWorker(receiver, { op: "acquire-replicas", who_has: whoHas, nbytes, stimulus_id: stimulusId });
 }
 
 /** Sends a report to all clients that want the task. */

@@ -13,6 +13,7 @@ import {
   type RunSpec,
   type TaskArguments,
 } from "../../messages/run_spec.ts";
+import type { FrameText } from "../../protocol/frame_text.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import { assert } from "../../internal/assert.ts";
 import { hasSameBytes } from "../../internal/bytes.ts";
@@ -148,6 +149,8 @@ export class TaskState extends DetailedTask {
   nbytes: number = -1;
   /** Pickle of the result's type, from the last run. */
   type: Uint8Array | null = null;
+  /** The result, while workers hold it, if tasks can carry it (`carried_inputs.ts`). */
+  smallResult: FrameText | null = null;
 
   #alone: Members<TaskState> | null = null;
 
@@ -342,6 +345,7 @@ export class TaskState extends DetailedTask {
   clearHolders(): void {
     if (this.whoHas.size > 0 && this.nbytes > 0) this.group.heldBytes -= this.nbytes;
     this.whoHas = NONE;
+    this.smallResult = null;
   }
 
   /** Forgets all clients that want it. */

@@ -39,6 +39,7 @@ function isPending(ts: TaskState): boolean {
 function checkHolders(check: Check, m: SchedulerMachine, ts: TaskState): void {
   check((ts.processingOn !== null) === (ts.state === State.PROCESSING), "processing means having a worker");
   check(ts.whoHas.size > 0 === (ts.state === State.MEMORY), "memory means having holders");
+  check(ts.smallResult === null || ts.state === State.MEMORY, "keeps a result that no worker has");
   check(
     (ts.pool?.queued.has(ts) ?? false) === (ts.state === State.QUEUED),
     "queued means being in the queue",

@@ -39,6 +39,8 @@ export interface Profile {
   readonly allowedFailures: number;
   /** See `SchedulerStateOptions`. */
   readonly workerSaturation: number;
+  /** See `SchedulerStateOptions`. */
+  readonly manyInputs: number;
   /** See `WorkerStateOptions`. */
   readonly transferMessageBytesLimit: number;
   /** See `WorkerStateOptions`. */
@@ -94,6 +96,7 @@ function profileByLot(random: Random): Profile {
     sharing: sometimes(0.4, 0.5),
     silence: 2,
     breadth: random.pick([1, 1, 4]),
+    manyInputs: random.pick([1, 2, 32, 32]),
   };
 }
 
@@ -122,6 +125,7 @@ export function configOf(profile: Profile): Config {
     "distributed.comm.timeouts.connect": "5s",
     "distributed.comm.timeouts.tcp": `${profile.silence}s`,
     "distributed.scheduler.allowed-failures": profile.allowedFailures,
+    "distributed.scheduler.many-inputs": profile.manyInputs,
     "distributed.scheduler.worker-saturation": profile.workerSaturation === Infinity
       ? "inf"
       : profile.workerSaturation,

@@ -15,6 +15,7 @@ import type {
   StopReason,
   Threads,
 } from "../../worker/executor/executor.ts";
+import { placeCarried } from "../../worker/executor/inside/references.ts";
 import type { Role } from "../../simulation/world/role.ts";
 import {
   type Catalogue,
@@ -23,6 +24,7 @@ import {
   mixValue,
   packValue,
   unpackResult,
+  unpackValue,
 } from "./workload.ts";
 import { check, type World } from "../../simulation/world/world.ts";
 
@@ -232,7 +234,7 @@ export class VirtualExecutor implements Executor {
     check(definition !== undefined, () => `${this.#name} runs "${key}", which nobody submitted`);
     const common = { key, runId, ...ran, thread: 1 };
     if (!this.#catalogue.failsNow(definition)) {
-      const result = packValue(mixValue(key, inputsOf(definition, request.dependencies)), definition.nbytes);
+      const result = packValue(mixValue(key, inputsOf(definition, request)), definition.nbytes);
       return { kind: "success", ...common, result, typename: "Array" };
     }
     const error = errorOf(key);
@@ -240,11 +242,16 @@ export class VirtualExecutor implements Executor {
   }
 }
 
+/** Each input is the argument of its position. */
 function inputsOf(
   { dependencies }: Definition,
-  given: readonly (readonly [Key, Serialized])[],
+  { dependencies: given, carried }: ExecutionRequest,
 ): number[] {
-  return dependencies.map((one) => unpackResult(given.find(([name]) => name === one.key)?.[1]));
+  const args = dependencies.map((): unknown => null);
+  if (carried !== undefined) placeCarried(args, carried);
+  return dependencies.map((one, i) =>
+    args[i] === null ? unpackResult(given.find(([name]) => name === one.key)?.[1]) : unpackValue(args[i])
+  );
 }
 
 function errorOf(key: Key): Serialized {

@@ -1,4 +1,4 @@
-import { assert } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import { Conditions } from "../../simulation/conditions.ts";
 import { TestCluster } from "../../testing.ts";
 
@@ -60,4 +60,17 @@ Deno.test("A small task takes a few hundred bytes on its links, and few transiti
   }
   const each = (await transitions() - before) / TASKS;
   assert(each <= MOST.transitions, `${each} transitions per task, not ${MOST.transitions}`);
+});
+
+Deno.test("Workers send each other nothing for a task that takes many small results", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 2, seed: 1 });
+  const { client } = cluster;
+  const futures = client.map((x: number) => x + 1, Array.from({ length: TASKS }, (_, i) => i));
+  await client.gather(futures);
+  assert(Object.values(await client.hasWhat()).every((held) => held.length > 0));
+  using traffic = new Traffic();
+  assertEquals(await client.submit((all: number[]) => all.length, futures).result(), TASKS);
+  assertEquals(traffic.bytes["worker to worker"], undefined);
+  const each = (traffic.bytes["scheduler to worker"] ?? Infinity) / TASKS;
+  assert(each < 8, `${each} bytes per input`);
 });

@@ -9,7 +9,7 @@
 import type { Address, FunctionHash, Key } from "../../messages/common.ts";
 import type { Profile, Profiled } from "../../messages/profile.ts";
 import type { Permissions } from "../../messages/permissions.ts";
-import type { Reference, TaskArguments } from "../../messages/run_spec.ts";
+import type { CarriedInputs, Reference, TaskArguments } from "../../messages/run_spec.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import type { ServeLinks } from "./links.ts";
 
@@ -31,6 +31,8 @@ export interface ExecutionRequest {
   readonly references: readonly Reference[];
   /** The result of every key that `references` names. */
   readonly dependencies: readonly (readonly [Key, Serialized])[];
+  /** Results that came with the task, and their places. Default: none. */
+  readonly carried?: CarriedInputs;
   /** What it may do, if that is less than other tasks may; only where {@linkcode Executor.isSandbox}. */
   readonly permissions?: Permissions | undefined;
   /** Identity of the span below which it runs, for its own spans. Default: it has none. */

@@ -102,9 +102,11 @@ export class TaskPacker<Large> {
         request.references.length === 0 ? NONE : packReferences(request),
         request.dependencies.length === 0 ? NONE : request.dependencies.map((input) => pack(input[1])),
       ];
-      const { attempt = 1, timeout = Infinity, traceparent } = request;
-      if (attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined) {
-        task.push(extrasOf(request, isAlone));
+      const { attempt = 1, timeout = Infinity, traceparent, carried } = request;
+      if (
+        attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined || carried !== undefined
+      ) {
+        task.push(extrasOf(request, isAlone, packer));
       }
       tasks.push(task);
     }
@@ -121,15 +123,17 @@ export class TaskPacker<Large> {
   }
 }
 
-function extrasOf(
-  { attempt = 1, timeout = Infinity, traceparent }: ExecutionRequest,
+function extrasOf<Large>(
+  { attempt = 1, timeout = Infinity, traceparent, carried }: ExecutionRequest,
   isAlone: boolean,
+  packer: Packer<Large>,
 ): PackedExtras {
   return {
     ...attempt > 1 && { attempt },
     ...timeout < Infinity && { timeout },
     ...isAlone && { alone: true },
     ...traceparent !== undefined && { traceparent },
+    ...carried !== undefined && { carried: [packer.frame(carried[0]), carried[0].byteLength, carried[1]] },
   };
 }
 

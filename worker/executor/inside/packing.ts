@@ -12,6 +12,7 @@
 import type { MessagePort } from "node:worker_threads";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import type { Profile } from "../../../messages/profile.ts";
+import type { CarriedInputs } from "../../../messages/run_spec.ts";
 import type { LineLevel } from "../executor.ts";
 import type { LinkMessage } from "../links.ts";
 import type { TaskRules } from "./task_rules.ts";
@@ -48,6 +49,8 @@ export interface PackedExtras {
   readonly alone?: true;
   /** Identity of the span below which it runs; default: it has none. */
   readonly traceparent?: string;
+  /** Inputs that it carries: the frame of their list, and their places; default: none. */
+  readonly carried?: readonly [place: number, length: number, places: CarriedInputs[1]];
 }
 
 /** The place of a result: its position among the task's dependencies, or its key if it is none of them. */

@@ -4,6 +4,29 @@
  * @module
  */
 
+import type { CarriedInputs } from "../../../messages/run_spec.ts";
+import { deserializeFrame } from "../../../protocol/values.ts";
+
+/**
+ * Puts the results that came with a task into `args`.
+ *
+ * @throws {RangeError} If they are not as many as their places, or the arguments have no such place.
+ */
+export function placeCarried(args: unknown[], [frame, places]: CarriedInputs): void {
+  const values = deserializeFrame(frame);
+  if (!Array.isArray(values) || values.length !== places.reduce((sum, [count]) => sum + count, 0)) {
+    throw new RangeError("Cannot put the results of tasks into the arguments: they don't fit their places");
+  }
+  let next = 0;
+  for (const [count, ...path] of places) {
+    const last = path.length - 1;
+    for (let i = 0; i < count; i++) { // hot: per input
+      if (i > 0) path[last] = path[last] as number + 1;
+      placeAt(args, path, values[next++]);
+    }
+  }
+}
+
 /**
  * Puts `value` where `path` leads to in `args`: index of the argument, then array index, property name, or
  * index of the entry in a `Map`.

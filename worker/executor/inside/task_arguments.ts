@@ -20,7 +20,7 @@ import {
   type PackedValue,
   unpackPayload,
 } from "./packing.ts";
-import { placeAt } from "./references.ts";
+import { placeAt, placeCarried } from "./references.ts";
 
 /**
  * Returns the function of a task.
@@ -36,11 +36,13 @@ export function functionOf(job: Job): TaskFunction {
 
 /** The arguments of a task, with the results of other tasks in their places. */
 export function decodeArguments(job: Job, validate: boolean): unknown[] { // hot: per task
-  const [, , , place, length, references, dependencies] = job.task;
+  const [, , , place, length, references, dependencies, extras] = job.task;
   const { bytes } = job.batch;
   const args = length < 0
     ? deserializeArguments(unpackValue(job.batch, place))
     : deserializeArguments(frameView(bytes, place, length));
+  const carried = extras?.carried;
+  if (carried !== undefined) placeCarried(args, [frameView(bytes, carried[0], carried[1]), carried[2]]);
   if (references.length === 0) return args;
   const results = dependencies.map((index, position) => decodeDependency(job, position, index, validate));
   for (let i = 0; i < references.length; i++) {
