@@ -1,95 +1,228 @@
 /**
- * A map for what comes and goes by the thousand, such as tasks.
+ * A map for what comes and goes by the thousand, such as tasks. V8's `Map` is slow at that in two ways.
  *
- * When a `Map` grows or shrinks, V8 copies it to a new table, and leaves the values in the old one. Until the
- * next full collection of garbage that table counts as alive. So each value is copied twice and moved to the
- * old heap, even if it was deleted long before. Here the `Map` has numbers, and the values are in an array
- * (`docs/decisions/0101-tasks-die-young.md`).
+ * - It enters each new text that it is asked for into V8's table of all texts, as a copy in the old heap.
+ *   That takes twenty times as long as a look-up (`docs/decisions/0103-a-hash-table-for-keys.md`).
+ * - It leaves its values in the tables that it has outgrown, where they count as alive until the next full
+ *   collection of garbage (`docs/decisions/0101-tasks-die-young.md`).
+ *
+ * The hash here is quick, and peers can choose keys that collide. These go to a `TextMap`, so that no look-up
+ * takes more than a few steps.
  *
  * @module
  */
 
+import { codeAt } from "./code_at.ts";
 import { TextMap } from "./text_map.ts";
 
-/** Ends the list of free places. */
-const NO_PLACE = -1;
-/** Number of places from which on the array is shortened, when few of them are used. */
-const MANY_PLACES = 2 ** 14;
+/** Number of characters at the end of a key that count for its hash. Tokens and numbers are there. */
+const HASHED = 7;
+/** Maximum number of slots that are tried for a hash. */
+const PROBES = 16;
+/** In place of a slot or a place. */
+const NONE = -1;
+/** In place of the place of a slot: several keys have its hash. */
+const SHARED = -2;
+/** The hash of an empty slot. No key has it. */
+const EMPTY = 0;
+
+const LEAST_PLACES = 8;
+/** A table of up to so many places keeps them: the next graph will be as large. */
+const KEPT_PLACES = 2 ** 15;
+/** A larger one shrinks when it has this many places for each value. */
 const PLACES_PER_VALUE = 8;
 
-/** A map from keys to objects, in the order of their adding. Like `TextMap`, it is safe for any key. */
-export class KeyTable<K extends string, V extends object> implements ReadonlyMap<K, V> {
-  readonly #places = new TextMap<K, number>();
-  /** A free place has the number of the next free one. */
-  #values: (V | number)[] = [];
-  #free = NO_PLACE;
+function hashOf(key: string): number { // hot: per look-up
+  const { length } = key;
+  let hash = length;
+  for (let i = length > HASHED ? length - HASHED : 0; i < length; i++) {
+    hash = Math.imul(hash ^ codeAt(key, i), 0x2c1b3c6d);
+  }
+  return hash ^ hash >>> 15 | 1 << 31;
+}
+
+/** A map from keys to values, in the order of their adding. Like `TextMap`, it is safe for any key. */
+export class KeyTable<K extends string, V extends object | number> implements ReadonlyMap<K, V> {
+  /** Key and value of each place. Places are used in order; one whose entry was removed stays a gap. */
+  #entries = new Array<K | V | undefined>(2 * LEAST_PLACES).fill(undefined);
+  /** The hash of each place. */
+  #hashes = new Int32Array(LEAST_PLACES);
+  /** For each place, how many entries were added before. Iterators go by that, as places change. */
+  #ranks = new Float64Array(LEAST_PLACES);
+  /** Hash and place of each slot. There are two slots for each place, and no two with the same hash. */
+  #slots = new Int32Array(4 * LEAST_PLACES);
+  /** The places of keys that have no slot of their own. */
+  readonly #collided = new TextMap<K, number>();
+  /** Number of places that were used. */
+  #used = 0;
+  #added = 0;
+  #size = 0;
+  /** How often entries got other places. */
+  #moves = 0;
 
   /** Number of values. */
   get size(): number {
-    return this.#places.size;
+    return this.#size;
   }
 
   /** Whether `key` has a value. */
   has(key: K): boolean { // hot: per task
-    return this.#places.has(key);
+    return this.#size > 0 && this.#find(key, hashOf(key)) !== NONE;
   }
 
   /** Returns the value of `key`, if it has one. */
   get(key: K): V | undefined { // hot: per task
-    const place = this.#places.get(key);
-    return place === undefined ? undefined : this.#values[place] as V;
+    const place = this.#size === 0 ? NONE : this.#find(key, hashOf(key));
+    return place === NONE ? undefined : this.#entries[2 * place + 1] as V;
   }
 
   /** Gives `key` a value, in place of the one that it had. */
   set(key: K, value: V): void { // hot: per task
-    let place = this.#places.get(key);
-    if (place === undefined) {
-      place = this.#free === NO_PLACE ? this.#values.length : this.#free;
-      if (this.#free !== NO_PLACE) this.#free = this.#values[place] as number;
-      this.#places.set(key, place);
+    const hash = hashOf(key);
+    let place = this.#find(key, hash);
+    if (place === NONE) {
+      if (this.#used === this.#hashes.length) this.#closeGaps();
+      place = this.#used++;
+      this.#entries[2 * place] = key;
+      this.#hashes[place] = hash;
+      this.#ranks[place] = this.#added++;
+      this.#size++;
+      this.#enter(place);
     }
-    this.#values[place] = value;
+    this.#entries[2 * place + 1] = value;
   }
 
   /** Removes the value of `key`. Returns whether it had one. */
   delete(key: K): boolean { // hot: per task
-    const place = this.#places.get(key);
-    if (place === undefined) return false;
-    this.#places.delete(key);
-    this.#values[place] = this.#free;
-    this.#free = place;
-    const { length } = this.#values;
-    if (length >= MANY_PLACES && this.size * PLACES_PER_VALUE < length) this.#closeGaps();
+    const place = this.#size === 0 ? NONE : this.#find(key, hashOf(key));
+    if (place === NONE) return false;
+    this.#entries[2 * place] = this.#entries[2 * place + 1] = undefined;
+    const places = this.#hashes.length;
+    if (--this.#size * PLACES_PER_VALUE < places && places > KEPT_PLACES) this.#closeGaps();
     return true;
-  }
-
-  #closeGaps(): void {
-    const values: V[] = [];
-    for (const [key, value] of this) this.#places.set(key, values.push(value) - 1);
-    this.#values = values;
-    this.#free = NO_PLACE;
   }
 
   /** Removes all. */
   clear(): void {
-    this.#places.clear();
-    this.#values = [];
-    this.#free = NO_PLACE;
+    this.#entries.fill(undefined);
+    this.#size = 0;
+    this.#closeGaps();
   }
 
-  /** The keys. As with a `Map`, entries may be added and removed meanwhile. */
+  /** Returns the slot that has a hash, or the empty one where it belongs; `NONE` if others are in the way. */
+  #slotOf(hash: number): number { // hot: per look-up
+    const slots = this.#slots;
+    const mask = slots.length - 1;
+    for (let i = 0; i < PROBES; i++) {
+      const slot = (hash + i) << 1 & mask;
+      const found = slots[slot];
+      if (found === hash || found === EMPTY) return slot;
+    }
+    return NONE;
+  }
+
+  /** Returns the place of a key, or `NONE`. */
+  #find(key: K, hash: number): number { // hot: per look-up
+    const slot = this.#slotOf(hash);
+    if (slot !== NONE) {
+      if (this.#slots[slot] === EMPTY) return NONE;
+      const place = this.#slots[slot + 1] as number;
+      if (place !== SHARED) {
+        const found = this.#entries[2 * place];
+        return found !== undefined && found === key ? place : NONE;
+      }
+    }
+    const place = this.#collided.get(key);
+    return place === undefined || this.#entries[2 * place] === undefined ? NONE : place;
+  }
+
+  /** Has a new entry found from now on. */
+  #enter(place: number): void { // hot: per task
+    const slots = this.#slots;
+    const hash = this.#hashes[place] as number;
+    const slot = this.#slotOf(hash);
+    if (slot === NONE) return this.#collide(place);
+    if (slots[slot] === hash) {
+      const other = slots[slot + 1] as number;
+      if (other === SHARED) return this.#collide(place);
+      if (this.#entries[2 * other] !== undefined) {
+        slots[slot + 1] = SHARED;
+        this.#collide(other);
+        return this.#collide(place);
+      }
+    }
+    slots[slot] = hash;
+    slots[slot + 1] = place;
+  }
+
+  #collide(place: number): void {
+    this.#collided.set(this.#entries[2 * place] as K, place);
+  }
+
+  /** Moves all entries to the front, with at least as many free places behind them. */
+  #closeGaps(): void {
+    const [entries, hashes, ranks, used] = [this.#entries, this.#hashes, this.#ranks, this.#used];
+    let places = Math.min(hashes.length, KEPT_PLACES);
+    while (places < 2 * this.#size) places *= 2;
+    if (places === hashes.length) this.#slots.fill(EMPTY);
+    else {
+      this.#entries = new Array<undefined>(2 * places).fill(undefined);
+      this.#hashes = new Int32Array(places);
+      this.#ranks = new Float64Array(places);
+      this.#slots = new Int32Array(4 * places);
+    }
+    this.#collided.clear();
+    this.#moves++;
+    this.#used = 0;
+    for (let from = 0; from < used; from++) {
+      const key = entries[2 * from];
+      if (key === undefined) continue;
+      const value = entries[2 * from + 1];
+      entries[2 * from] = entries[2 * from + 1] = undefined; // also in an old array, which would keep them
+      const place = this.#used++;
+      this.#entries[2 * place] = key;
+      this.#entries[2 * place + 1] = value;
+      this.#hashes[place] = hashes[from] as number;
+      this.#ranks[place] = ranks[from] as number;
+      this.#enter(place);
+    }
+  }
+
+  /** Yields what `pick` makes of each entry. As with a `Map`, entries may be added and removed meanwhile. */
+  *#walk<T>(pick: (key: K, value: V) => T): Generator<T, undefined> {
+    for (let place = 0; place < this.#used; place++) {
+      const key = this.#entries[2 * place];
+      if (key === undefined) continue;
+      const [rank, moves] = [this.#ranks[place] as number, this.#moves];
+      yield pick(key as K, this.#entries[2 * place + 1] as V);
+      if (moves !== this.#moves) place = this.#placeAfter(rank) - 1;
+    }
+  }
+
+  /** Returns the first place whose entry was added after the one of this rank. */
+  #placeAfter(rank: number): number {
+    let [low, high] = [0, this.#used];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#ranks[middle] as number > rank) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+
+  /** The keys. */
   keys(): MapIterator<K> {
-    return this.#places.keys();
+    return this.#walk((key) => key);
   }
 
   /** The values. */
   values(): MapIterator<V> {
-    return this.#places.values().map((place) => this.#values[place] as V);
+    return this.#walk((_, value) => value);
   }
 
   /** Keys with their values. */
   entries(): MapIterator<[K, V]> {
-    return this.#places.entries().map(([key, place]): [K, V] => [key, this.#values[place] as V]);
+    return this.#walk((key, value): [K, V] => [key, value]);
   }
 
   /** Same as {@linkcode KeyTable.entries}. */

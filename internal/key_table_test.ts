@@ -8,12 +8,25 @@ interface Value {
 }
 
 Deno.test("KeyTable does what a Map does", () => {
-  const keys = fc.constantFrom("a", "b", "c", "", "__proto__", "1000131072", "7");
-  const steps = fc.array(fc.tuple(fc.constantFrom("set", "set", "delete", "delete", "clear"), keys));
+  const keys = fc.oneof(
+    fc.constantFrom("a", "b", "c", "", "__proto__", "1000131072", "7"),
+    fc.constantFrom("a", "b", "c").map((name) => `${name} has the hash of others`),
+    fc.nat(40).map((number) => `key-${number}`),
+  );
+  const ops = fc.constantFrom("set", "set", "set", "set", "delete", "delete", "delete", "walk", "walk");
+  const steps = fc.array(fc.tuple(fc.oneof({ arbitrary: ops, weight: 50 }, fc.constant("clear")), keys), {
+    size: "large",
+    maxLength: 300,
+  });
   fc.assert(fc.property(steps, (all) => {
     const [table, model] = [new KeyTable<string, Value>(), new Map<string, Value>()];
+    let [ours, theirs] = [table.keys(), model.keys()];
     for (const [number, [op, key]] of all.entries()) {
-      if (op === "delete") assertEquals(table.delete(key), model.delete(key));
+      if (op === "walk") {
+        const next = theirs.next();
+        assertEquals(ours.next(), next);
+        if (next.done) [ours, theirs] = [table.keys(), model.keys()];
+      } else if (op === "delete") assertEquals(table.delete(key), model.delete(key));
       else for (const one of [table, model]) op === "set" ? one.set(key, { number }) : one.clear();
       assertEquals([table.get(key), table.has(key), table.size], [
         model.get(key),
@@ -43,6 +56,17 @@ Deno.test("KeyTable keeps values and their order when most of many go, also whil
   );
 });
 
+Deno.test("KeyTable finds each of many keys, whether they have one hash or crowd its slots by chance", () => {
+  for (const keyOf of [(i: number) => `${1e9 + i} with the same end`, (i: number) => `x-${i}`]) {
+    const table = new KeyTable<string, number>();
+    const numbers = Array.from({ length: 2 ** 17 }, (_, i) => i);
+    for (const i of numbers) table.set(keyOf(i), i);
+    assert(numbers.every((i) => i % 2 === 0 || table.delete(keyOf(i))));
+    assert(numbers.every((i) => table.get(keyOf(i)) === (i % 2 === 0 ? i : undefined)));
+    assertEquals(table.size, numbers.length / 2);
+  }
+});
+
 Deno.test("Values that pass through a KeyTable never reach the old heap, and those of a Map do", async () => {
   const script = new URL("../testing/fixtures/passing_values.ts", import.meta.url);
   const { code, stdout, stderr } = await runToEnd({
@@ -51,5 +75,5 @@ Deno.test("Values that pass through a KeyTable never reach the old heap, and tho
   assertEquals(code, 0, stderr);
   const { map, table } = JSON.parse(stdout);
   assert(table < 0.25, `${100 * table} % of the bytes reached it`);
-  assert(map > 0.5, "V8 has changed: a KeyTable may no longer be needed");
+  assert(map > 0.5, "V8 has changed: one reason for a KeyTable is gone");
 });

@@ -46,11 +46,11 @@ export class TextMap<K extends string, V> extends Map<K, V> {
   }
 
   override get(key: K): V | undefined {
-    return super.get(guarded(key));
+    return this.size === 0 ? undefined : super.get(guarded(key)); // a new text takes long to look for
   }
 
   override has(key: K): boolean {
-    return super.has(guarded(key));
+    return this.size > 0 && super.has(guarded(key));
   }
 
   override set(key: K, value: V): this {
@@ -58,7 +58,7 @@ export class TextMap<K extends string, V> extends Map<K, V> {
   }
 
   override delete(key: K): boolean {
-    return super.delete(guarded(key));
+    return this.size > 0 && super.delete(guarded(key));
   }
 
   override keys(): MapIterator<K> {

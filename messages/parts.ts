@@ -6,6 +6,7 @@
  * @module
  */
 
+import { KeyTable } from "../internal/key_table.ts";
 import { isRecord, type RawMessage } from "./common.ts";
 
 /** Number of tasks or keys in a part, if no other size is asked for. */
@@ -178,7 +179,7 @@ function* orderOf(rows: readonly RawRow[]): Generator<undefined, Uint32Array> {
    */
   const last = new Uint32Array(rows.length);
   /** Of the first `known` rows, by key. */
-  const indices = new Map<unknown, number>();
+  const indices = new KeyTable<string, number>();
   let known = 0;
   for (let i = 0; i < rows.length; i++) {
     const row = rows[i] as RawRow;
@@ -191,10 +192,11 @@ function* orderOf(rows: readonly RawRow[]): Generator<undefined, Uint32Array> {
       let index: number | undefined = i - references.length + j;
       if (index < 0 || rows[index]?.[0] !== reference[0]) {
         while (known < i) {
-          indices.set(rows[known]?.[0], known++);
-          if (known % ROWS_AT_ONCE === 0) yield undefined;
+          const key = rows[known]?.[0];
+          if (typeof key === "string") indices.set(key, known);
+          if (++known % ROWS_AT_ONCE === 0) yield undefined;
         }
-        index = indices.get(reference[0]);
+        index = typeof reference[0] === "string" ? indices.get(reference[0]) : undefined;
       }
       if (index !== undefined) needed = Math.max(needed, last[index] ?? 0);
     }

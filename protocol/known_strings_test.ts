@@ -18,7 +18,10 @@ Deno.test("KnownStrings returns what is in the bytes, however many strings there
 
 Deno.test("KnownStrings tells strings of one hash apart, and leaves others than ASCII to others", () => {
   const strings = new KnownStrings();
-  for (const text of ["Aa", "BB", "Aa", "x".repeat(KNOWN_BYTES)]) assertEquals(read(strings, text), text);
+  for (const text of ["Aa", "BB", "Aa", "x".repeat(40), "x".repeat(KNOWN_BYTES)]) {
+    assertEquals(read(strings, text), text);
+  }
+  assertEquals(read(strings, "ö".repeat(20)), undefined);
   assertEquals(read(strings, "größer"), undefined);
   assertEquals(read(strings, "groesser"), "groesser");
 });

@@ -8,7 +8,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { TextMap } from "../../internal/text_map.ts";
+import { KeyTable } from "../../internal/key_table.ts";
 import type { GraphAnnotations, TaskRow, UpdateGraph } from "../../messages/client_scheduler.ts";
 import { EMPTY, type FunctionHash, type Key } from "../../messages/common.ts";
 import type { RunSpec } from "../../messages/run_spec.ts";
@@ -92,9 +92,9 @@ function addAlone(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): G
 
 function addLinked(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
   const known: TaskState[] = [];
-  const rows = collectRows(m, message, known);
-  const ordered = [...rows.values()];
-  if (linkRows(m, rows)) {
+  const byKey = new KeyTable<Key, GraphRow>();
+  const ordered = collectRows(m, message, known, byKey);
+  if (linkRows(m, ordered, byKey)) {
     orderRows(ordered);
   } else {
     let order = 0;
@@ -105,26 +105,35 @@ function addLinked(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): 
   return { created: accepted.length > 0 ? createTasks(m, cs, accepted, message) : [], known };
 }
 
-/** Returns the rows of new tasks. */
-function collectRows(m: SchedulerMachine, message: UpdateGraph, known: TaskState[]): Map<Key, GraphRow> {
-  const rows = new TextMap<Key, GraphRow>();
+/** Returns the rows of new tasks, and adds them to `byKey`. Adds the other tasks to `known`. */
+function collectRows(
+  m: SchedulerMachine,
+  message: UpdateGraph,
+  known: TaskState[],
+  byKey: KeyTable<Key, GraphRow>,
+): GraphRow[] {
+  const rows: GraphRow[] = [];
   for (const { function: hash, tasks } of message.groups) {
     const refusal = m.extensions.refusal(hash);
     for (const row of tasks) {
       const ts = m.tasks.get(row[0]);
       if (ts !== undefined) known.push(ts);
-      else if (!rows.has(row[0])) rows.set(row[0], new GraphRow(hash, row, refusal));
+      else if (!byKey.has(row[0])) {
+        const made = new GraphRow(hash, row, refusal);
+        byKey.set(row[0], made);
+        rows.push(made);
+      }
     }
   }
   return rows;
 }
 
 /** Links rows to the rows that they refer to. Returns whether rows have to be ordered or refused. */
-function linkRows(m: SchedulerMachine, rows: Map<Key, GraphRow>): boolean {
+function linkRows(m: SchedulerMachine, rows: readonly GraphRow[], byKey: KeyTable<Key, GraphRow>): boolean {
   let linked = false;
-  for (const row of rows.values()) {
-    for (const [key] of row.row[2]) {
-      const dependency = rows.get(key);
+  for (const row of rows) {
+    for (const { 0: key } of row.row[2]) {
+      const dependency = byKey.get(key);
       if (dependency !== undefined) {
         row.addDependency(dependency);
         linked = true;
