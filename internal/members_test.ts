@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertStrictEquals } from "@std/assert";
-import { excluding, Few, including, type Members, NONE, withMember, withoutMember } from "./members.ts";
+import { Members, NONE, withMember, withoutMember } from "./members.ts";
 
 class One {
-  readonly alone: Members<One> = new Few([this]);
+  readonly alone: Members<One> = new Members([this]);
 }
 
 Deno.test("Members are those that were added and not removed, in the order in which they came", () => {
@@ -55,13 +55,13 @@ Deno.test("Members are those of a Set, also while they grow to many and shrink a
 Deno.test("Members can be any values, and a set stays as it is without one that it does not have", () => {
   let set: Members<number> = NONE;
   for (let size = 0; size < 12; size++) {
-    assertStrictEquals(excluding(set, -1), set);
+    assertStrictEquals(set.excluding(-1), set);
     assertEquals(set.list, Array.from({ length: size }, (_, i) => i));
-    set = including(including(set, size), size);
+    set = set.including(size).including(size);
   }
   for (let first = 0; first < 12; first++) {
-    assertEquals(excluding(set, -1).list, Array.from({ length: 12 - first }, (_, i) => first + i));
-    set = excluding(set, first);
+    assertEquals(set.excluding(-1).list, Array.from({ length: 12 - first }, (_, i) => first + i));
+    set = set.excluding(first);
   }
   assertStrictEquals(set, NONE);
 });

@@ -10,14 +10,17 @@ import { codeAt } from "../internal/code_at.ts";
 /** A frame as a text. Its length is that of the frame. */
 export type FrameText = string;
 
+/** Maximum bytes of such a frame. */
+export const FRAME_TEXT_BYTES = 256;
+
 /** The first byte of an array whose length follows in four bytes. */
 const ARRAY_32 = 0xdd;
 const ARRAY_HEAD_BYTES = 5;
 
 /** For each length an array of codes: `fromCharCode` is slow to take them from a typed array. */
-const codesByLength: number[][] = [];
+const codesByLength = new Array<number[] | undefined>(FRAME_TEXT_BYTES + 1).fill(undefined);
 
-/** Returns a frame of some hundred bytes at most as a text. */
+/** Returns a frame of at most {@linkcode FRAME_TEXT_BYTES} as a text. */
 export function frameText(frame: Uint8Array): FrameText { // hot: per task
   const { length } = frame;
   const codes = codesByLength[length] ??= new Array<number>(length).fill(0);

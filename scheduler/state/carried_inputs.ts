@@ -9,20 +9,18 @@
 
 import { assert } from "../../internal/assert.ts";
 import { isNative, type NativeSpec, type Reference } from "../../messages/run_spec.ts";
-import { type FrameText, frameText, listOfFrames } from "../../protocol/frame_text.ts";
+import { FRAME_TEXT_BYTES, type FrameText, frameText, listOfFrames } from "../../protocol/frame_text.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import type { TaskState } from "./task_state.ts";
 
-/** Maximum bytes of a result that is kept: less than its task takes anyway. */
-const RESULT_BYTES = 256;
 /** Maximum bytes that one task carries. They are put together in one go. */
 const CARRIED_BYTES = 16 * 2 ** 20;
 
-/** Keeps a result that came with the report of its task, if it is small. */
+/** Keeps a result that came with the report of its task, if it takes less memory than the task does. */
 // hot: per task
 export function keepResult(m: SchedulerMachine, ts: TaskState, frame: Uint8Array | undefined): void {
   assert(ts.smallResult === null, "A task has a result of an earlier run");
-  if (frame === undefined || frame.length > RESULT_BYTES || m.manyInputs === Infinity) return;
+  if (frame === undefined || frame.length > FRAME_TEXT_BYTES || m.manyInputs === Infinity) return;
   ts.smallResult = frameText(frame);
 }
 

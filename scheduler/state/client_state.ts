@@ -6,7 +6,7 @@
 
 import type { ClientReport } from "../../messages/scheduler_client.ts";
 import type { ClientId, FunctionHash } from "../../messages/common.ts";
-import { Few, type Members } from "../../internal/members.ts";
+import { Members } from "../../internal/members.ts";
 import { WantedTasks } from "./task_set.ts";
 
 /** With what a client takes up its registration on another link. */
@@ -26,7 +26,7 @@ export class ClientState {
   /** Name under which it registered. */
   readonly id: ClientId;
   /** The set of this one alone, shared by all tasks that no other client wants. */
-  readonly alone: Members<ClientState> = new Few([this]);
+  readonly alone: Members<ClientState> = new Members([this]);
   /** Tasks whose results it wants. */
   readonly wantsWhat: WantedTasks = new WantedTasks();
   /** Time of its last message, in seconds since the epoch. */

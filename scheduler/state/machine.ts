@@ -247,8 +247,11 @@ export class SchedulerMachine {
   stealAt: number = Infinity;
   /** Time of the last look for tasks to move. */
   stoleAt: number = -Infinity;
-  /** Seconds from then until the next one, at least. */
-  stealingPause = 0;
+  /**
+   * Seconds from then until the next one, at least. It begins as a fraction: if a field of whole numbers gets
+   * one later, V8 compiles all code of the machine again.
+   */
+  stealingPause = 0.1;
   /** Time of the last look for silent workers; -1 if there was none. */
   lastSilenceLook = -1;
   /** Time since which no task waits or runs; null while one does. */

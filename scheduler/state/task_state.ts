@@ -19,7 +19,7 @@ import { assert } from "../../internal/assert.ts";
 import { hasSameBytes } from "../../internal/bytes.ts";
 import { NO_STATE } from "../../internal/recommendations.ts";
 import type { ClientState } from "./client_state.ts";
-import { Few, type Members, NONE, withMember, withoutMember } from "../../internal/members.ts";
+import { Members, NONE, withMember, withoutMember } from "../../internal/members.ts";
 import type { Pool } from "./pool.ts";
 import { DetailedTask, type TaskDetails } from "./task_details.ts";
 import type { TaskGroup } from "./task_group.ts";
@@ -194,7 +194,7 @@ export class TaskState extends DetailedTask {
 
   /** The set of this one alone, shared by all tasks that have a link to no other. */
   get alone(): Members<TaskState> {
-    return this.#alone ??= new Few([this]);
+    return this.#alone ??= new Members([this]);
   }
 
   /**

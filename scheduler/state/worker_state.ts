@@ -17,7 +17,7 @@ import { Counts } from "./counts.ts";
 import { UnmanagedMemory } from "./memory.ts";
 import type { Pool } from "./pool.ts";
 import type { TaskPrefix } from "./task_prefix.ts";
-import { Few, type Members } from "../../internal/members.ts";
+import { Members } from "../../internal/members.ts";
 import { TaskLine } from "./task_line.ts";
 import type { TaskState } from "./task_state.ts";
 import { HeldTasks } from "./task_set.ts";
@@ -118,7 +118,7 @@ export class WorkerState {
   /** Status; only a running worker gets tasks. */
   status: WorkerStatus;
   /** The set of this one alone, shared by all results that no other worker has. */
-  readonly alone: Members<WorkerState> = new Few([this]);
+  readonly alone: Members<WorkerState> = new Members([this]);
   /** Tasks that were assigned to it. */
   readonly processing: TaskLine = new TaskLine();
   /** Tasks in `processing` that left the thread pool. */

@@ -8,7 +8,7 @@
 import { assert, assertTask } from "../../internal/assert.ts";
 import type { HeapItem } from "../../internal/heap.ts";
 import { IndexedLine } from "../../internal/indexed_line.ts";
-import { excluding, including, type Members, NONE } from "../../internal/members.ts";
+import { type Members, NONE } from "../../internal/members.ts";
 import { type Address, EMPTY, type Key, type Priority } from "../../messages/common.ts";
 import type { Permissions } from "../../messages/permissions.ts";
 import type { RunSpec } from "../../messages/run_spec.ts";
@@ -213,45 +213,45 @@ export class TaskState implements HeapItem {
     if (dependency.dependents.has(this)) return;
     if (this.dependencies.length === 0) this.dependencies = [dependency];
     else (this.dependencies as TaskState[]).push(dependency);
-    dependency.dependents = including(dependency.dependents, this);
+    dependency.dependents = dependency.dependents.including(this);
   }
 
   /** Notes that this task waits for `dependency`, on both sides. */
   addWaitingFor(dependency: TaskState): void {
     assert(dependency.state !== State.MEMORY, "A task waits for a result that is here");
-    this.waitingForData = including(this.waitingForData, dependency);
-    dependency.waiters = including(dependency.waiters, this);
+    this.waitingForData = this.waitingForData.including(dependency);
+    dependency.waiters = dependency.waiters.including(this);
   }
 
   /** Notes that the result of `dependency` is here. */
   removeWaitingFor(dependency: TaskState): void {
     const before = this.waitingForData.size;
-    this.waitingForData = excluding(this.waitingForData, dependency);
+    this.waitingForData = this.waitingForData.excluding(dependency);
     if (this.waitingForData.size < before) return;
     assertTask(dependency.dependents.has(this), this, "is told of a result that it does not depend on");
   }
 
   /** Clears the dependencies that this task waited for, on both sides. */
   clearWaitingFor(): void {
-    for (const dependency of this.dependencies) dependency.waiters = excluding(dependency.waiters, this);
+    for (const dependency of this.dependencies) dependency.waiters = dependency.waiters.excluding(this);
     this.waitingForData = NONE;
   }
 
   /** Notes that `dependent` is forgotten. */
   removeDependent(dependent: TaskState): void {
     const before = this.dependents.size;
-    this.dependents = excluding(this.dependents, dependent);
+    this.dependents = this.dependents.excluding(dependent);
     assertTask(this.dependents.size < before, dependent, "gives up a result that it does not depend on");
   }
 
   /** Notes that `peer` holds the result. */
   addHolder(peer: Address): void {
-    this.whoHas = including(this.whoHas, peer);
+    this.whoHas = this.whoHas.including(peer);
   }
 
   /** Notes that `peer` does not hold the result. */
   removeHolder(peer: Address): void {
-    this.whoHas = excluding(this.whoHas, peer);
+    this.whoHas = this.whoHas.excluding(peer);
   }
 
   /** Notes that the result has no known holder. */
