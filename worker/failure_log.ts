@@ -56,10 +56,19 @@ export function logFailure(
   logger.warning(lines.join("\n"), { key, attempt });
 }
 
+/** Names of functions by their bodies. The profile asks for one after each task of a millisecond. */
+const names = new WeakMap<Uint8Array, string>();
+
 /** Returns the name of a function. */
 export function describeFunction(body: Uint8Array | undefined): string {
-  const fields = body === undefined ? undefined : readable(body);
-  return isRecord(fields) && typeof fields["name"] === "string" ? fields["name"] : "unknown";
+  if (body === undefined) return "unknown";
+  let name = names.get(body);
+  if (name === undefined) {
+    const fields = readable(body);
+    name = isRecord(fields) && typeof fields["name"] === "string" ? fields["name"] : "unknown";
+    names.set(body, name);
+  }
+  return name;
 }
 
 /** Returns undefined for what can't be decoded. */

@@ -1,6 +1,6 @@
 /**
  * The line between the main thread and an executor thread: a port for everything, and beside it, in each
- * direction, shared memory for one small batch. That wakes the other end in half the time.
+ * direction, shared memory for small batches. That wakes the other end in half the time.
  *
  * @module
  */
@@ -8,8 +8,10 @@
 import type { MessagePort } from "node:worker_threads";
 import { listenTo, type PackedBytes } from "./packing.ts";
 
-/** Bytes of text and frames that the shared memory takes. */
+/** Bytes of batches that the shared memory takes. */
 const ROOM = 32 * 1024;
+/** Each batch begins with two numbers: the bytes of its frames, and of the text behind them. */
+const SIZES = 8;
 
 /** Numbers before them. */
 const Cell = {
@@ -23,10 +25,10 @@ const Cell = {
   posted: 3,
   /** Messages that were sent either way; `takeWithin` waits for a change. */
   sent: 4,
-  /** Bytes of the frames. */
-  frames: 5,
-  /** Bytes of the text behind them. */
-  text: 6,
+  /** Where the first batch is that was not taken. */
+  first: 5,
+  /** Never changes: the reader waits for that while it naps. */
+  never: 6,
 } as const;
 const HEAD = 4 * 7;
 
@@ -34,7 +36,7 @@ const HEAD = 4 * 7;
 export const LINE_BYTES = 2 * (HEAD + ROOM);
 
 // Tasks run in the same realm, and may replace what is global.
-const { load, store, add, notify, wait, waitAsync } = Atomics;
+const { load, add, notify, wait, waitAsync } = Atomics;
 const encoder = new TextEncoder();
 const encodeInto = encoder.encodeInto.bind(encoder);
 const decoder = new TextDecoder();
@@ -50,11 +52,16 @@ interface Batch {
 class Tray {
   readonly cells: Int32Array<SharedArrayBuffer>;
   readonly #room: Uint8Array<SharedArrayBuffer>;
+  /** The same memory as numbers. */
+  readonly #sizes: Int32Array<SharedArrayBuffer>;
+  /** Where the writer puts the next batch. */
+  #end = 0;
   #scratch: Uint8Array<ArrayBuffer> | undefined = undefined;
 
   constructor(memory: SharedArrayBuffer, at: number) {
     this.cells = new Int32Array(memory, at, HEAD / 4);
     this.#room = new Uint8Array(memory, at + HEAD, ROOM);
+    this.#sizes = new Int32Array(memory, at + HEAD, ROOM / 4);
   }
 
   /** Whether all that was sent by the port has been heard. */
@@ -62,37 +69,52 @@ class Tray {
     return load(this.cells, Cell.heard) === load(this.cells, Cell.posted);
   }
 
-  /** Leaves a batch, if it fits and the last one was taken. */
+  /** Number of batches that were left, and not taken yet. */
+  get waiting(): number {
+    return load(this.cells, Cell.left) - load(this.cells, Cell.taken) | 0;
+  }
+
+  /** Leaves a batch behind those that wait, if it fits. */
   leave({ text, bytes: { arena, buffers, headers } }: Batch): boolean { // hot: per batch
     const { cells } = this;
+    if (this.waiting === 0) this.#end = cells[Cell.first] = 0;
     const frames = arena.byteLength;
-    if (buffers.length > 0 || headers.length > 0 || frames + text.length > ROOM) return false;
-    const left = load(cells, Cell.left);
-    if (load(cells, Cell.taken) !== left) return false;
+    const at = this.#end + SIZES;
+    if (buffers.length > 0 || headers.length > 0 || at + frames + text.length > ROOM) return false;
     this.#scratch ??= new Uint8Array(ROOM); // not shared, as a text can't be encoded into shared memory
     const { read, written } = encodeInto(text, this.#scratch);
-    if (read < text.length || frames + written > ROOM) return false;
-    this.#room.set(new Uint8Array(arena));
-    this.#room.set(this.#scratch.subarray(0, written), frames);
-    cells[Cell.frames] = frames;
-    cells[Cell.text] = written;
-    store(cells, Cell.left, left + 1 | 0);
+    if (read < text.length || at + frames + written > ROOM) return false;
+    this.#sizes[this.#end / 4] = frames;
+    this.#sizes[this.#end / 4 + 1] = written;
+    this.#room.set(new Uint8Array(arena), at);
+    this.#room.set(this.#scratch.subarray(0, written), at + frames);
+    this.#end = aligned(at + frames + written);
+    add(cells, Cell.left, 1);
     notify(cells, Cell.left);
     return true;
   }
 
-  /** Takes the batch that was left, if there is one. */
-  take(): Batch | undefined { // hot: per batch
+  /** Takes the first of the batches that wait. */
+  take(): Batch { // hot: per batch
     const { cells } = this;
-    const left = load(cells, Cell.left);
-    if (load(cells, Cell.taken) === left) return undefined;
-    const frames = cells[Cell.frames] as number;
-    const copy = this.#room.slice(0, frames + (cells[Cell.text] as number)) as Uint8Array<ArrayBuffer>;
-    store(cells, Cell.taken, left);
+    const first = cells[Cell.first] as number;
+    const frames = this.#sizes[first / 4] as number;
+    const end = first + SIZES + frames + (this.#sizes[first / 4 + 1] as number);
+    const copy = this.#room.slice(first + SIZES, end) as Uint8Array<ArrayBuffer>;
+    cells[Cell.first] = aligned(end);
+    add(cells, Cell.taken, 1); // from now on the writer may begin at the front again
     const text = decode(copy.subarray(frames));
     return { text, bytes: { arena: copy.buffer, buffers: [], headers: [] } };
   }
 }
+
+/** Returns the next place at which a number can be. */
+function aligned(at: number): number {
+  return at + 3 & ~3;
+}
+
+/** Gets a message. If another batch comes with it, in the same turn, `isLast` is false. */
+type OnMessage<Heard> = (message: Heard, isLast: boolean) => void;
 
 /** One end of a line. */
 export class Line<Sent extends { readonly op: string }, Heard extends { readonly op: string }> {
@@ -101,7 +123,9 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   readonly #in: Tray;
   readonly #batchOps: readonly [sent: string, heard: string];
   readonly #postMessage: MessagePort["postMessage"];
-  #onMessage: (message: Heard) => void = () => {};
+  #onMessage: OnMessage<Heard> = () => {};
+  /** Milliseconds before the next look at the shared memory. */
+  #napMs = 0;
   #isClosed = false;
 
   /**
@@ -136,18 +160,18 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   takeWithin(ms: number): void { // hot: per batch
     const { cells } = this.#in;
     const sent = load(cells, Cell.sent); // first, so that nothing can come unnoticed
-    const isEmpty = load(cells, Cell.left) === load(cells, Cell.taken) && this.#in.isPortEmpty;
+    const isEmpty = this.#in.waiting === 0 && this.#in.isPortEmpty;
     if (isEmpty) wait(cells, Cell.sent, sent, ms);
     this.take();
   }
 
   /** Calls `onMessage` with what arrives, in the order in which it was sent. */
-  listen(onMessage: (message: Heard) => void): void {
+  listen(onMessage: OnMessage<Heard>): void {
     this.#onMessage = onMessage;
     listenTo<Heard>(this.#port, (message) => {
       this.take(); // it was left before
       add(this.#in.cells, Cell.heard, 1);
-      onMessage(message);
+      onMessage(message, true);
     });
     void this.#watch();
   }
@@ -157,19 +181,31 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     while (!this.#isClosed) {
       const change = waitAsync(cells, Cell.left, load(cells, Cell.taken));
       if (change.async) await change.value;
+      this.#napMs = 0;
       this.take();
+      if (this.#napMs > 0 && !this.#isClosed) await waitAsync(cells, Cell.never, 0, this.#napMs).value;
     }
+  }
+
+  /**
+   * Has the next batches wait in the shared memory for so long, so that they wake this end once. To be called
+   * when a batch is heard. What comes by the port does not wait, nor does anything before it.
+   */
+  nap(ms: number): void {
+    this.#napMs = ms;
   }
 
   /** Takes what was left in the shared memory. To be called at the end: the other end may be gone. */
   take(): void {
-    const batch = this.#in.take();
-    if (batch !== undefined) this.#onMessage({ op: this.#batchOps[1], ...batch } as unknown as Heard);
+    for (let count = this.#in.waiting; count > 0; count--) {
+      this.#onMessage({ op: this.#batchOps[1], ...this.#in.take() } as unknown as Heard, count === 1);
+    }
   }
 
   /** Listens to the shared memory no more. */
   close(): void {
     this.#isClosed = true;
     notify(this.#in.cells, Cell.left);
+    notify(this.#in.cells, Cell.never);
   }
 }

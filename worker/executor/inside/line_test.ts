@@ -66,6 +66,7 @@ Deno.test("Line keeps the order of messages, whichever way they take", async () 
   const message = fc.oneof(
     fc.constant("small" as const),
     fc.constant("long text" as const),
+    fc.constant("a third of the room" as const),
     fc.constant("large frame" as const),
     fc.constant("other" as const),
     fc.constant("pause" as const),
@@ -80,7 +81,13 @@ Deno.test("Line keeps the order of messages, whichever way they take", async () 
         if (kind === "pause") await new Promise((resolve) => setTimeout(resolve));
         else if (kind === "other") line.main.post({ op: "interrupt", slot: i });
         else {
-          const frame = new Uint8Array(kind === "large frame" ? 70_000 : kind === "long text" ? 40_000 : 10);
+          const bytes = {
+            "small": 10,
+            "a third of the room": 10_001,
+            "long text": 40_000,
+            "large frame": 70_000,
+          };
+          const frame = new Uint8Array(bytes[kind]);
           const sent = batch(`${i}`, frame);
           line.main.post(sent, transferList(sent.bytes));
         }
@@ -89,6 +96,44 @@ Deno.test("Line keeps the order of messages, whichever way they take", async () 
     }),
     { seed: SEED, numRuns: 100 },
   );
+});
+
+Deno.test("Line has room for several batches, tells which is the last, and begins at the front again", async () => {
+  await using line = makeLine();
+  const seen: unknown[] = [];
+  line.thread.listen((command, isLast) => {
+    if (command.op === "run") seen.push([command.text, new Uint8Array(command.bytes.arena)[0], isLast]);
+  });
+  for (let round = 0; round < 100; round++) {
+    for (const i of [1, 2, 3]) line.main.post(batch("é".repeat(i), new Uint8Array(1000 + i).fill(round + i)));
+    line.thread.take();
+    assertEquals(seen.splice(0), [["é", round + 1, false], ["éé", round + 2, false], [
+      "ééé",
+      round + 3,
+      true,
+    ]]);
+  }
+  assertEquals(line.posted(), 0);
+});
+
+Deno.test("Line.nap ends after its time, or with a message by the port, which overtakes nothing", async () => {
+  for (const ms of [1, Infinity]) {
+    await using line = makeLine();
+    const seen: string[] = [];
+    let next = Promise.withResolvers<void>();
+    line.thread.listen((command) => {
+      seen.push(command.op);
+      line.thread.nap(ms);
+      next.resolve();
+    });
+    line.main.post(batch("first"));
+    await next.promise;
+    next = Promise.withResolvers();
+    line.main.post(batch("second"));
+    if (ms === Infinity) line.main.post({ op: "interrupt", slot: 0 });
+    await next.promise;
+    assertEquals(seen, ms === Infinity ? ["run", "run", "interrupt"] : ["run", "run"]);
+  }
 });
 
 Deno.test("Line gives what was left there by an end that is gone", async () => {

@@ -27,6 +27,7 @@ import { ALL, type Slots, StopOrder } from "../inside/slots.ts";
 import type { TaskRules } from "../inside/task_rules.ts";
 import { Entries, type Entry } from "./entries.ts";
 import { launchThread } from "./launch.ts";
+import { napMs } from "./nap.ts";
 
 type OutcomeReport = Extract<ThreadReport, { readonly op: "outcomes" }>;
 
@@ -114,6 +115,8 @@ export class ExecutorThread {
   #isOutOfMemory = false;
   #reason: string | undefined = undefined;
   #functionHash: FunctionHash | undefined = undefined;
+  /** Outcomes of reports that come together, until the last of them. */
+  #outcomes: ExecutionOutcome[] = [];
   /** Reports that came. */
   #reportCount = 0;
   /** Result of the last {@linkcode findUnanswered}. */
@@ -136,7 +139,7 @@ export class ExecutorThread {
     this.#slots = slots;
     this.#startedAt = startedAt;
     this.#line = new Line(port, mail, true);
-    this.#line.listen((report) => this.#onReport(report));
+    this.#line.listen((report, isLast) => this.#onReport(report, isLast));
     port.on("close", () => {
       this.#isPortClosed = true;
       this.#endIfDone();
@@ -335,12 +338,13 @@ export class ExecutorThread {
     return this.#isReady && this.#seen.looks >= patience ? "deaf" : [];
   }
 
-  #onReport(report: ThreadReport): void {
+  #onReport(report: ThreadReport, isLast: boolean): void {
     if (this.#isEnded) return;
     this.#reportCount++;
     switch (report.op) {
       case "outcomes":
-        return this.#listener.onOutcomes(this, this.#unpack(report));
+        this.#unpack(report);
+        return isLast ? this.#tellOutcomes() : undefined;
       case "out-of-memory":
         this.#isOutOfMemory = true;
         return;
@@ -387,9 +391,16 @@ export class ExecutorThread {
     answer({ kind: "end", id: message.id, error: NO_LINKS });
   }
 
-  /** Returns the outcomes. A thread in which a task broke something may say what nobody can read: it ends. */
-  #unpack(report: OutcomeReport): ExecutionOutcome[] {
-    const outcomes: ExecutionOutcome[] = [];
+  #tellOutcomes(): void { // hot: per batch
+    const outcomes = this.#outcomes;
+    this.#outcomes = [];
+    this.#listener.onOutcomes(this, outcomes);
+    this.#line.nap(napMs(outcomes, this.load));
+  }
+
+  /** Notes the outcomes. A thread in which a task broke something may say what nobody can read: it ends. */
+  #unpack(report: OutcomeReport): void {
+    const outcomes = this.#outcomes;
     try {
       const rows = JSON.parse(report.text) as PackedOutcome[];
       for (let i = 0; i < rows.length; i++) this.#addOutcome(outcomes, rows[i] as PackedOutcome, report);
@@ -397,7 +408,6 @@ export class ExecutorThread {
       this.#reason ??= `its report can't be read: ${messageOf(error)}`;
       void this.terminate();
     }
-    return outcomes;
   }
 
   // hot: per task
