@@ -153,6 +153,7 @@ function checkWorker(check: Check, ws: WorkerState): void {
     nbytes += ts.size;
   }
   check(nbytes === ws.nbytes, `${name} holds ${nbytes} bytes, not ${ws.nbytes}`);
+  for (const ts of ws.actors) check(ws.hasWhat.has(ts) || ws.processing.has(ts), `${name} lacks "${ts.key}"`);
   let counted = 0;
   for (const [prefix, count] of ws.prefixCounts) {
     check(count > 0 && pool.activePrefixes.has(prefix), `${name} runs tasks of ${prefix.name}`);
