@@ -15,8 +15,12 @@
 import { codeAt } from "./code_at.ts";
 import { TextMap } from "./text_map.ts";
 
-/** Number of characters at the end of a key that count for its hash. Tokens and numbers are there. */
-const HASHED = 7;
+/** A key is hashed from its end, through its indices, until a word has so many characters: its token. */
+const WORD = 7;
+/** Maximum number of characters that are hashed. */
+const HASHED = 40;
+/** Words are parted by the characters before the first of these, and by the second, which ends a tuple. */
+const [ZERO, BRACKET] = [0x30, 0x5d];
 /** Maximum number of slots that are tried for a hash. */
 const PROBES = 16;
 /** In place of a slot or a place. */
@@ -35,8 +39,11 @@ const PLACES_PER_VALUE = 8;
 function hashOf(key: string): number { // hot: per look-up
   const { length } = key;
   let hash = length;
-  for (let i = length > HASHED ? length - HASHED : 0; i < length; i++) {
-    hash = Math.imul(hash ^ codeAt(key, i), 0x2c1b3c6d);
+  const first = length > HASHED ? length - HASHED : 0;
+  for (let i = length - 1, word = 0; i >= first && word < WORD; i--) {
+    const unit = codeAt(key, i);
+    hash = Math.imul(hash ^ unit, 0x2c1b3c6d);
+    word = unit < ZERO || unit === BRACKET ? 0 : word + 1;
   }
   return hash ^ hash >>> 15 | 1 << 31;
 }
@@ -44,7 +51,7 @@ function hashOf(key: string): number { // hot: per look-up
 /** A map from keys to values, in the order of their adding. Like `TextMap`, it is safe for any key. */
 export class KeyTable<K extends string, V extends object | number> implements ReadonlyMap<K, V> {
   /** Key and value of each place. Places are used in order; one whose entry was removed stays a gap. */
-  #entries = new Array<K | V | undefined>(2 * LEAST_PLACES).fill(undefined);
+  readonly #entries: (K | V | undefined)[] = [];
   /** The hash of each place. */
   #hashes = new Int32Array(LEAST_PLACES);
   /** For each place, how many entries were added before. Iterators go by that, as places change. */
@@ -94,8 +101,11 @@ export class KeyTable<K extends string, V extends object | number> implements Re
 
   /** Removes the value of `key`. Returns whether it had one. */
   delete(key: K): boolean { // hot: per task
-    const place = this.#size === 0 ? NONE : this.#find(key, hashOf(key));
+    if (this.#size === 0) return false;
+    const hash = hashOf(key);
+    const place = this.#find(key, hash);
     if (place === NONE) return false;
+    if (this.#collided.size > 0 && !this.#hasSlot(hash)) this.#collided.delete(key);
     this.#entries[2 * place] = this.#entries[2 * place + 1] = undefined;
     const places = this.#hashes.length;
     if (--this.#size * PLACES_PER_VALUE < places && places > KEPT_PLACES) this.#closeGaps();
@@ -132,8 +142,13 @@ export class KeyTable<K extends string, V extends object | number> implements Re
         return found !== undefined && found === key ? place : NONE;
       }
     }
-    const place = this.#collided.get(key);
-    return place === undefined || this.#entries[2 * place] === undefined ? NONE : place;
+    return this.#collided.get(key) ?? NONE;
+  }
+
+  /** Whether the key with this hash, which is here, has a slot of its own. */
+  #hasSlot(hash: number): boolean {
+    const slot = this.#slotOf(hash);
+    return slot !== NONE && this.#slots[slot + 1] !== SHARED;
   }
 
   /** Has a new entry found from now on. */
@@ -161,31 +176,36 @@ export class KeyTable<K extends string, V extends object | number> implements Re
 
   /** Moves all entries to the front, with at least as many free places behind them. */
   #closeGaps(): void {
-    const [entries, hashes, ranks, used] = [this.#entries, this.#hashes, this.#ranks, this.#used];
-    let places = Math.min(hashes.length, KEPT_PLACES);
+    if (this.#size < this.#used) this.#moveToFront();
+    let places = Math.min(this.#hashes.length, KEPT_PLACES);
     while (places < 2 * this.#size) places *= 2;
-    if (places === hashes.length) this.#slots.fill(EMPTY);
-    else {
-      this.#entries = new Array<undefined>(2 * places).fill(undefined);
-      this.#hashes = new Int32Array(places);
-      this.#ranks = new Float64Array(places);
-      this.#slots = new Int32Array(4 * places);
-    }
+    if (places === this.#hashes.length) this.#slots.fill(EMPTY);
+    else this.#resize(places);
     this.#collided.clear();
-    this.#moves++;
-    this.#used = 0;
-    for (let from = 0; from < used; from++) {
-      const key = entries[2 * from];
-      if (key === undefined) continue;
-      const value = entries[2 * from + 1];
-      entries[2 * from] = entries[2 * from + 1] = undefined; // also in an old array, which would keep them
-      const place = this.#used++;
-      this.#entries[2 * place] = key;
-      this.#entries[2 * place + 1] = value;
-      this.#hashes[place] = hashes[from] as number;
-      this.#ranks[place] = ranks[from] as number;
-      this.#enter(place);
+    for (let place = 0; place < this.#used; place++) this.#enter(place);
+  }
+
+  #moveToFront(): void {
+    const [entries, hashes, ranks] = [this.#entries, this.#hashes, this.#ranks];
+    let place = 0;
+    for (let from = 0; from < this.#used; from++) {
+      if (entries[2 * from] === undefined) continue;
+      entries[2 * place] = entries[2 * from];
+      entries[2 * place + 1] = entries[2 * from + 1];
+      hashes[place] = hashes[from] as number;
+      ranks[place++] = ranks[from] as number;
     }
+    entries.fill(undefined, 2 * place, 2 * this.#used);
+    this.#used = place;
+    this.#moves++;
+  }
+
+  #resize(places: number): void {
+    const [hashes, ranks] = [new Int32Array(places), new Float64Array(places)];
+    hashes.set(this.#hashes.subarray(0, this.#used));
+    ranks.set(this.#ranks.subarray(0, this.#used));
+    [this.#hashes, this.#ranks, this.#slots] = [hashes, ranks, new Int32Array(4 * places)];
+    if (this.#entries.length > 2 * places) this.#entries.length = 2 * places;
   }
 
   /** Yields what `pick` makes of each entry. As with a `Map`, entries may be added and removed meanwhile. */
@@ -239,4 +259,7 @@ export class KeyTable<K extends string, V extends object | number> implements Re
 // V8 compiles no branch that has not run yet. At the first collision it would throw away all code that looks
 // up keys, in the middle of a graph.
 const practice = new KeyTable<string, number>();
-for (let i = 0; i < 2 * PROBES; i++) practice.set(`${i % PROBES} for practice`, i);
+for (let i = 0; i < 2 * PROBES; i++) {
+  practice.set(`${i % PROBES} for practice`, i);
+  practice.delete(`${i % 3} for practice`);
+}

@@ -2,6 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { runToEnd } from "../testing/processes.ts";
 import { KeyTable } from "./key_table.ts";
+import { TextMap } from "./text_map.ts";
 
 interface Value {
   readonly number: number;
@@ -10,7 +11,7 @@ interface Value {
 Deno.test("KeyTable does what a Map does", () => {
   const keys = fc.oneof(
     fc.constantFrom("a", "b", "c", "", "__proto__", "1000131072", "7"),
-    fc.constantFrom("a", "b", "c").map((name) => `${name} has the hash of others`),
+    fc.constantFrom("a", "b", "c").map((name) => `${name} collides`),
     fc.nat(40).map((number) => `key-${number}`),
   );
   const ops = fc.constantFrom("set", "set", "set", "set", "delete", "delete", "delete", "walk", "walk");
@@ -57,13 +58,36 @@ Deno.test("KeyTable keeps values and their order when most of many go, also whil
 });
 
 Deno.test("KeyTable finds each of many keys, whether they have one hash or crowd its slots by chance", () => {
-  for (const keyOf of [(i: number) => `${1e9 + i} with the same end`, (i: number) => `x-${i}`]) {
+  for (const keyOf of [(i: number) => `${1e9 + i} collides`, (i: number) => `x-${i}`]) {
     const table = new KeyTable<string, number>();
     const numbers = Array.from({ length: 2 ** 17 }, (_, i) => i);
     for (const i of numbers) table.set(keyOf(i), i);
     assert(numbers.every((i) => i % 2 === 0 || table.delete(keyOf(i))));
     assert(numbers.every((i) => table.get(keyOf(i)) === (i % 2 === 0 ? i : undefined)));
     assertEquals(table.size, numbers.length / 2);
+  }
+});
+
+Deno.test("KeyTable hashes tuples by their token and all indices, and keeps no key that was removed", () => {
+  const { set, delete: remove } = TextMap.prototype;
+  let collided = 0;
+  TextMap.prototype.set = function (key, value) {
+    if (!this.has(key)) collided++;
+    return set.call(this, key, value);
+  };
+  TextMap.prototype.delete = function (key) {
+    return remove.call(this, key) && collided-- > 0;
+  };
+  try {
+    const table = new KeyTable<string, number>();
+    for (const key of ["a collides", "b collides", "c collides"]) table.set(key, 0);
+    assertEquals(collided, 3);
+    for (const key of table.keys()) table.delete(key);
+    assertEquals(collided, 0);
+    for (let i = 0; i < 10_000; i++) table.set(`\u0001["add-${i % 4}c0ffee",${i >> 2},0,100000]`, i);
+    assert(collided < 100, `${collided} keys have no slot`);
+  } finally {
+    Object.assign(TextMap.prototype, { set, delete: remove });
   }
 });
 

@@ -165,6 +165,9 @@ const TO_WORKER: Rows<typeof WORKER_COMMANDS> = {
   "steal-request": { key: KEY, stimulus_id: TEXT },
   "cancel-compute": { key: KEY, stimulus_id: TEXT },
   "acquire-replicas": { who_has: HOLDERS, nbytes: KEYED },
+  "keep-results": {
+    results: kind(same([["x", ARGS]], []), [ABSENT, 1, [["x"]], [["x", 1]], [[{}, ARGS]], [null]]),
+  },
   "remove-replicas": ABOUT_KEYS,
   "refresh-who-has": { who_has: HOLDERS },
   "remove-worker": { worker: NAME },

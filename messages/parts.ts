@@ -23,6 +23,9 @@ export type Cut = (message: RawMessage, size?: number) => Parts | undefined;
 /** Cuts a message about many keys. */
 export const keyParts: Cut = listParts("keys");
 
+/** Cuts a message with many results. */
+export const resultParts: Cut = listParts("results");
+
 /** Cuts a message about many functions. */
 export const functionParts: Cut = listParts("functions");
 

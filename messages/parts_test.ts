@@ -55,6 +55,7 @@ const CUT: readonly (readonly [cut: CutOf, op: string, fields: readonly string[]
   [workerCommandParts, "free-functions", ["functions"], false],
   [workerCommandParts, "acquire-replicas", ["who_has", "nbytes"], true],
   [workerCommandParts, "refresh-who-has", ["who_has"], true],
+  [workerCommandParts, "keep-results", ["results"], false],
   [workerCommandParts, "register-functions", ["functions"], false],
 ];
 

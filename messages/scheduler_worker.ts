@@ -40,7 +40,7 @@ import {
   THE_SCHEDULER,
   unchecked,
 } from "./operations.ts";
-import { functionParts, holderParts, keyParts, type Parts, valueParts } from "./parts.ts";
+import { functionParts, holderParts, keyParts, type Parts, resultParts, valueParts } from "./parts.ts";
 import { checkBodies, type HashedBody, parseRunSpec, type RunSpec } from "./run_spec.ts";
 import { type AboutKeys, aboutKeys, parseStatusChange } from "./worker_scheduler.ts";
 
@@ -124,6 +124,17 @@ export interface AcquireReplicas {
   readonly nbytes: Readonly<Record<string, number>>;
   /** What caused it. */
   readonly stimulus_id: string;
+}
+
+/**
+ * Not in Dask, scheduler → worker: holds these results from now on. Each that it can't take is answered with
+ * `release-worker-data`.
+ */
+export interface KeepResults {
+  /** Operation. */
+  readonly op: "keep-results";
+  /** Each as one MessagePack frame. */
+  readonly results: readonly (readonly [key: Key, frame: Uint8Array])[];
 }
 
 /** Scheduler → worker: drops the worker's copies of these results. */
@@ -313,6 +324,15 @@ function parseAcquireReplicas(message: RawMessage): AcquireReplicas {
   return withHolders(message) as unknown as AcquireReplicas;
 }
 
+function parseKeepResults(message: RawMessage): KeepResults {
+  const results = checkArray(message, "results").map((pair) => {
+    const key = Array.isArray(pair) && pair[1] instanceof Uint8Array ? keyFromWire(pair[0]) : undefined;
+    if (key === undefined) refuse(message, "results", "an array of [key, bytes]");
+    return [key, (pair as readonly unknown[])[1] as Uint8Array] as const;
+  });
+  return { op: "keep-results", results };
+}
+
 function parseRefreshWhoHas(message: RawMessage): RefreshWhoHas {
   return { ...message, who_has: checkWhoHas(message, "who_has") } as unknown as RefreshWhoHas;
 }
@@ -349,6 +369,7 @@ export const WORKER_COMMANDS = named({
   "steal-request": { access: THE_SCHEDULER, parse: parseAboutTask<StealRequest> },
   "cancel-compute": { access: THE_SCHEDULER, parse: parseAboutTask<CancelCompute> },
   "acquire-replicas": { access: THE_SCHEDULER, parse: parseAcquireReplicas, parts: valueParts },
+  "keep-results": { access: THE_SCHEDULER, parse: parseKeepResults, parts: resultParts },
   "remove-replicas": { access: THE_SCHEDULER, parse: aboutKeys("remove-replicas"), parts: keyParts },
   "refresh-who-has": { access: THE_SCHEDULER, parse: parseRefreshWhoHas, parts: holderParts },
   "remove-worker": { access: THE_SCHEDULER, parse: parseRemoveWorker },

@@ -1,7 +1,7 @@
 /**
- * Strings that were read before, found by their bytes: names of fields, hashes of functions and addresses
- * occur again and again. A string that is found costs no new memory, and its hash is known. Keys are too many
- * for that: to find one takes longer than to make it again.
+ * Strings that were read before, found by their bytes: names of fields, short addresses and hashes of
+ * functions occur again and again. A string that is found costs no new memory, and its hash is known.
+ * Keys with tokens are too many for that: to find one takes longer than to make it again.
  *
  * @module
  */

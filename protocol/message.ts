@@ -127,7 +127,7 @@ export function decodeMessage(frames: readonly Uint8Array[], limits: DecodeLimit
   return decoder.decode(bodyOf(frames), new FramePayloads(frames), limits);
 }
 
-/** A key that came in a large message comes again in small ones. */
+/** Large messages have the same names of fields as small ones. */
 const strings = new KnownStrings();
 const decoder = new Decoder(strings);
 

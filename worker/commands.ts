@@ -7,7 +7,7 @@
 
 import { unreachable } from "../internal/assert.ts";
 import type { Address, RawMessage, WorkerStatus } from "../messages/common.ts";
-import { parseWorkerCommand } from "../messages/scheduler_worker.ts";
+import { type KeepResults, parseWorkerCommand } from "../messages/scheduler_worker.ts";
 import type { Executor } from "./executor/executor.ts";
 import type { Stimulus } from "./state/stimulus.ts";
 import type { TaskSpans } from "./task_spans.ts";
@@ -20,6 +20,8 @@ export interface Commanded {
   readonly spans?: Pick<TaskSpans, "came"> | undefined;
   /** Handles stimuli. */
   handle(stimuli: readonly Stimulus[]): void;
+  /** Stores results that the scheduler sent. */
+  keepResults(results: KeepResults["results"]): void;
   /** Returns an id for a stimulus that the shell causes. */
   stimulusId(cause: string): string;
 }
@@ -72,6 +74,10 @@ export class Commands {
         case "remove-worker":
           stimuli.push(command);
           this.#effects.onPeerGone(command.worker);
+          break;
+        case "keep-results":
+          flush();
+          this.#performer.keepResults(command.results);
           break;
         case "register-functions":
           for (const [hash, body] of command.functions) this.#performer.executor.addFunction(hash, body);

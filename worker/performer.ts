@@ -16,9 +16,10 @@ import type { Scope } from "../internal/scope.ts";
 import { type StoryEntry, TRANSITION } from "../internal/story.ts";
 import type { Address, Key } from "../messages/common.ts";
 import { isNative, type NativeSpec, type OpaqueSpec } from "../messages/run_spec.ts";
+import type { KeepResults } from "../messages/scheduler_worker.ts";
 import { rejoined } from "../protocol/payload.ts";
 import type { Serialized } from "../protocol/serialized.ts";
-import { smallFrame } from "../protocol/values.ts";
+import { plainPayload, smallFrame } from "../protocol/values.ts";
 import { encodeError, exceptionText } from "../protocol/remote_error.ts";
 import { encodePickle } from "../protocol/pickle_encode.ts";
 import { gatherFault } from "../rpc/gather_fault.ts";
@@ -303,6 +304,15 @@ export class Performer {
     const taken: Record<string, number> = Object.create(null);
     for (const [key, nbytes] of sizes) if (store.has(key)) taken[key] = nbytes;
     return { nbytes: taken, frees: this.#parts.state.frees };
+  }
+
+  /** Stores results that the scheduler sent. It counts on them, so it is told of those that are refused. */
+  keepResults(results: KeepResults["results"]): void {
+    const { nbytes } = this.takeData(new TextMap(results.map(([key, frame]) => [key, plainPayload(frame)])));
+    const stimulus_id = this.stimulusId("keep-results");
+    for (const [key] of results) {
+      if (!(key in nbytes)) this.#parts.send({ op: "release-worker-data", key, stimulus_id }, false);
+    }
   }
 
   /** Drops a result that is no longer good. The scheduler is told. */

@@ -8,10 +8,14 @@
  */
 
 import { assert } from "../../internal/assert.ts";
+import { TextMap } from "../../internal/text_map.ts";
+import type { Key } from "../../messages/common.ts";
 import { isNative, type NativeSpec, type Reference } from "../../messages/run_spec.ts";
-import { FRAME_TEXT_BYTES, type FrameText, frameText, listOfFrames } from "../../protocol/frame_text.ts";
+import { frameOfText, type FrameText, frameText, listOfFrames } from "../../protocol/frame_text.ts";
 import type { SchedulerMachine } from "./machine.ts";
+import { addReplica } from "./replicas.ts";
 import type { TaskState } from "./task_state.ts";
+import type { WorkerState } from "./worker_state.ts";
 
 /** Maximum bytes that one task carries. They are put together in one go. */
 const CARRIED_BYTES = 16 * 2 ** 20;
@@ -20,19 +24,18 @@ const CARRIED_BYTES = 16 * 2 ** 20;
 // hot: per task
 export function keepResult(m: SchedulerMachine, ts: TaskState, frame: Uint8Array | undefined): void {
   assert(ts.smallResult === null, "A task has a result of an earlier run");
-  if (frame === undefined || frame.length > FRAME_TEXT_BYTES || m.manyInputs === Infinity) return;
-  ts.smallResult = frameText(frame);
+  if (frame !== undefined && m.manyInputs !== Infinity) ts.smallResult = frameText(frame) ?? null;
+}
+
+/** Whether a task is sent with those of its inputs that are kept. */
+export function carries(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
+  return ts.dependencies.size >= m.manyInputs && ts.mayCarry && ts.group.function !== null;
 }
 
 /** Whether a task that waits for the result could carry it. */
 export function isToBeCarried(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
-  for (const dts of ts.waiters.list) if (mayCarry(m, dts)) return true;
+  for (const dts of ts.waiters.list) if (carries(m, dts)) return true;
   return false;
-}
-
-/** A result that stands in two places is one object there, which it would not be as two values. */
-function mayCarry(m: SchedulerMachine, { references, dependencies }: TaskState): boolean {
-  return references.length >= m.manyInputs && references.length === dependencies.size;
 }
 
 /** A task with some of its inputs inside. */
@@ -45,30 +48,44 @@ export interface CarryingTask {
 
 /** Puts the small inputs of a task into its spec. Returns undefined if it goes as it is. */
 export function carryInputs(m: SchedulerMachine, ts: TaskState): CarryingTask | undefined { // hot: per task
-  if (!mayCarry(m, ts) || ts.processingOn === null) return undefined;
+  if (!carries(m, ts) || ts.processingOn === null) return undefined;
   const { runSpec, dependencies: { list: inputs } } = ts;
-  assert(runSpec !== null, "A value takes the results of tasks");
-  if (!isNative(runSpec)) return undefined;
+  assert(runSpec !== null && isNative(runSpec), "A task of a function has no arguments");
+  // A result that stands in two places is one object there, which it would not be as two values.
+  const repeated = repeatedKeys(ts);
   const frames: FrameText[] = [];
   const places = new Places();
   const [references, others]: [Reference[], TaskState[]] = [[], []];
-  let nbytes = 0;
-  for (let i = 0; i < inputs.length; i++) { // hot: per input
-    const input = inputs[i] as TaskState;
-    const reference = ts.references[i] as Reference;
-    if (input.key !== reference[0]) return undefined; // it was lost once, and is linked again
-    if (input.smallResult !== null && nbytes < CARRIED_BYTES) {
-      frames.push(input.smallResult);
-      nbytes += input.smallResult.length;
+  let [next, nbytes] = [0, 0];
+  for (const reference of ts.references) { // hot: per input
+    const input = inputs[next]?.key === reference[0] ? inputs[next++] : undefined;
+    const frame = input?.smallResult ?? null;
+    if (frame !== null && nbytes < CARRIED_BYTES && !repeated.has(reference[0])) {
+      frames.push(frame);
+      nbytes += frame.length;
       places.add(reference);
     } else {
       references.push(reference);
-      others.push(input);
+      if (input !== undefined) others.push(input);
     }
   }
   if (frames.length === 0) return undefined;
-  m.carryingRuns.add(ts, m.now);
-  return { spec: [runSpec[0], runSpec[1], references, [listOfFrames(frames), places.list]], others };
+  const carried = [listOfFrames(frames), places.list] as const;
+  return { spec: [runSpec[0], runSpec[1], references, carried], others: others.concat(inputs.slice(next)) };
+}
+
+/**
+ * Returns the keys that a task refers to out of turn. Its dependencies are nearly always in the order of
+ * their first references, so these are the ones that it takes again.
+ */
+function repeatedKeys({ references, dependencies: { list } }: TaskState): ReadonlyMap<Key, unknown> {
+  const repeated = new TextMap<Key, true>();
+  let next = 0;
+  for (const { 0: key } of references) { // hot: per input
+    if (list[next]?.key === key) next++;
+    else repeated.set(key, true);
+  }
+  return repeated;
 }
 
 /** Collects places of results. Neighbours in an array, as a list of Futures has them, become one entry. */
@@ -94,9 +111,21 @@ function follows(place: readonly unknown[], other: readonly unknown[], distance:
   return typeof index === "number" && place[end] === index + distance;
 }
 
-/** Has a task that was too large to be sent go without its inputs next time. Returns whether it had any. */
-export function dropCarried(m: SchedulerMachine, ts: TaskState): boolean {
-  const kept = mayCarry(m, ts) ? ts.dependencies.list.filter(({ smallResult }) => smallResult !== null) : [];
-  for (const input of kept) input.smallResult = null;
-  return kept.length > 0;
+/**
+ * Saves results whose last holder leaves, if tasks carry them now: their workers get them as copies. Those
+ * tasks have all that they need, and would else begin anew.
+ */
+export function saveCarried(m: SchedulerMachine, unique: readonly TaskState[]): void {
+  const byWorker = new Map<WorkerState, [Key, Uint8Array][]>();
+  for (const ts of unique) {
+    if (ts.smallResult === null || ts.isActor) continue;
+    const ws = ts.waiters.list.find((dts) => dts.processingOn?.hasLeft === false && carries(m, dts))
+      ?.processingOn;
+    if (ws === undefined || ws === null) continue;
+    addReplica(m, ts, ws);
+    const results = byWorker.get(ws) ?? [];
+    byWorker.set(ws, results);
+    results.push([ts.key, frameOfText(ts.smallResult)]);
+  }
+  for (const [ws, results] of byWorker) m.outbox.tellWorker(ws, { op: "keep-results", results });
 }

@@ -15,13 +15,13 @@ function withResults(results: Readonly<Record<string, unknown>>, manyInputs = 3)
   fixture.addWorker(A);
   fixture.addWorker(B);
   fixture.client(ALICE, updateGraph(Object.keys(results).map((key) => [key]), { workers: [A] }));
-  for (const [key, value] of Object.entries(results)) finish(fixture, key, value);
+  for (const [key, value] of Object.entries(results)) finishWith(fixture, key, encodeMsgpack(value));
   return fixture;
 }
 
-function finish(fixture: SchedulerFixture, key: string, value: unknown): void {
+function finishWith(fixture: SchedulerFixture, key: string, result: Uint8Array): void {
   const finished = taskFinished(key, fixture.state.tasks.get(key as Key)?.runId ?? -1) as TaskFinished;
-  fixture.worker(A, { ...finished, result: encodeMsgpack(value) });
+  fixture.worker(A, { ...finished, result });
 }
 
 /** Returns the tasks that were sent to a worker. */
@@ -61,12 +61,16 @@ Deno.test("A result of more than 256 bytes is fetched by the worker", () => {
   assertEquals(partsOfSent(fixture), [[1, "z".repeat(254)], [[1, 0], [1, 2]], [["y", 1]]]);
 });
 
-Deno.test("A task carries nothing if it has few inputs, takes one twice, or the scheduler is told so", () => {
-  for (const inputs of [["x", "y"], ["x", "y", "z", "x"]]) {
-    const fixture = small();
-    submitAll(fixture, inputs);
-    assertEquals(partsOfSent(fixture), [undefined, undefined, inputs.map((key, i) => [key, i])]);
-  }
+Deno.test("A result that a task takes twice is fetched by the worker", () => {
+  const fixture = small();
+  submitAll(fixture, ["x", "y", "x", "z"]);
+  assertEquals(partsOfSent(fixture), [["two", [3]], [[1, 1], [1, 3]], [["x", 0], ["x", 2]]]);
+});
+
+Deno.test("A task carries nothing if it has few inputs, or the scheduler is told so", () => {
+  const fixture = small();
+  submitAll(fixture, ["x", "y"]);
+  assertEquals(partsOfSent(fixture), [undefined, undefined, [["x", 0], ["y", 1]]]);
   assertEquals(withResults({ x: 1 }, Infinity).state.tasks.get("x" as Key)?.smallResult, null);
 });
 
@@ -87,47 +91,51 @@ Deno.test("Workers are asked for results that no client wants, if a task could c
 Deno.test("A result that is computed again, or that a client replaces, is not carried as it was", () => {
   const fixture = small();
   fixture.worker(A, { op: "release-worker-data", key: "x" as Key, stimulus_id: "lost" });
-  finish(fixture, "x", 100);
+  finishWith(fixture, "x", encodeMsgpack(100));
   fixture.give(A, "y");
   submitAll(fixture);
   assertEquals(partsOfSent(fixture), [[100, [3]], [[1, 0], [1, 2]], [["y", 1]]]);
 });
 
-Deno.test("The worker of a long task fetches what it carried, so that it goes on when their holder dies", () => {
+Deno.test("A report with more or less than one value can't take the place of another worker's results", () => {
   const fixture = small();
+  fixture.worker(A, { op: "release-worker-data", key: "x" as Key, stimulus_id: "lost" });
+  finishWith(fixture, "x", Uint8Array.of(99, 99, 0x92)); // two values, and the head of a list
   submitAll(fixture);
-  fixture.flush();
-  assertEquals(fixture.state.nextDeadline, fixture.now + 1);
-  const [[worker, [order] = []] = []] = fixture.state.tick(++fixture.now).toWorker;
-  assert(order?.op === "acquire-replicas");
-  assertEquals([worker, Object.keys(order.who_has)], [B, INPUTS]);
-  fixture.flush();
-  assertEquals(fixture.worker(B, { op: "add-keys", keys: keys(...INPUTS), stimulus_id: "fetched" }), []);
-  fixture.removeWorker(A);
-  assertEquals(fixture.stateOf("all"), "processing");
+  assertEquals(partsOfSent(fixture), [["two", [3]], [[2, 1]], [["x", 0]]]);
 });
 
-Deno.test("Nothing is fetched for a task that has ended, and a worker stops looking for what was freed", () => {
-  const fixture = small();
+Deno.test("A task goes on when the holder of what it carries dies: its worker gets these results", () => {
+  const fixture = withResults({ x: 1, y: "two", z: [3], other: 4 });
   submitAll(fixture);
   fixture.flush();
-  assertEquals(fixture.finish("all"), [`${ALICE} key-in-memory all`]);
-  assertEquals(fixture.state.tick(fixture.now += 5).toWorker, []);
-  fixture.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
-  const question = { op: "request-refresh-who-has", keys: keys("x"), stimulus_id: "missing" } as const;
-  assertEquals(fixture.worker(B, question), [`${B} free-keys x`]);
+  fixture.state.removeWorker(A, { now: fixture.now });
+  const [order] = fixture.state.takeOutbox().toWorker.get(B) ?? [];
+  assert(order?.op === "keep-results");
+  assertEquals(order.results.map(([key, frame]) => [key, decodeMsgpack(frame)]), [["x", 1], ["y", "two"], [
+    "z",
+    [3],
+  ]]);
+  assertEquals(["all", "x", "other"].map((key) => fixture.stateOf(key)), [
+    "processing",
+    "memory",
+    "no-worker",
+  ]);
+  fixture.worker(B, { op: "release-worker-data", key: "x" as Key, stimulus_id: "refused" });
+  assertEquals(fixture.stateOf("all"), "waiting");
 });
 
-Deno.test("A task that is too large with its inputs is sent without them, and fails only then", () => {
+Deno.test("Tasks that are too large with their inputs are sent without them, and fail only then", () => {
   const fixture = small();
-  submitAll(fixture);
-  const refuse = () => {
-    const { key, runId } = fixture.state.tasks.get("all" as Key) ?? { key: "" as Key, runId: -1 };
-    fixture.state.takeOutbox();
+  fixture.client(ALICE, updateGraph([["all", INPUTS, "g"], ["too", INPUTS, "g"]], { workers: [B] }));
+  const refuse = (key: Key) => {
+    const runId = fixture.state.tasks.get(key)?.runId ?? -1;
     fixture.state.handle([{ op: "unsendable", worker: B, key, runId, reason: "too large" }], fixture.now);
   };
-  refuse();
-  assertEquals(partsOfSent(fixture)[0], undefined);
-  refuse();
-  assertEquals(fixture.stateOf("all"), "erred");
+  for (const key of keys("all", "too")) {
+    refuse(key);
+    assertEquals(partsOfSent(fixture)[0], undefined);
+  }
+  refuse("all" as Key);
+  assertEquals([fixture.stateOf("all"), fixture.stateOf("too")], ["erred", "processing"]);
 });

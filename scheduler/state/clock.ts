@@ -33,7 +33,6 @@ function setBack(m: SchedulerMachine, seconds: number): void {
   m.reach.setBack(seconds);
   m.requests.setBack(seconds);
   m.pauses.setBack(seconds);
-  m.carryingRuns.setBack(seconds);
   m.extensions.setBack(seconds);
   m.awayAt = null;
   for (const cs of m.away) if (cs.awayUntil !== null) cs.awayUntil -= seconds;

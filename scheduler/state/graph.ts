@@ -214,10 +214,12 @@ function createTasks(
   for (const { task, dependencies, row: [, , references] } of rows) {
     const isWithin = dependencies.length === references.length;
     for (let i = 0; i < references.length; i++) {
-      const key = references[i]?.[0] as Key;
+      const reference = references[i] as unknown as [Key];
+      const key = reference[0];
       const dts = isWithin ? dependencies[i]?.task : m.tasks.get(key);
       assert(dts, () => `Task "${task?.key}" is made without "${key}"`);
       task?.addDependency(dts);
+      reference[0] = dts.key; // the same text, which then is in memory once
     }
   }
   return created;

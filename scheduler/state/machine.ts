@@ -12,7 +12,6 @@ import { KeyTable } from "../../internal/key_table.ts";
 import { TextMap, TextSet } from "../../internal/text_map.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import { type RunSpec, type Runtime, runtimeOf } from "../../messages/run_spec.ts";
-import { CarryingRuns } from "./carrying_runs.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Answer, SchedulerEvent } from "./effects.ts";
 import { type Extension, Extensions } from "./extension.ts";
@@ -237,8 +236,6 @@ export class SchedulerMachine {
   readonly followers: Map<TaskState, WorkerState> = new Map();
   /** Tasks that were placed by the current stimulus, and that something may follow. */
   placed: TaskState[] = [];
-  /** Runs that were sent with inputs a moment ago. */
-  readonly carryingRuns: CarryingRuns = new CarryingRuns();
   /** Failed tasks that run again later. */
   readonly pauses: Pauses = new Pauses();
   /** Tasks and graphs that no worker can run. */

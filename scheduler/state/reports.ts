@@ -87,24 +87,6 @@ export function holders(ts: TaskState): readonly Address[] { // hot: per task
   return addresses;
 }
 
-/** Tells a worker to fetch copies of results. */
-export function askFor(
-  m: SchedulerMachine,
-  receiver: WorkerState,
-  tasks: readonly TaskState[],
-  stimulusId: string,
-): void {
-  assert(tasks.length > 0, () => `Worker ${receiver.address} is asked for nothing`);
-  // Without a prototype, because a key can have any name.
-  const whoHas: Record<string, readonly Address[]> = Object.create(null);
-  const nbytes: Record<string, number> = Object.create(null);
-  for (const ts of tasks) {
-    whoHas[ts.key] = holders(ts);
-    nbytes[ts.key] = ts.nbytes;
-  }
-  m.outbox.tellWorker(receiver, { op: "acquire-replicas", who_has: whoHas, nbytes, stimulus_id: stimulusId });
-}
-
 /** Sends a report to all clients that want the task. */
 export function tellWanters(m: SchedulerMachine, ts: TaskState, report: ClientReport): void {
   for (const cs of ts.whoWants.list) m.outbox.tellClient(cs, report);

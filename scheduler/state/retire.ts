@@ -17,7 +17,7 @@ import type { Afterwards, SchedulerMachine } from "./machine.ts";
 import { isActorOf, removeWorker } from "./membership.ts";
 import type { Pool } from "./pool.ts";
 import { memoryUsed } from "./memory.ts";
-import { askFor } from "./reports.ts";
+import { holders } from "./reports.ts";
 import type { DownscaleOptions, Retirement, RetireOptions, RetireRequest } from "./retirement.ts";
 import type { Retire } from "./stimulus.ts";
 import type { TaskState } from "./task_state.ts";
@@ -198,6 +198,24 @@ function release(m: SchedulerMachine, ws: WorkerState, request: RetireRequest): 
   m.tell({ event: "worker-retired", worker: ws.address, close, stimulusId });
   m.extensions.logEvent(m, [ws.address], { action: "retired", stimulus_id: stimulusId });
   return afterwards;
+}
+
+/** Tells a worker to fetch copies of results. */
+export function askFor(
+  m: SchedulerMachine,
+  receiver: WorkerState,
+  tasks: readonly TaskState[],
+  stimulusId: string,
+): void {
+  assert(tasks.length > 0, () => `Worker ${receiver.address} is asked for nothing`);
+  // Without a prototype, because a key can have any name.
+  const whoHas: Record<string, readonly Address[]> = Object.create(null);
+  const nbytes: Record<string, number> = Object.create(null);
+  for (const ts of tasks) {
+    whoHas[ts.key] = holders(ts);
+    nbytes[ts.key] = ts.nbytes;
+  }
+  m.outbox.tellWorker(receiver, { op: "acquire-replicas", who_has: whoHas, nbytes, stimulus_id: stimulusId });
 }
 
 /** Whether an actor lives on a worker. It keeps its state there, so the worker has to stay. */

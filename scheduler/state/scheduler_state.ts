@@ -13,7 +13,6 @@ import type { Versions } from "../../messages/facts.ts";
 import type { WaitingFacts } from "../../messages/facts.ts";
 import type { Runtime } from "../../messages/run_spec.ts";
 import { awayDeadline, clientsGone, letGo } from "./away.ts";
-import { copyCarried } from "./carrying_runs.ts";
 import { noteTime } from "./clock.ts";
 import { dump } from "./dump.ts";
 import { checkIdle, idleDeadline } from "./idle.ts";
@@ -79,7 +78,6 @@ export class SchedulerState {
     else for (const retired of emptiedWorkers(m, now)) this.#settle(finishRetirement(m, retired));
     for (const cs of clientsGone(m, now)) this.#settle(letGo(m, cs, now));
     if (now >= m.pauses.deadline) this.#settle(endPauses(m, now));
-    if (now >= m.carryingRuns.deadline) copyCarried(m, now);
     answerWaits(m, now);
     this.#tickExtensions(now);
     stealTasks(m, now);
@@ -116,7 +114,6 @@ export class SchedulerState {
       waitDeadline(m),
       awayDeadline(m),
       m.pauses.deadline,
-      m.carryingRuns.deadline,
       m.requests.deadline,
       m.extensions.deadline,
       idleDeadline(m),

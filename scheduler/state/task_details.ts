@@ -41,6 +41,7 @@ export class TaskDetails {
   resources: Readonly<Record<string, number>> | null = null;
   isQueueable = true;
   isActor = false;
+  mayCarry = true;
   failures = 0;
   suspicious = 0;
   failure: TaskFailure | null = null;
@@ -140,6 +141,14 @@ export class DetailedTask {
   }
   set isActor(value: boolean) {
     if (value !== this.#details.isActor) this.#own().isActor = value;
+  }
+
+  /** Whether inputs may be sent with it: not after it was too large for a message. */
+  get mayCarry(): boolean {
+    return this.#details.mayCarry;
+  }
+  set mayCarry(value: boolean) {
+    if (value !== this.#details.mayCarry) this.#own().mayCarry = value;
   }
 
   /** Number of runs that failed. */

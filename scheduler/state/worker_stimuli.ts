@@ -20,7 +20,7 @@ import type {
   WorkerStreamMessage,
 } from "../../messages/worker_scheduler.ts";
 import { assert, unreachable } from "../../internal/assert.ts";
-import { dropCarried } from "./carried_inputs.ts";
+import { carries } from "./carried_inputs.ts";
 import { canComputeAgain, computeAgain } from "./detour.ts";
 import { TaskTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
@@ -168,7 +168,10 @@ export function refuseTask(m: SchedulerMachine, { worker, key, runId, reason }: 
   if (m.followers.get(ts)?.address === worker) return takeBack(m, ts); // it is refused when it is to run
   if (ts.processingOn?.address !== worker) return;
   assert(ts.state === State.PROCESSING, "A task was to be sent that is not to run");
-  if (dropCarried(m, ts)) return m.recommendations.add(ts, State.RELEASED);
+  if (carries(m, ts)) { // it may fit without its inputs
+    ts.mayCarry = false;
+    return m.recommendations.add(ts, State.RELEASED);
+  }
   const exception = m.encodeError(new TaskTooLarge(key, worker, reason));
   ts.failure = { culprit: key, exception, traceback: null };
   m.recommendations.add(ts, State.ERRED);
@@ -327,7 +330,7 @@ function refreshWhoHas(
   let known = false;
   for (const key of keys) {
     const ts = m.tasks.get(key);
-    if (ts === undefined || ts.state === State.RELEASED) { // a copy can be asked for, and then not be needed
+    if (ts === undefined) {
       m.outbox.freeKey(ws, key, m.stimulusId);
       continue;
     }

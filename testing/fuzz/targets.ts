@@ -149,6 +149,7 @@ export class Targets {
     switch (command.op) {
       case "worker-status-change":
       case "close":
+      case "keep-results":
       case "register-functions":
       case "free-functions":
       case "tell-console":

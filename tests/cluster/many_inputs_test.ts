@@ -2,6 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { delayed, wait } from "../../mod.ts";
+import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
 const NUMBERS = Array.from({ length: 40 }, (_, i) => i);
@@ -62,4 +63,19 @@ Deno.test("A task with many small inputs", async (t) => {
     ];
     assertEquals(await sum(NUMBERS.map((i) => double(double(i)))).compute(), 4 * 780);
   });
+});
+
+Deno.test("A task with many small inputs goes on when their only holder dies, and they are not lost", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 2 });
+  const [one, other] = [cluster.client.with({ workers: ["w1"] }), cluster.client.with({ workers: ["w2"] })];
+  const parts = one.map((i: number) => [i], NUMBERS); // no other worker may compute them again
+  const slowly = async (all: number[][]) => {
+    await new Promise((resolve) => setTimeout(resolve, 1000));
+    return all.length;
+  };
+  const count = other.submit(slowly, parts);
+  await cluster.until(() => cluster.running.has(count.key));
+  cluster.killWorker("w1");
+  assertEquals(await count.result(), NUMBERS.length);
+  assertEquals(await other.submit((list: number[]) => list, parts[7] ?? []).result(), [7]);
 });

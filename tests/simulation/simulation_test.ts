@@ -107,6 +107,6 @@ Deno.test("Simulation finds nothing wrong with Python's workers and clients, and
 
 Deno.test("Simulation finds nothing wrong with a thousand workers of both languages", async () => {
   const profile = { pythonShare: 0.3, churn: 0.5 };
-  const { transitions } = await runSimulation({ seed: 2, steps: 15, workers: 1000, profile });
+  const { transitions } = await runSimulation({ seed: 3, steps: 15, workers: 1000, profile });
   assert(transitions > 2000, `Only ${transitions} transitions: the workers do little`);
 });

@@ -12,7 +12,7 @@ import { keyText } from "../../../protocol/keys.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { LATER, RequestError } from "../../state/requests.ts";
-import { askFor } from "../../state/reports.ts";
+import { askFor } from "../../state/retire.ts";
 import { State, type TaskState } from "../../state/task_state.ts";
 import type { WorkerState } from "../../state/worker_state.ts";
 import { loseCopy } from "../../state/worker_stimuli.ts";

@@ -19,7 +19,7 @@ export function napMs(outcomes: readonly ExecutionOutcome[], load: number): numb
   let seconds = 0;
   for (const outcome of outcomes) {
     if (outcome.kind !== "success") return 0;
-    seconds += outcome.stop - outcome.start - (outcome.waited ?? 0); // tasks that wait can overlap
+    seconds += outcome.stop - outcome.start;
   }
   const taskMs = 1000 * seconds / outcomes.length;
   return taskMs * TASKS_MIN <= NAP_MS && taskMs * load >= NAPS_AHEAD * NAP_MS ? NAP_MS : 0;

@@ -6,8 +6,8 @@ import { napMs } from "./nap.ts";
 
 const KEY = "x" as Key;
 
-function ran(ms: number, waitedMs = 0): ExecutionOutcome {
-  const times = { start: 0, stop: ms / 1000, waited: waitedMs / 1000 };
+function ran(ms: number): ExecutionOutcome {
+  const times = { start: 0, stop: ms / 1000 };
   return {
     kind: "success",
     key: KEY,
@@ -25,7 +25,6 @@ Deno.test("The main thread naps only beside a thread that has many tasks of abou
   const others: Record<string, readonly [ExecutionOutcome[], number]> = {
     "it would run out of tasks": [[ran(1)], 10],
     "as it would with very short ones": [[ran(0.01)], 256],
-    "and with those that overlap": [[ran(2, 1.99)], 100],
     "too few would end meanwhile": [[ran(4)], 20],
     "a task was taken back": [[ran(1), { kind: "withdrawn", key: KEY, runId: 1 }], 20],
     "nothing is known": [[], 20],

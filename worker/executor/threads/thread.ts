@@ -395,7 +395,7 @@ export class ExecutorThread {
     const outcomes = this.#outcomes;
     this.#outcomes = [];
     this.#listener.onOutcomes(this, outcomes);
-    this.#line.nap(napMs(outcomes, this.load));
+    if (!this.#overlaps) this.#line.nap(napMs(outcomes, this.load)); // else its tasks may all be waiting
   }
 
   /** Notes the outcomes. A thread in which a task broke something may say what nobody can read: it ends. */
