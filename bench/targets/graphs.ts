@@ -15,6 +15,7 @@ import {
   type Timing,
   workloadOf,
 } from "../graphs/contest.ts";
+import { functions } from "../graphs/functions.ts";
 import { workloads } from "../graphs/graph.ts";
 import { circumstances, PAGE, quantile, replaceSection } from "../report.ts";
 import type { Rows, Setting } from "./family.ts";
@@ -22,6 +23,9 @@ import { faster, figure, type Line, overLinks, type Reading, smaller } from "./j
 
 /** Part of each graph that a trial runs. */
 const QUICK_PART = 0.04;
+
+/** Milliseconds for which sleeps are measured without a cluster. */
+const SLEEP_ALONE_MS = 200;
 
 /** Graphs of one shape beside Dask. */
 interface Shape {
@@ -104,7 +108,7 @@ export function graphs(
     const names = [`${kind}-1`, `${kind}-10`];
     const timings = await run(names.flatMap((name) => PROTOCOLS.map((protocol) => here(name, protocol))));
     return names.map((name) => ({
-      what: workloadOf(name).title,
+      what: workloadOf(name).title + (kind === "sleep" ? sleepAlone(name) : ""),
       target: kind === "sleep" ? "≤ 1.1× the ideal time" : "none",
       readings: readingsOf(name, timings, (timing) => {
         const reading = smaller(quantile(timing.seconds), idealOf(timing), "s", 1.1);
@@ -118,6 +122,15 @@ export function graphs(
     sleep: () => besideIdeal("sleep"),
     busy: () => besideIdeal("busy"),
   };
+}
+
+/** Says how much longer than it should the sleep of a workload takes here, without any cluster. */
+function sleepAlone(name: string): string {
+  const ms = 1000 * (workloadOf(name).taskSeconds ?? NaN);
+  const count = SLEEP_ALONE_MS / ms;
+  const start = performance.now();
+  for (let i = 0; i < count; i++) functions.sleep(ms, i);
+  return ` (the sleep alone: ${figure((performance.now() - start) / SLEEP_ALONE_MS)}×)`;
 }
 
 /** Returns the readings of a graph of this package, over the schemes that it ran over. */

@@ -7,7 +7,7 @@
 
 import { wait } from "../../mod.ts";
 import type { Protocol } from "../clusters.ts";
-import { loopDelays } from "../loop_delay.ts";
+import { type Delays, loopDelays } from "../loop_delay.ts";
 import { processorTime, sumOf, untilReleased } from "../processor_time.ts";
 import { PAGE, quantile, replaceSection } from "../report.ts";
 import { gainOf, onBothSchedulers, schedulersTable, WORKLOADS } from "../schedulers.ts";
@@ -103,16 +103,16 @@ async function underPython(setting: Setting): Promise<Line[]> {
   }));
 }
 
-async function loop({ isQuick, certificates }: Setting): Promise<Line[]> {
+async function loop({ isQuick, rounds, certificates }: Setting): Promise<Line[]> {
   const keys = isQuick ? 10_000 : 100_000;
-  // One run is long, and has thousands of looks at the clock.
-  const { late, spilled } = await loopDelays(keys, 500, certificates);
+  const runs: Delays[] = [];
+  while (runs.length < rounds) runs.push(await loopDelays(keys, 500, certificates));
+  const spilled = quantile(runs.map((run) => run.spilled));
+  const late = quantile(runs.map((run) => run.late["p99.9"]));
   return [{
-    what: `delay of a worker's event loop with ${figure(keys)} keys, ${
-      figure(spilled)
-    } MiB on disk, p99.9 of one run`,
+    what: `delay of a worker's event loop with ${figure(keys)} keys, ${figure(spilled)} MiB on disk, p99.9`,
     target: "≤ 20 ms",
-    readings: overLinks(() => atMost(late["p99.9"], " ms", 20), ["tls"]),
+    readings: overLinks(() => atMost(late, " ms", 20), ["tls"]),
   }];
 }
 
