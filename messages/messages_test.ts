@@ -167,6 +167,7 @@ const TO_WORKER: Rows<typeof WORKER_COMMANDS> = {
   "acquire-replicas": { who_has: HOLDERS, nbytes: KEYED },
   "keep-results": {
     results: kind(same([["x", ARGS]], []), [ABSENT, 1, [["x"]], [["x", 1]], [[{}, ARGS]], [null]]),
+    stimulus_id: TEXT,
   },
   "remove-replicas": ABOUT_KEYS,
   "refresh-who-has": { who_has: HOLDERS },

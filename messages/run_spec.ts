@@ -54,10 +54,10 @@ export function checkBodies(message: RawMessage): readonly HashedBody[] {
  * Places in the arguments: their number, then the path to the first. The last step of each further one is
  * larger by one.
  */
-export type Places = readonly [count: number, ...path: readonly (string | number)[]];
+export type PlaceRun = readonly [count: number, ...path: readonly (string | number)[]];
 
 /** Results that come with a task: the MessagePack frame of a list of them, and their places. */
-export type CarriedInputs = readonly [values: Uint8Array, places: readonly Places[]];
+export type CarriedInputs = readonly [values: Uint8Array, places: readonly PlaceRun[]];
 
 /**
  * A task of this package's clients: function, arguments, and the places of other tasks' results. On its way
@@ -146,10 +146,10 @@ export function isReferenceList(value: unknown): value is readonly Reference[] {
 
 function isCarried(value: unknown): value is CarriedInputs {
   return Array.isArray(value) && value.length === 2 && value[0] instanceof Uint8Array &&
-    Array.isArray(value[1]) && value[1].every(isPlaces);
+    Array.isArray(value[1]) && value[1].every(isPlaceRun);
 }
 
-function isPlaces(value: unknown): value is Places {
+function isPlaceRun(value: unknown): value is PlaceRun {
   return Array.isArray(value) && value.length >= 2 && isSize(value[0]) && value.every(isStep);
 }
 

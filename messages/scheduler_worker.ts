@@ -127,14 +127,16 @@ export interface AcquireReplicas {
 }
 
 /**
- * Not in Dask, scheduler → worker: holds these results from now on. Each that it can't take is answered with
- * `release-worker-data`.
+ * Not in Dask, scheduler → worker: holds these results from now on. Each is answered with
+ * `add-keys`, or with `release-worker-data` if it can't be taken.
  */
 export interface KeepResults {
   /** Operation. */
   readonly op: "keep-results";
   /** Each as one MessagePack frame. */
   readonly results: readonly (readonly [key: Key, frame: Uint8Array])[];
+  /** The answers have it, too. */
+  readonly stimulus_id: string;
 }
 
 /** Scheduler → worker: drops the worker's copies of these results. */
@@ -330,7 +332,7 @@ function parseKeepResults(message: RawMessage): KeepResults {
     if (key === undefined) refuse(message, "results", "an array of [key, bytes]");
     return [key, (pair as readonly unknown[])[1] as Uint8Array] as const;
   });
-  return { op: "keep-results", results };
+  return { op: "keep-results", results, stimulus_id: checkString(message, "stimulus_id") };
 }
 
 function parseRefreshWhoHas(message: RawMessage): RefreshWhoHas {

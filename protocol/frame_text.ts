@@ -11,24 +11,22 @@ import { isOneValue } from "./msgpack_skip.ts";
 /** A frame as a text. Its length is that of the frame. */
 export type FrameText = string;
 
-/** Maximum bytes of such a frame. */
-const FRAME_TEXT_BYTES = 256;
-
 /** The first byte of an array whose length follows in four bytes. */
 const ARRAY_32 = 0xdd;
 const ARRAY_HEAD_BYTES = 5;
 
 /** For each length an array of codes: `fromCharCode` is slow to take them from a typed array. */
-const codesByLength = new Array<number[] | undefined>(FRAME_TEXT_BYTES + 1).fill(undefined);
+const codesByLength = new Map<number, number[]>();
 
 /**
- * Returns a frame as a text; undefined if it is too long, or anything but one value. In a list, such a frame
- * would take the places of others, or swallow them.
+ * Returns a frame of some hundred bytes at most as a text; undefined if it is anything but one value. In a
+ * list, such a frame would take the places of others, or swallow them.
  */
 export function frameText(frame: Uint8Array): FrameText | undefined { // hot: per task
   const { length } = frame;
-  if (length > FRAME_TEXT_BYTES || !isOneValue(frame)) return undefined;
-  const codes = codesByLength[length] ??= new Array<number>(length).fill(0);
+  if (!isOneValue(frame)) return undefined;
+  let codes = codesByLength.get(length);
+  if (codes === undefined) codesByLength.set(length, codes = new Array<number>(length).fill(0));
   for (let i = 0; i < length; i++) codes[i] = frame[i] as number;
   return String.fromCharCode.apply(null, codes);
 }

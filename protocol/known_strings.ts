@@ -9,12 +9,12 @@
 import { codeAt } from "../internal/code_at.ts";
 
 /** Strings up to this length are read here. For longer ones `TextDecoder` is faster (`msgpack_bench.ts`). */
-export const KNOWN_BYTES = 64;
+export const READ_BYTES = 64;
 
 /** Strings up to this length are kept. A key with a token is longer. */
 const NAME_BYTES = 32;
 /** Those of this length are kept, too: a SHA-256 in hexadecimal digits. */
-const HASH_BYTES = 64;
+const SHA256_DIGITS = 64;
 
 /** Bytes at the end of a string that count for its hash. Addresses differ there. */
 const HASHED_BYTES = 12;
@@ -25,11 +25,11 @@ const SLOTS = 4096;
 export class KnownStrings {
   readonly #slots: string[] = new Array<string>(SLOTS).fill("");
   /** For each length an array for character codes, from which `fromCharCode` makes a string fastest. */
-  readonly #codes: (number[] | undefined)[] = new Array<undefined>(KNOWN_BYTES + 1).fill(undefined);
+  readonly #codes: (number[] | undefined)[] = new Array<undefined>(READ_BYTES + 1).fill(undefined);
 
   /** Returns the ASCII string in `bytes`; undefined if other characters are in it. */
   read(bytes: Uint8Array, at: number, count: number): string | undefined { // hot: per string
-    if (count > NAME_BYTES && count !== HASH_BYTES) return this.#make(bytes, at, count);
+    if (count > NAME_BYTES && count !== SHA256_DIGITS) return this.#make(bytes, at, count);
     let hash = count;
     for (let i = Math.max(count - HASHED_BYTES, 0); i < count; i++) {
       hash = (Math.imul(hash, 31) + (bytes[at + i] as number)) | 0;

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { KNOWN_BYTES, KnownStrings } from "./known_strings.ts";
+import { KnownStrings, READ_BYTES } from "./known_strings.ts";
 
 const encoder = new TextEncoder();
 
@@ -18,7 +18,7 @@ Deno.test("KnownStrings returns what is in the bytes, however many strings there
 
 Deno.test("KnownStrings tells strings of one hash apart, and leaves others than ASCII to others", () => {
   const strings = new KnownStrings();
-  for (const text of ["Aa", "BB", "Aa", "x".repeat(40), "x".repeat(KNOWN_BYTES)]) {
+  for (const text of ["Aa", "BB", "Aa", "x".repeat(40), "x".repeat(READ_BYTES)]) {
     assertEquals(read(strings, text), text);
   }
   assertEquals(read(strings, "ö".repeat(20)), undefined);

@@ -14,7 +14,7 @@
  * @module
  */
 
-import { KNOWN_BYTES, KnownStrings } from "./known_strings.ts";
+import { KnownStrings, READ_BYTES } from "./known_strings.ts";
 import {
   type Container,
   ListInProgress,
@@ -511,7 +511,7 @@ export class Decoder implements ValueReader {
   #string(count: number): string { // hot: per string
     const at = this.#take(count);
     if (count === 0) return "";
-    const known = count > KNOWN_BYTES ? undefined : this.#strings.read(this.#bytes, at, count);
+    const known = count > READ_BYTES ? undefined : this.#strings.read(this.#bytes, at, count);
     return known ?? this.#text(at, count);
   }
 

@@ -21,7 +21,7 @@ export interface Commanded {
   /** Handles stimuli. */
   handle(stimuli: readonly Stimulus[]): void;
   /** Stores results that the scheduler sent. */
-  keepResults(results: KeepResults["results"]): void;
+  keepResults(command: KeepResults): void;
   /** Returns an id for a stimulus that the shell causes. */
   stimulusId(cause: string): string;
 }
@@ -77,7 +77,7 @@ export class Commands {
           break;
         case "keep-results":
           flush();
-          this.#performer.keepResults(command.results);
+          this.#performer.keepResults(command);
           break;
         case "register-functions":
           for (const [hash, body] of command.functions) this.#performer.executor.addFunction(hash, body);

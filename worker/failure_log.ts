@@ -5,8 +5,9 @@
  */
 
 import { getLogger } from "../config/logging.ts";
+import { sum } from "../internal/sum.ts";
 import { isRecord } from "../messages/common.ts";
-import { isNative, type RunSpec } from "../messages/run_spec.ts";
+import { isNative, type NativeSpec, type RunSpec } from "../messages/run_spec.ts";
 import { decodeMsgpack } from "../protocol/msgpack.ts";
 import type { Serialized } from "../protocol/serialized.ts";
 import { deserializeArguments, typenameOf } from "../protocol/values.ts";
@@ -40,13 +41,13 @@ export function logFailure(
   showsArguments: boolean,
 ): void {
   if (!isNative(runSpec)) return;
-  const [hash, args, references] = runSpec;
+  const [hash] = runSpec;
   const lines = [
     "Compute Failed",
     `Key:       ${key}`,
     `Attempt:   ${attempt}`,
     `Function:  ${describeFunction(executor.functionBody(hash))}`,
-    ...showsArguments ? [`Arguments: ${argumentsText(args, references.map(([name]) => name))}`] : [],
+    ...showsArguments ? [`Arguments: ${argumentsText(runSpec)}`] : [],
     `Exception: ${exceptionText}`,
     tracebackText,
     ...tracebackText.includes("task:")
@@ -80,12 +81,16 @@ function readable(bytes: Uint8Array): unknown {
   }
 }
 
-function argumentsText(args: Uint8Array | Serialized, dependencies: readonly string[]): string {
+function argumentsText([, args, references, carried]: NativeSpec): string {
   const text = describeArguments(args);
-  const shown = text.length > ARGUMENTS_MAX ? `${text.slice(0, ARGUMENTS_MAX)}…` : text;
-  return dependencies.length === 0
-    ? shown
-    : `${shown}, with the results of ${dependencies.slice(0, 10).join(", ")}`;
+  const parts = [text.length > ARGUMENTS_MAX ? `${text.slice(0, ARGUMENTS_MAX)}…` : text];
+  if (references.length > 0) {
+    parts.push(`with the results of ${references.slice(0, 10).map(([name]) => name).join(", ")}`);
+  }
+  if (carried !== undefined) {
+    parts.push(`with ${sum(carried[1], ([count]) => count)} small results from the scheduler`);
+  }
+  return parts.join(", ");
 }
 
 function describeArguments(args: Uint8Array | Serialized): string {

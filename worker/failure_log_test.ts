@@ -1,5 +1,6 @@
 import { assertStringIncludes } from "@std/assert";
 import type { FunctionHash, Key } from "../messages/common.ts";
+import type { CarriedInputs } from "../messages/run_spec.ts";
 import type { Serialized } from "../protocol/serialized.ts";
 import { serializeValue } from "../protocol/values.ts";
 import { captureLog } from "../testing/logs.ts";
@@ -8,7 +9,7 @@ import { logFailure } from "./failure_log.ts";
 
 const broken = Uint8Array.of(0xdf, 1);
 
-function logOf(args: Uint8Array | Serialized): string {
+function logOf(args: Uint8Array | Serialized, ...carried: [] | [CarriedInputs]): string {
   const failure: ExecutionFailure = {
     kind: "failure",
     key: "x" as Key,
@@ -21,7 +22,7 @@ function logOf(args: Uint8Array | Serialized): string {
     thread: 1,
   };
   const executor = { functionBody: () => broken } as Partial<Executor> as Executor;
-  const task = { runSpec: ["f" as FunctionHash, args, []], attempt: 1 } as const;
+  const task = { runSpec: ["f" as FunctionHash, args, [], ...carried], attempt: 1 } as const;
   return captureLog(() => logFailure(failure, task, executor, true)).join("\n");
 }
 
@@ -44,4 +45,9 @@ Deno.test("logFailure shows arguments that JSON has no form for", () => {
     [["x".repeat(200_000)], "(200006 bytes)"],
   ];
   for (const [args, text] of cases) assertStringIncludes(logOf(serializeValue(args)), `Arguments: ${text}\n`);
+});
+
+Deno.test("logFailure says that results came with a task, as its arguments have null in their places", () => {
+  const text = logOf(serializeValue([null, null]), [Uint8Array.of(0x92, 1, 2), [[2, 0]]]);
+  assertStringIncludes(text, "Arguments: [null,null], with 2 small results from the scheduler\n");
 });

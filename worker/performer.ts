@@ -306,13 +306,15 @@ export class Performer {
     return { nbytes: taken, frees: this.#parts.state.frees };
   }
 
-  /** Stores results that the scheduler sent. It counts on them, so it is told of those that are refused. */
-  keepResults(results: KeepResults["results"]): void {
+  /** Stores results that the scheduler sent, and tells it of each whether it was taken. */
+  keepResults({ results, stimulus_id }: KeepResults): void {
     const { nbytes } = this.takeData(new TextMap(results.map(([key, frame]) => [key, plainPayload(frame)])));
-    const stimulus_id = this.stimulusId("keep-results");
+    const keys: Key[] = [];
     for (const [key] of results) {
-      if (!(key in nbytes)) this.#parts.send({ op: "release-worker-data", key, stimulus_id }, false);
+      if (key in nbytes) keys.push(key);
+      else this.#parts.send({ op: "release-worker-data", key, stimulus_id }, false);
     }
+    if (keys.length > 0) this.#parts.send({ op: "add-keys", keys, stimulus_id }, false);
   }
 
   /** Drops a result that is no longer good. The scheduler is told. */

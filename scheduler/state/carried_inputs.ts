@@ -2,7 +2,8 @@
  * Small results that travel with a task which takes many of them. To find, fetch, note and free a result
  * costs a worker more than a short task does (`docs/decisions/0102-tasks-carry-small-inputs.md`).
  *
- * To the rest of the scheduler nothing changes: workers hold these results, and the task's worker lacks some.
+ * The scheduler does not count as a holder. `smallResult` is set only while workers hold the result, and must
+ * be cleared whenever theirs may change.
  *
  * @module
  */
@@ -17,24 +18,27 @@ import { addReplica } from "./replicas.ts";
 import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
-/** Maximum bytes that one task carries. They are put together in one go. */
+/** Maximum bytes of a result that is kept: less than its task takes anyway. */
+const RESULT_BYTES = 256;
+/** A task that carries so many bytes takes no further result along. They are put together in one go. */
 const CARRIED_BYTES = 16 * 2 ** 20;
 
-/** Keeps a result that came with the report of its task, if it takes less memory than the task does. */
+/** Keeps a result that came with the report of its task, if it is one small value. */
 // hot: per task
-export function keepResult(m: SchedulerMachine, ts: TaskState, frame: Uint8Array | undefined): void {
+export function noteSmallResult(m: SchedulerMachine, ts: TaskState, frame: Uint8Array | undefined): void {
   assert(ts.smallResult === null, "A task has a result of an earlier run");
-  if (frame !== undefined && m.manyInputs !== Infinity) ts.smallResult = frameText(frame) ?? null;
+  if (frame === undefined || frame.length > RESULT_BYTES || m.manyInputs === Infinity) return;
+  ts.smallResult = frameText(frame) ?? null;
 }
 
-/** Whether a task is sent with those of its inputs that are kept. */
-export function carries(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
+/** Whether a task is sent with those of its inputs that are kept, if any. Python's have no function here. */
+export function canCarry(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
   return ts.dependencies.size >= m.manyInputs && ts.mayCarry && ts.group.function !== null;
 }
 
 /** Whether a task that waits for the result could carry it. */
 export function isToBeCarried(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
-  for (const dts of ts.waiters.list) if (carries(m, dts)) return true;
+  for (const dts of ts.waiters.list) if (canCarry(m, dts)) return true;
   return false;
 }
 
@@ -48,13 +52,13 @@ export interface CarryingTask {
 
 /** Puts the small inputs of a task into its spec. Returns undefined if it goes as it is. */
 export function carryInputs(m: SchedulerMachine, ts: TaskState): CarryingTask | undefined { // hot: per task
-  if (!carries(m, ts) || ts.processingOn === null) return undefined;
+  if (!canCarry(m, ts) || ts.processingOn === null) return undefined;
   const { runSpec, dependencies: { list: inputs } } = ts;
   assert(runSpec !== null && isNative(runSpec), "A task of a function has no arguments");
   // A result that stands in two places is one object there, which it would not be as two values.
   const repeated = repeatedKeys(ts);
   const frames: FrameText[] = [];
-  const places = new Places();
+  const places = new PlaceRuns();
   const [references, others]: [Reference[], TaskState[]] = [[], []];
   let [next, nbytes] = [0, 0];
   for (const reference of ts.references) { // hot: per input
@@ -89,7 +93,7 @@ function repeatedKeys({ references, dependencies: { list } }: TaskState): Readon
 }
 
 /** Collects places of results. Neighbours in an array, as a list of Futures has them, become one entry. */
-class Places {
+class PlaceRuns {
   readonly list: [count: number, ...path: (string | number)[]][] = [];
 
   add(reference: Reference): void { // hot: per input
@@ -112,20 +116,32 @@ function follows(place: readonly unknown[], other: readonly unknown[], distance:
 }
 
 /**
- * Saves results whose last holder leaves, if tasks carry them now: their workers get them as copies. Those
+ * A worker leaves with the last copies of results. If a task carries one now, its worker gets it. Those
  * tasks have all that they need, and would else begin anew.
  */
-export function saveCarried(m: SchedulerMachine, unique: readonly TaskState[]): void {
+export function handOverCarried(m: SchedulerMachine, lastCopies: readonly TaskState[]): void {
+  const stimulus_id = `keep-results-${m.transitionCounter}`;
   const byWorker = new Map<WorkerState, [Key, Uint8Array][]>();
-  for (const ts of unique) {
+  for (const ts of lastCopies) {
     if (ts.smallResult === null || ts.isActor) continue;
-    const ws = ts.waiters.list.find((dts) => dts.processingOn?.hasLeft === false && carries(m, dts))
+    const ws = ts.waiters.list.find((dts) => dts.processingOn?.hasLeft === false && canCarry(m, dts))
       ?.processingOn;
     if (ws === undefined || ws === null) continue;
     addReplica(m, ts, ws);
+    ws.handedOver.set(ts.key, stimulus_id);
     const results = byWorker.get(ws) ?? [];
     byWorker.set(ws, results);
     results.push([ts.key, frameOfText(ts.smallResult)]);
   }
-  for (const [ws, results] of byWorker) m.outbox.tellWorker(ws, { op: "keep-results", results });
+  for (const [ws, results] of byWorker) m.outbox.tellWorker(ws, { op: "keep-results", results, stimulus_id });
+}
+
+/**
+ * A worker says that it has a result, or has not. Returns whether that was before it got the result from
+ * {@linkcode handOverCarried}, so that it does not count.
+ */
+export function isBeforeHandOver(ws: WorkerState, key: Key, stimulusId: string): boolean { // hot: per input
+  const awaited = ws.handedOver.get(key);
+  if (awaited === stimulusId) ws.handedOver.delete(key);
+  return awaited !== undefined && awaited !== stimulusId;
 }

@@ -121,8 +121,26 @@ Deno.test("A task goes on when the holder of what it carries dies: its worker ge
     "memory",
     "no-worker",
   ]);
-  fixture.worker(B, { op: "release-worker-data", key: "x" as Key, stimulus_id: "refused" });
+  fixture.worker(B, { op: "release-worker-data", key: "x" as Key, stimulus_id: order.stimulus_id });
   assertEquals(fixture.stateOf("all"), "waiting");
+});
+
+Deno.test("That a worker lacks a result counts only after it has answered the message with that result", () => {
+  const fixture = small();
+  submitAll(fixture);
+  fixture.flush();
+  fixture.state.removeWorker(A, { now: fixture.now });
+  const [order] = fixture.state.takeOutbox().toWorker.get(B) ?? [];
+  assert(order?.op === "keep-results");
+  const lacks = () => {
+    fixture.worker(B, { op: "release-worker-data", key: "x" as Key, stimulus_id: "an old copy" });
+    fixture.state.handle([{ op: "lacking", worker: B, keys: keys("y") }], fixture.now);
+    return INPUTS.map((key) => fixture.stateOf(key));
+  };
+  fixture.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: "an old copy" });
+  assertEquals(lacks(), ["memory", "memory", "memory"]);
+  fixture.worker(B, { op: "add-keys", keys: keys(...INPUTS), stimulus_id: order.stimulus_id });
+  assertEquals(lacks(), ["no-worker", "no-worker", "memory"]);
 });
 
 Deno.test("Tasks that are too large with their inputs are sent without them, and fail only then", () => {

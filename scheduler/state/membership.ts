@@ -10,7 +10,7 @@ import { isAddressOf, looksLikeAddress } from "../../messages/address.ts";
 import type { Key } from "../../messages/common.ts";
 import type { HeartbeatWorkerReply } from "../../messages/membership.ts";
 import { NO_DIGESTS } from "../../messages/performance.ts";
-import { saveCarried } from "./carried_inputs.ts";
+import { handOverCarried } from "./carried_inputs.ts";
 import { KilledWorker } from "./errors.ts";
 import { EVENT_KEYS_MAX } from "./extension.ts";
 import type { Afterwards, SchedulerMachine } from "./machine.ts";
@@ -99,7 +99,7 @@ export function removeWorker(
     }
   }
   const held = [...ws.hasWhat];
-  saveCarried(m, held.filter((ts) => ts.whoHas.size === 1));
+  handOverCarried(m, held.filter((ts) => ts.whoHas.size === 1));
   for (const ts of held) {
     const isActorLost = isActorOf(ts, ws);
     removeReplica(ts, ws);

@@ -62,7 +62,8 @@ export function handleStimulus(m: SchedulerMachine, stimulus: SingleStimulus, no
       if (ws === undefined) return;
       m.begin(`gather-lacking-${now}`, now);
       m.tell({ event: "worker-lacking", worker: ws.address, count: stimulus.keys.length });
-      for (const key of stimulus.keys) loseCopy(m, ws, key);
+      // A request can overtake a result that is on its way there.
+      for (const key of stimulus.keys) if (!ws.handedOver.has(key)) loseCopy(m, ws, key);
       return;
     }
     case "unreachable": {

@@ -7,7 +7,7 @@
 import type { TaskFinished } from "../../messages/worker_scheduler.ts";
 import type { KeyInMemory } from "../../messages/scheduler_client.ts";
 import { assert, assertTask } from "../../internal/assert.ts";
-import { keepResult } from "./carried_inputs.ts";
+import { noteSmallResult } from "./carried_inputs.ts";
 import { InputsTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { computeAgain, findDetour } from "./detour.ts";
@@ -144,7 +144,7 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   assert(ts.waitingOn.size === 0, "A task has a result before its inputs are there");
   assert(ts.whoHas.size === 0, "A task has a result twice");
   addReplica(m, ts, ws);
-  keepResult(m, ts, finished.result);
+  noteSmallResult(m, ts, finished.result);
   recommendDependents(m, ts);
   for (const dts of ts.dependencies.list) {
     dts.removeWaiter(ts);

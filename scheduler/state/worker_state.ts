@@ -131,6 +131,11 @@ export class WorkerState {
   frees = 0;
   /** Scattered values that it was told to free, the latest last. */
   readonly freeing: Map<Key, FreeOrder> = new TextMap();
+  /**
+   * Results that it was sent, with the id of that message, until it has answered. What else it says of them
+   * until then was true before.
+   */
+  readonly handedOver: Map<Key, string> = new TextMap();
   /** Bytes of the results it holds. */
   nbytes = 0;
   /** Results that it must fetch, with the number of its tasks that need each. */

@@ -9,6 +9,7 @@
 
 import { type Address, isRecord, type Key, type WorkerStatus } from "../../messages/common.ts";
 import type {
+  AboutKeys,
   FetchFailed,
   LogEvent,
   LongRunning,
@@ -20,7 +21,7 @@ import type {
   WorkerStreamMessage,
 } from "../../messages/worker_scheduler.ts";
 import { assert, unreachable } from "../../internal/assert.ts";
-import { carries } from "./carried_inputs.ts";
+import { canCarry, isBeforeHandOver } from "./carried_inputs.ts";
 import { canComputeAgain, computeAgain } from "./detour.ts";
 import { TaskTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
@@ -56,7 +57,7 @@ export function handleWorker(m: SchedulerMachine, ws: WorkerState, message: Work
     case "task-erred":
       return taskErred(m, ws, message);
     case "add-keys":
-      return addKeys(m, ws, message.keys);
+      return addKeys(m, ws, message);
     case "release-worker-data":
       return releaseWorkerData(m, ws, message);
     case "reschedule":
@@ -168,7 +169,7 @@ export function refuseTask(m: SchedulerMachine, { worker, key, runId, reason }: 
   if (m.followers.get(ts)?.address === worker) return takeBack(m, ts); // it is refused when it is to run
   if (ts.processingOn?.address !== worker) return;
   assert(ts.state === State.PROCESSING, "A task was to be sent that is not to run");
-  if (carries(m, ts)) { // it may fit without its inputs
+  if (canCarry(m, ts)) { // it may fit without its inputs
     ts.mayCarry = false;
     return m.recommendations.add(ts, State.RELEASED);
   }
@@ -177,10 +178,11 @@ export function refuseTask(m: SchedulerMachine, { worker, key, runId, reason }: 
   m.recommendations.add(ts, State.ERRED);
 }
 
-function addKeys(m: SchedulerMachine, ws: WorkerState, keys: readonly Key[]): void {
+function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: AboutKeys): void {
   const redundant: Key[] = [];
   m.hasReplicaNews = true;
   for (const key of keys) {
+    if (isBeforeHandOver(ws, key, stimulus_id)) continue;
     const ts = m.tasks.get(key);
     const isHeld = ts !== undefined && ts.state === State.MEMORY;
     if (isHeld && ts.whoHas.has(ws)) continue;
@@ -196,8 +198,12 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, keys: readonly Key[]): vo
 }
 
 /** A worker has dropped a result. */
-function releaseWorkerData(m: SchedulerMachine, ws: WorkerState, message: ReleaseWorkerData): void {
-  if (!isConfirmed(ws, message.key, message.stimulus_id)) loseCopy(m, ws, message.key);
+function releaseWorkerData(
+  m: SchedulerMachine,
+  ws: WorkerState,
+  { key, stimulus_id }: ReleaseWorkerData,
+): void {
+  if (!isConfirmed(ws, key, stimulus_id) && !isBeforeHandOver(ws, key, stimulus_id)) loseCopy(m, ws, key);
 }
 
 /** A worker no longer holds a result. */

@@ -247,7 +247,7 @@ function ownMessages(): unknown[] {
       op: "free-functions",
       functions: [HASHES[0]],
     }, { op: "tell-console", wanted: true }],
-    [{ op: "keep-results", results: [["inc-0", new Uint8Array([1])]] }],
+    [{ op: "keep-results", results: [["inc-0", new Uint8Array([1])]], ...stimulus }],
     [{ op: "free-keys", keys: ["inc-1"], ...stimulus }, {
       op: "remove-replicas",
       keys: ["inc-1"],

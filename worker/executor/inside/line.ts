@@ -13,7 +13,7 @@ const ROOM = 32 * 1024;
 /** Each batch begins with two numbers: the bytes of its frames, and of the text behind them. */
 const SIZES = 8;
 
-/** Numbers before them. */
+/** Counters in the head of a tray. */
 const Cell = {
   /** Batches left here so far; both ends wait for a change. */
   left: 0,
@@ -195,7 +195,7 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     this.#napMs = ms;
   }
 
-  /** Takes what was left in the shared memory. To be called at the end: the other end may be gone. */
+  /** Hands on all batches that wait. To be called once more when the other end is gone. */
   take(): void {
     for (let count = this.#in.waiting; count > 0; count--) {
       this.#onMessage({ op: this.#batchOps[1], ...this.#in.take() } as unknown as Heard, count === 1);

@@ -395,7 +395,8 @@ export class ExecutorThread {
     const outcomes = this.#outcomes;
     this.#outcomes = [];
     this.#listener.onOutcomes(this, outcomes);
-    if (!this.#overlaps) this.#line.nap(napMs(outcomes, this.load)); // else its tasks may all be waiting
+    // If tasks overlap, their number does not tell how much work is left.
+    if (!this.#overlaps) this.#line.nap(napMs(outcomes, this.load));
   }
 
   /** Notes the outcomes. A thread in which a task broke something may say what nobody can read: it ends. */
