@@ -25,6 +25,7 @@ const OURS = [
   "distributed.nanny.hang-timeout",
   ...["GLIBC_TUNABLES", "MALLOC_TOP_PAD_"].map((name) => `distributed.nanny.pre-spawn-environ.${name}`),
   "distributed.scheduler.client-ttl",
+  "distributed.scheduler.many-inputs",
   "distributed.scheduler.transition-counter-max",
   "distributed.scheduler.verify-contact-address",
 ];
