@@ -5,8 +5,8 @@
  */
 
 import { run } from "../../tools/run.ts";
-import { PROTOCOLS } from "../clusters.ts";
-import { revisionToRun, type Side, spentInTurn } from "../processor_time.ts";
+import { type Protocol, PROTOCOLS } from "../clusters.ts";
+import { revisionToRun, type Side, type Spent, spentInTurn } from "../processor_time.ts";
 import { PAGE, quantile, replaceSection } from "../report.ts";
 import { tlsTable } from "../tls_cost.ts";
 import { once, type Rows, type Setting } from "./family.ts";
@@ -26,7 +26,7 @@ async function hasFirstVersion(): Promise<boolean> {
 
 /** Processor time and the cost of TLS, from the same rounds of map + gather. */
 export function costs(
-  { isQuick, wanted, writes, certificates, loadBefore }: Setting,
+  { isQuick, rounds, wanted, writes, certificates, loadBefore }: Setting,
   stack: AsyncDisposableStack,
 ): Rows {
   const sizes = isQuick ? { tasks: 500, warmUp: 1, rounds: 1 } : { tasks: 10_000, warmUp: 3, rounds: 7 };
@@ -36,34 +36,44 @@ export function costs(
       const { root } = await revisionToRun(FIRST_VERSION, stack);
       sides.push(...PROTOCOLS.map((protocol) => ({ protocol, root })));
     }
-    const [tls, tcp, firstTls, firstTcp] = await spentInTurn(sides, {
-      workload: "mapGather",
-      certificates,
-      ...sizes,
-    });
-    return { now: { tls, tcp }, first: { tls: firstTls, tcp: firstTcp } };
+    // Clusters of one kind differ by a tenth, by what V8 happens to compile: more rounds don't even that out.
+    const sets: Spent[][] = [];
+    while (sets.length < rounds) {
+      sets.push(await spentInTurn(sides, { workload: "mapGather", certificates, ...sizes }));
+    }
+    return (link: Protocol, isFirst = false) => {
+      const side = sides.findIndex(({ protocol, root }) =>
+        protocol === link && (root !== undefined) === isFirst
+      );
+      return sets.flatMap((set) => set[side] ?? []);
+    };
   });
 
   return {
     cpu: async () => {
-      const { now, first } = await measured();
+      const spent = await measured();
       return [{
         what: "processor time of all roles per small task",
         target: "≤ 0.59× that of version 0.1.0: 70 µs where that takes 119",
         readings: overLinks((link) => {
-          const [ours, old] = [now[link]?.total ?? NaN, first[link]?.total];
-          if (old !== undefined) return smaller(ours, old, "µs", 70 / 119);
+          const [now = [], first = []] = [false, true].map((isFirst) =>
+            spent(link, isFirst).map(({ total }) => total)
+          );
+          const ours = quantile(now);
+          if (first.length > 0) return smaller(ours, quantile(first), "µs", 70 / 119);
           return { value: NaN, text: `${figure(ours)} µs, and this clone lacks revision ${FIRST_VERSION}` };
         }),
       }];
     },
 
     tls: async () => {
-      const { now } = await measured();
+      const spent = await measured();
       const [tls = [], tcp = []] = PROTOCOLS.map((link) =>
-        now[link]?.lasted.map((us) => us * sizes.tasks / 1e6)
+        spent(link).flatMap(({ lasted }) => lasted).map((us) => us * sizes.tasks / 1e6)
       );
-      if (writes) await replaceSection(PAGE, "tls", await tlsTable({ tls, tcp }, sizes.tasks, 1, loadBefore));
+      if (writes) {
+        await replaceSection(PAGE, "tls", await tlsTable({ tls, tcp }, sizes.tasks, rounds, loadBefore));
+      }
       const value = quantile(tls.map((seconds, i) => (tcp[i] ?? NaN) / seconds));
       const rates = [tls, tcp].map((seconds) => figure(sizes.tasks / quantile(seconds))).join(" against ");
       return [{
