@@ -87,7 +87,7 @@ export class TextSet<T extends string> extends Set<T> {
   }
 
   override has(text: T): boolean {
-    return super.has(guarded(text));
+    return this.size > 0 && super.has(guarded(text));
   }
 
   override add(text: T): this {

@@ -9,7 +9,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { TextMap } from "../../internal/text_map.ts";
+import { TextSet } from "../../internal/text_map.ts";
 import type { Key } from "../../messages/common.ts";
 import { isNative, type NativeSpec, type Reference } from "../../messages/run_spec.ts";
 import { frameOfText, type FrameText, frameText, listOfFrames } from "../../protocol/frame_text.ts";
@@ -82,12 +82,12 @@ export function carryInputs(m: SchedulerMachine, ts: TaskState): CarryingTask | 
  * Returns the keys that a task refers to out of turn. Its dependencies are nearly always in the order of
  * their first references, so these are the ones that it takes again.
  */
-function repeatedKeys({ references, dependencies: { list } }: TaskState): ReadonlyMap<Key, unknown> {
-  const repeated = new TextMap<Key, true>();
+function repeatedKeys({ references, dependencies: { list } }: TaskState): ReadonlySet<Key> {
+  const repeated = new TextSet<Key>();
   let next = 0;
   for (const { 0: key } of references) { // hot: per input
     if (list[next]?.key === key) next++;
-    else repeated.set(key, true);
+    else repeated.add(key);
   }
   return repeated;
 }
