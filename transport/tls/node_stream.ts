@@ -8,17 +8,11 @@ import type { TLSSocket } from "node:tls";
 import type { ByteStream, SocketAddress } from "../byte_stream.ts";
 import type { TlsInfo } from "../../security/peer.ts";
 import type { Inbox } from "./inbox.ts";
-import { type Done, SLICE_BYTES, Slices } from "./slices.ts";
+import { type Done, SLICE_BYTES_MIN, Slices } from "./slices.ts";
 import { asRefusal, type TlsPeer } from "../../security/verdict.ts";
 
 /** Messages up to this number of bytes are written as one buffer, and mostly as one TLS record. */
 const COALESCE_BYTES = 64 * 1024;
-
-/**
- * Slices of large writes that the socket has at a time: two are too few for a busy machine, more gain
- * nothing.
- */
-const SLICES_UNDER_WAY = 4;
 
 /**
  * How long a peer has to end its side after we ended ours. Dropping the socket at once could make the kernel
@@ -37,7 +31,7 @@ export class NodeStream implements ByteStream {
   readonly #pending = new Set<(error: Error) => void>();
   readonly #closed: Promise<void>;
   readonly #slices = new Slices();
-  #slicesUnderWay = 0;
+  #isSendingSlice = false;
   #endsWhenSent = false;
   #error: Error | undefined;
   /** Whether keep-alive probes are allowed. */
@@ -118,24 +112,24 @@ export class NodeStream implements ByteStream {
         this.sentBytes += length;
         done(error);
       };
-      if (end.length === length && length <= SLICE_BYTES) return void socket.write(end, sent);
+      if (end.length === length && length <= SLICE_BYTES_MIN) return void socket.write(end, sent);
       if (length <= COALESCE_BYTES) return void socket.write(joined(chunks, length), sent);
     }
     this.#slices.push(chunks, done);
-    this.#sendSlices();
+    this.#sendSlice();
   }
 
-  #sendSlices(): void {
-    while (this.#slicesUnderWay < SLICES_UNDER_WAY) {
-      const slice = this.#slices.next();
-      if (slice === undefined) break;
+  /** One at a time: the socket would join slices that wait, and so copy them once more. */
+  #sendSlice(): void {
+    const slice = this.#isSendingSlice ? undefined : this.#slices.next(performance.now());
+    if (slice !== undefined) {
       const [bytes, done] = slice;
-      this.#slicesUnderWay++;
+      this.#isSendingSlice = true;
       this.#socket.write(bytes, (error) => {
-        this.#slicesUnderWay--;
+        this.#isSendingSlice = false;
         this.sentBytes += bytes.length;
         done?.(error);
-        this.#sendSlices();
+        this.#sendSlice();
       });
     }
     if (this.#endsWhenSent && this.#slices.isEmpty) this.#end();
