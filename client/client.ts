@@ -395,6 +395,12 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    * @throws {TaskError} If `make` throws.
    * @throws {ActorLostError} If its worker is lost just after it was made, and no `retries` are left.
    */
+  actor<P extends unknown[], T extends object>(make: ActorMaker<P, T>, ...args: P): Promise<Actor<T>>;
+  /** Same, with Futures among the arguments: `make` gets their results. */
+  actor<P extends unknown[], T extends object>(
+    make: ActorMaker<P, T>,
+    ...args: TaskArgs<NoInfer<P>>
+  ): Promise<Actor<T>>;
   actor<P extends unknown[], T extends object>(make: ActorMaker<P, T>, ...args: P): Promise<Actor<T>> {
     return this.#submitter.actor(make, ...args);
   }

@@ -96,6 +96,11 @@ export interface Submitter {
   ): Promise<Record<Address, Awaited<R>>>;
   /** Makes an object on a worker, and returns its methods; see {@linkcode Client.actor}. */
   actor<P extends unknown[], T extends object>(make: ActorMaker<P, T>, ...args: P): Promise<Actor<T>>;
+  /** Same, with Futures among the arguments: `make` gets their results. */
+  actor<P extends unknown[], T extends object>(
+    make: ActorMaker<P, T>,
+    ...args: TaskArgs<NoInfer<P>>
+  ): Promise<Actor<T>>;
   /** Returns a Python function whose calls are tasks; see {@linkcode Client.python}. */
   python<R = unknown>(fn: string, keywords?: Readonly<Record<string, unknown>>): PythonFunction<R>;
   /** Returns `value` with every Future replaced by its result; see {@linkcode Client.gather}. */
@@ -236,6 +241,11 @@ export class SessionSubmitter implements Submitter {
     return results as Record<Address, Awaited<R>>;
   }
 
+  actor<P extends unknown[], T extends object>(make: ActorMaker<P, T>, ...args: P): Promise<Actor<T>>;
+  actor<P extends unknown[], T extends object>(
+    make: ActorMaker<P, T>,
+    ...args: TaskArgs<NoInfer<P>>
+  ): Promise<Actor<T>>;
   async actor<P extends unknown[], T extends object>(make: ActorMaker<P, T>, ...args: P): Promise<Actor<T>> {
     checkArgument("Client.actor", "make", make, FUNCTION);
     const tasks = new TaskSubmitter(this.#session, { ...this.#options, pure: false }, true);

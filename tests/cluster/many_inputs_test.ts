@@ -52,7 +52,7 @@ Deno.test("A task with many small inputs", async (t) => {
         return this.all.reduce((a, b) => a + b);
       }
     }
-    await using total = await client.actor(Total, first.map((i: number) => i, NUMBERS) as never);
+    await using total = await client.actor(Total, first.map((i: number) => i, NUMBERS));
     assertEquals(await total.sum(), 780);
   });
 

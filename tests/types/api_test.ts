@@ -247,3 +247,17 @@ Deno.test("Resolved replaces Futures by their values, at any depth", () => {
   sameType<Resolved<Map<string, Future<Date>>>, Map<string, Date>>(true);
   sameType<Resolved<Uint8Array<ArrayBuffer>>, Uint8Array<ArrayBuffer>>(true);
 });
+
+/** What makes an actor gets results in place of Futures. */
+async function _actors(client: Client, number: Future<number>, text: Future<string>): Promise<void> {
+  const _norm: number = await (await client.actor(Point, number)).norm();
+  const summer = await client.with({ retries: 1 }).actor((xs: number[]) => ({ sum: () => total(xs) }), [
+    number,
+    2,
+  ]);
+  const _sum: number = await summer.sum();
+  // @ts-expect-error: its result is no number
+  await client.actor(Point, text);
+  // @ts-expect-error: an argument is left out
+  await client.actor(Point);
+}
