@@ -69,8 +69,10 @@ export interface Comparison {
   readonly more?: (cluster: Cluster, kind: Kind, protocol: Protocol) => Promise<void>;
 }
 
-/** What nannies give to their workers, too. */
-const env = { GLIBC_TUNABLES: String(builtIn("distributed.nanny.pre-spawn-environ.GLIBC_TUNABLES")) };
+/** The environment that asks for large pages of memory. Nannies give it to their workers, too. */
+export const LARGE_PAGES: Readonly<Record<string, string>> = {
+  GLIBC_TUNABLES: String(builtIn("distributed.nanny.pre-spawn-environ.GLIBC_TUNABLES")),
+};
 
 /** Runs a client program on a new cluster, and returns its measurements. */
 async function measure(kind: Kind, protocol: Protocol, comparison: Comparison): Promise<Measured> {
@@ -97,11 +99,11 @@ async function measureBare(protocol: Protocol, certificates: Certificates, sizes
   await using server = new TestProcess({
     command: [...command, "serve", ...files("worker")],
     name: "limits",
-    env,
+    env: LARGE_PAGES,
   });
   const [, port = ""] = await server.line(/^port (\d+)\n/m, { stream: "stdout" });
   const dialled = [...command, "dial", ...files("client"), port, JSON.stringify(sizes)] as const;
-  return await printedBy({ command: dialled, env });
+  return await printedBy({ command: dialled, env: LARGE_PAGES });
 }
 
 /** Measures bare links and new clusters of both kinds, in turn. */

@@ -164,5 +164,6 @@ export const workloads: Readonly<Record<string, Workload>> = {
   "wordbag-20": sized("words of 4,000 texts in 20 partitions", 20, (parts) => wordbag(200 * parts, parts)),
   "empty-100k": sized("100,000 empty tasks", 100_000, empty),
   "merge-100k": sized("merge of 100,000 tasks", 100_000, merge),
+  "shuffle-150": sized("shuffle of 150 partitions", 150, shuffle, 2),
   "tree-17": sized("tree of 2^17 numbers", 2 ** 17, tree),
 };

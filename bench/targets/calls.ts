@@ -7,7 +7,7 @@
 
 import { TestProcess } from "../../testing/processes.ts";
 import type { Cluster, Kind, Protocol } from "../clusters.ts";
-import { compare, type Comparison, forDask, quick, writeComparison } from "../compare.ts";
+import { compare, type Comparison, forDask, LARGE_PAGES, quick, writeComparison } from "../compare.ts";
 import { quantile } from "../report.ts";
 import { full, workloads } from "../workloads.ts";
 import { once, type Rows, type Setting } from "./family.ts";
@@ -34,22 +34,26 @@ interface Scattered {
   readonly peak: number;
 }
 
+/** A client as it is started without more ado, and one with large pages. Numpy asks for these by itself. */
+type Pages = "usual" | "large";
+
 /** What is measured on a cluster after the workloads. */
 interface More {
   readonly kind: Kind;
   readonly protocol: Protocol;
   readonly startSeconds: Cluster["startSeconds"];
   /** It is settled. A failure is for its own row alone. */
-  readonly scattered: Promise<Scattered> | undefined;
+  readonly scattered: Promise<Readonly<Record<Pages, Scattered>>> | undefined;
 }
 
 /** Has a new client scatter and gather so many bytes. */
-async function scatter(cluster: Cluster, kind: Kind, nbytes: number): Promise<Scattered> {
+async function scatter(cluster: Cluster, kind: Kind, nbytes: number, pages: Pages): Promise<Scattered> {
   const program = cluster.clientCommand(`targets/programs/scatter.${kind === "python" ? "py" : "ts"}`);
   await using client = new TestProcess({
     command: [...program, String(nbytes)],
     name: "client",
     stdin: "piped",
+    env: pages === "large" ? LARGE_PAGES : {},
   });
   const [line] = await client.line(/^\{.*\}\n/m, { stream: "stdout", deadline: 120 });
   const status = await Deno.readTextFile(`/proc/${client.pid}/status`);
@@ -57,6 +61,15 @@ async function scatter(cluster: Cluster, kind: Kind, nbytes: number): Promise<Sc
     ...JSON.parse(line) as Omit<Scattered, "peak">,
     peak: 1024 * Number(status.match(/VmHWM:\s*(\d+)/)?.[1]),
   };
+}
+
+async function scatterBothWays(
+  cluster: Cluster,
+  kind: Kind,
+  nbytes: number,
+): Promise<Record<Pages, Scattered>> {
+  const usual = await scatter(cluster, kind, nbytes, "usual");
+  return { usual, large: kind === "python" ? usual : await scatter(cluster, kind, nbytes, "large") };
 }
 
 function comparisonOf({ isQuick, rounds, wanted, fillsTables, python, certificates }: Setting): Comparison {
@@ -84,7 +97,9 @@ export function calls(setting: Setting): Rows {
     const runs = await compare({
       ...comparison,
       more: async (cluster, kind, protocol) => {
-        const scattered = setting.wanted.has("scatter") ? scatter(cluster, kind, scatterBytes) : undefined;
+        const scattered = setting.wanted.has("scatter")
+          ? scatterBothWays(cluster, kind, scatterBytes)
+          : undefined;
         await Promise.allSettled([scattered]);
         more.push({ kind, protocol, startSeconds: cluster.startSeconds, scattered });
       },
@@ -169,10 +184,12 @@ export function calls(setting: Setting): Rows {
       const all = await Promise.all(more.map(async (one) => ({ ...one, scattered: await one.scattered })));
       return scatterLines(
         scatterBytes,
-        (kind, link, value) =>
+        (kind, link, value, pages = "usual") =>
           quantile(
             all.flatMap(({ scattered, ...one }) =>
-              scattered !== undefined && one.kind === kind && one.protocol === link ? [value(scattered)] : []
+              scattered !== undefined && one.kind === kind && one.protocol === link
+                ? [value(scattered[pages])]
+                : []
             ),
           ),
       );
@@ -182,7 +199,7 @@ export function calls(setting: Setting): Rows {
 
 function scatterLines(
   nbytes: number,
-  median: (kind: Kind, link: Protocol, value: (one: Scattered) => number) => number,
+  median: (kind: Kind, link: Protocol, value: (one: Scattered) => number, pages?: Pages) => number,
 ): Line[] {
   return [
     ...(["scatter", "gather"] as const).map((step) => ({
@@ -193,6 +210,15 @@ function scatterLines(
         return faster(rate("deno"), rate("python"), "MB/s", 1);
       }),
     })),
+    {
+      what: "that gather, by a client that is started with large pages",
+      target: "none",
+      readings: overLinks((link) => {
+        const rate = (kind: Kind) => nbytes / 1e6 / median(kind, link, ({ gather }) => gather, "large");
+        const { value, text } = faster(rate("deno"), rate("python"), "MB/s", 1);
+        return { value, text };
+      }),
+    },
     {
       what: "growth of the client's memory at its peak, with the value",
       target: "≤ 2× the value",

@@ -57,7 +57,7 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     target: "≤ 1/20 of Dask's time per task",
     read: (ours, dask) => smaller(1000 / ours, 1000 / dask, "ms", 1 / 20),
   },
-  shuffle: { name: "shuffle-60", daskPart: 0.25, ...times(20) },
+  shuffle: { name: "shuffle-60", daskPart: 0.25, large: "shuffle-150", ...times(20) },
   bag: { name: "bag-20", daskPart: 0.49, ...times(1) },
   groupby: { name: "groupby-30", daskPart: 1 / 3, ...times(1) },
   wordbag: { name: "wordbag-20", daskPart: 1, ...times(1) },
