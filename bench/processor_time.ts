@@ -104,9 +104,12 @@ export async function spentInTurn(sides: readonly Side[], turns: Turns): Promise
   const clusters = [];
   for (const side of sides) {
     const runner = stack.use(await WorkloadRunner.start({ ...side, certificates }, { ...sizes, tasks }));
-    for (let i = 0; i < warmUp; i++) await runner.run(workload);
     const spent = runner.processes.map(() => new Map<string, number[]>());
     clusters.push({ runner, spent, lasted: [] as number[] });
+  }
+  // These take turns, too: a cluster that has been idle for longer is slower afterwards.
+  for (let round = 0; round < warmUp; round++) {
+    for (const { runner } of clusters) await runner.run(workload);
   }
   for (let round = 0; round < rounds; round++) {
     // The order changes, so that none always runs second.

@@ -30,6 +30,7 @@ export function costs(
   stack: AsyncDisposableStack,
 ): Rows {
   const sizes = isQuick ? { tasks: 500, warmUp: 1, rounds: 1 } : { tasks: 10_000, warmUp: 3, rounds: 7 };
+  const clusters = isQuick ? 1 : 2 * rounds;
   const measured = once(async () => {
     const sides: Side[] = PROTOCOLS.map((protocol) => ({ protocol }));
     if (wanted.has("cpu") && await hasFirstVersion()) {
@@ -38,8 +39,12 @@ export function costs(
     }
     // Clusters of one kind differ by a tenth, by what V8 happens to compile: more rounds don't even that out.
     const sets: Spent[][] = [];
-    while (sets.length < rounds) {
-      sets.push(await spentInTurn(sides, { workload: "mapGather", certificates, ...sizes }));
+    const turns = { workload: "mapGather", certificates, ...sizes };
+    while (sets.length < clusters) {
+      // The cluster that starts first tends to be the slower one, so the order changes.
+      const isReversed = sets.length % 2 === 1;
+      const spent = await spentInTurn(isReversed ? sides.toReversed() : sides, turns);
+      sets.push(isReversed ? spent.toReversed() : spent);
     }
     return (link: Protocol, isFirst = false) => {
       const side = sides.findIndex(({ protocol, root }) =>
@@ -72,7 +77,7 @@ export function costs(
         spent(link).flatMap(({ lasted }) => lasted).map((us) => us * sizes.tasks / 1e6)
       );
       if (writes) {
-        await replaceSection(PAGE, "tls", await tlsTable({ tls, tcp }, sizes.tasks, rounds, loadBefore));
+        await replaceSection(PAGE, "tls", await tlsTable({ tls, tcp }, sizes.tasks, clusters, loadBefore));
       }
       const value = quantile(tls.map((seconds, i) => (tcp[i] ?? NaN) / seconds));
       const rates = [tls, tcp].map((seconds) => figure(sizes.tasks / quantile(seconds))).join(" against ");
