@@ -30,6 +30,9 @@ async function costOf({ scheduler, client }: SimulatedCluster, tasks: number): P
     throw new Error("A task of a simulated worker failed");
   }
   for (const future of futures) future.release();
+  // The scheduler hears of this one after the releases, which may take it seconds.
+  using last = client.submit((x: number) => x, Math.random());
+  await wait([last]);
   await untilReleased();
   return { processor: (used() - before) / tasks, clock };
 }
@@ -62,6 +65,24 @@ async function sockets({ isQuick, rounds, certificates }: Setting): Promise<Line
     readings: overLinks((link) =>
       smaller(us(link, "many", "processor"), us(link, "few", "processor"), "µs", 2)
     ),
+  }];
+}
+
+async function zeroWorker({ isQuick, rounds, certificates }: Setting): Promise<Line[]> {
+  const [few, many, graphs] = isQuick ? [500, 5000, 1] : [10_000, 1_000_000, 10];
+  const costs = { small: [] as number[], large: [] as number[] };
+  for (let round = 0; round < rounds; round++) {
+    // A new one each time, or small graphs would pay for the garbage of the large one before them.
+    await using cluster = await startSimulated(10, "tls", certificates);
+    const small = [];
+    while (small.length < 2 * graphs) small.push((await costOf(cluster, few)).processor);
+    costs.small.push(sumOf(small.slice(graphs)) / graphs); // the first half has V8 compile the code
+    costs.large.push((await costOf(cluster, many)).processor);
+  }
+  return [{
+    what: `scheduler's process with 10 workers that answer at once, its time per task among ${figure(many)}`,
+    target: `≤ 1.15× that among ${figure(few)}`,
+    readings: overLinks(() => smaller(quantile(costs.large), quantile(costs.small), "µs", 1.15), ["tls"]),
   }];
 }
 
@@ -119,9 +140,10 @@ async function loop({ isQuick, rounds, certificates }: Setting): Promise<Line[]>
 /** Rows that each have clusters of their own. */
 export function roles(setting: Setting): Rows {
   return {
-    sockets: () => sockets(setting),
-    silence: () => silence(setting),
-    python: () => underPython(setting),
-    loop: () => loop(setting),
+    "sockets": () => sockets(setting),
+    "silence": () => silence(setting),
+    "python": () => underPython(setting),
+    "loop": () => loop(setting),
+    "zero-worker": () => zeroWorker(setting), // last: it leaves this process with a large heap
   };
 }
