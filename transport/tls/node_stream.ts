@@ -8,7 +8,7 @@ import type { TLSSocket } from "node:tls";
 import type { ByteStream, SocketAddress } from "../byte_stream.ts";
 import type { TlsInfo } from "../../security/peer.ts";
 import type { Inbox } from "./inbox.ts";
-import { type Done, SLICE_BYTES_MIN, Slices } from "./slices.ts";
+import { type Done, SLICE_BYTES, Slices } from "./slices.ts";
 import { asRefusal, type TlsPeer } from "../../security/verdict.ts";
 
 /** Messages up to this number of bytes are written as one buffer, and mostly as one TLS record. */
@@ -112,7 +112,7 @@ export class NodeStream implements ByteStream {
         this.sentBytes += length;
         done(error);
       };
-      if (end.length === length && length <= SLICE_BYTES_MIN) return void socket.write(end, sent);
+      if (end.length === length && length <= SLICE_BYTES) return void socket.write(end, sent);
       if (length <= COALESCE_BYTES) return void socket.write(joined(chunks, length), sent);
     }
     this.#slices.push(chunks, done);
@@ -121,7 +121,7 @@ export class NodeStream implements ByteStream {
 
   /** One at a time: the socket would join slices that wait, and so copy them once more. */
   #sendSlice(): void {
-    const slice = this.#isSendingSlice ? undefined : this.#slices.next(performance.now());
+    const slice = this.#isSendingSlice ? undefined : this.#slices.next();
     if (slice !== undefined) {
       const [bytes, done] = slice;
       this.#isSendingSlice = true;

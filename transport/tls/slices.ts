@@ -5,19 +5,11 @@
  */
 
 /**
- * Bytes of a slice at first, and on a slow link. Only the end of a slice shows that the peer reads, and until
- * then Deno keeps a copy of it.
+ * Bytes of a slice. One write of 64 MiB would be encrypted whole before the peer gets anything, into memory
+ * that is touched for the first time. Deno copies each slice; from 128 KiB on, glibc would get the memory for
+ * that from the system each time, in a worker that is set to give memory back.
  */
-export const SLICE_BYTES_MIN: number = 96 * 1024;
-
-/**
- * Bytes of a slice on a fast link, where large ones take a fifth less time. Deno's copy must fit into the
- * reserve that a nanny gives `malloc`: else it is made in new pages each time.
- */
-export const SLICE_BYTES_MAX: number = 960 * 1024;
-
-/** Slices grow while they follow each other within so many milliseconds. */
-export const QUICK_MS = 50;
+export const SLICE_BYTES: number = 96 * 1024;
 
 /** Callback for a write that was sent or failed. */
 export type Done = (error?: Error | null) => void;
@@ -32,9 +24,6 @@ interface Write {
 /** Writes that wait, in order. */
 export class Slices {
   #writes: Write[] = [];
-  /** The most bytes of the next slice, if it is taken before `#quickUntil`. */
-  #size = SLICE_BYTES_MIN;
-  #quickUntil = -Infinity;
 
   /** Whether no write is waiting. */
   get isEmpty(): boolean {
@@ -46,19 +35,12 @@ export class Slices {
     this.#writes.push({ chunks: chunks.filter((chunk) => chunk.length > 0), done, index: 0, at: 0 });
   }
 
-  /**
-   * Takes the next slice, and with the last one of a write what is to be called after it.
-   *
-   * @param now Time in milliseconds. The slice before must be sent.
-   */
-  next(now: number): readonly [bytes: Uint8Array, done: Done | undefined] | undefined {
+  /** Takes the next slice, and with the last one of a write what is to be called after it. */
+  next(): readonly [bytes: Uint8Array, done: Done | undefined] | undefined {
     const write = this.#writes[0];
     const chunk = write?.chunks[write.index];
     if (write === undefined || chunk === undefined) return undefined;
-    if (now > this.#quickUntil) this.#size = SLICE_BYTES_MIN;
-    this.#quickUntil = now + QUICK_MS;
-    const bytes = chunk.subarray(write.at, write.at + this.#size);
-    if (bytes.length === this.#size) this.#size = Math.min(2 * this.#size, SLICE_BYTES_MAX);
+    const bytes = chunk.subarray(write.at, write.at + SLICE_BYTES);
     write.at += bytes.length;
     if (write.at < chunk.length) return [bytes, undefined];
     write.at = 0;
