@@ -107,7 +107,7 @@ export async function spentInTurn(sides: readonly Side[], turns: Turns): Promise
     const spent = runner.processes.map(() => new Map<string, number[]>());
     clusters.push({ runner, spent, lasted: [] as number[] });
   }
-  // These take turns, too: a cluster that has been idle for longer is slower afterwards.
+  // Warm-up rounds take turns, too: a cluster that has been idle for longer is slower afterwards.
   for (let round = 0; round < warmUp; round++) {
     for (const { runner } of clusters) await runner.run(workload);
   }

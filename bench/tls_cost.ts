@@ -52,12 +52,12 @@ export async function tlsTable(
 
 async function main(): Promise<void> {
   const { text, on } = toolFlags(Deno.args, {
-    clusters: { type: "string", value: "N", help: "Pairs of clusters [3]" },
+    clusters: { type: "string", value: "N", help: "Pairs of clusters [4]" },
     rounds: { type: "string", value: "N", help: "Rounds of each pair [20]" },
     tasks: { type: "string", value: "N", help: "Tasks of a round [10000]" },
     write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
   });
-  const clusters = wholeNumber("clusters", text["clusters"] ?? "3", 1, 100);
+  const clusters = wholeNumber("clusters", text["clusters"] ?? "4", 1, 100);
   const rounds = wholeNumber("rounds", text["rounds"] ?? "20", 1, 1000);
   const tasks = wholeNumber("tasks", text["tasks"] ?? "10000", 1, 1_000_000);
   const sizes = { ...full, rounds: 1, tasks };
@@ -66,8 +66,11 @@ async function main(): Promise<void> {
   const seconds = { tls: [] as number[], tcp: [] as number[] };
   const [loadBefore = 0] = Deno.loadavg();
   for (let pair = 1; pair <= clusters; pair++) {
-    await using tls = await WorkloadRunner.start({ protocol: "tls", certificates }, sizes);
-    await using tcp = await WorkloadRunner.start({ protocol: "tcp", certificates }, sizes);
+    // The cluster that starts first tends to be the slower one, so the order changes.
+    const [early, late] = pair % 2 === 1 ? ["tls", "tcp"] as const : ["tcp", "tls"] as const;
+    await using one = await WorkloadRunner.start({ protocol: early, certificates }, sizes);
+    await using other = await WorkloadRunner.start({ protocol: late, certificates }, sizes);
+    const [tls, tcp] = early === "tls" ? [one, other] : [other, one];
     for (let i = 0; i < WARM_UP; i++) await Promise.all([round(tls), round(tcp)]);
     for (let i = 0; i < rounds; i++) {
       // The order changes, so that neither always runs second.

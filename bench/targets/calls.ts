@@ -34,7 +34,7 @@ interface Scattered {
   readonly peak: number;
 }
 
-/** A client as it is started without more ado, and one with large pages. Numpy asks for these by itself. */
+/** The size of a client's pages of memory. Numpy asks for large ones by itself. */
 type Pages = "usual" | "large";
 
 /** What is measured on a cluster after the workloads. */
@@ -211,7 +211,7 @@ function scatterLines(
       }),
     })),
     {
-      what: "that gather, by a client that is started with large pages",
+      what: "gather of the same array, by a client that is started with large pages",
       target: "none",
       readings: overLinks((link) => {
         const rate = (kind: Kind) => nbytes / 1e6 / median(kind, link, ({ gather }) => gather, "large");

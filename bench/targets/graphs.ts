@@ -46,7 +46,7 @@ const times = (least: number) => ({
   read: (ours: number, dask: number) => faster(ours, dask, "tasks/s", least),
 });
 
-/** Most tasks of the shuffle take microseconds in both languages; those of the last three take longer. */
+/** Most tasks of shuffles take microseconds in both languages; those of bags and groups take longer. */
 const SHAPES: Readonly<Record<string, Shape>> = {
   empty: { name: "empty-10k", daskPart: 0.1, large: "empty-100k", ...times(50) },
   merge: { name: "merge-10k", daskPart: 0.1, large: "merge-100k", ...times(50) },
@@ -57,10 +57,12 @@ const SHAPES: Readonly<Record<string, Shape>> = {
     target: "≤ 1/20 of Dask's time per task",
     read: (ours, dask) => smaller(1000 / ours, 1000 / dask, "ms", 1 / 20),
   },
-  shuffle: { name: "shuffle-60", daskPart: 0.25, large: "shuffle-150", ...times(20) },
+  shuffle: { name: "shuffle-60", daskPart: 0.25, ...times(20) },
   bag: { name: "bag-20", daskPart: 0.49, ...times(1) },
   groupby: { name: "groupby-30", daskPart: 1 / 3, ...times(1) },
   wordbag: { name: "wordbag-20", daskPart: 1, ...times(1) },
+  // A row of its own: in turn with the small shuffle it would have V8 compile the code for that.
+  "wide-shuffle": { name: "shuffle-150", daskPart: 0.04, ...times(20) },
 };
 
 /** Graphs beside Dask's, and beside the ideal time. Together they make the table of graphs. */

@@ -30,7 +30,7 @@ async function costOf({ scheduler, client }: SimulatedCluster, tasks: number): P
     throw new Error("A task of a simulated worker failed");
   }
   for (const future of futures) future.release();
-  // The scheduler hears of this one after the releases, which may take it seconds.
+  // Releases may take the scheduler seconds. This task ends only after them.
   using last = client.submit((x: number) => x, Math.random());
   await wait([last]);
   await untilReleased();
@@ -77,6 +77,7 @@ async function zeroWorker({ isQuick, rounds, certificates }: Setting): Promise<L
     const small = [];
     while (small.length < 2 * graphs) small.push((await costOf(cluster, few)).processor);
     costs.small.push(sumOf(small.slice(graphs)) / graphs); // the first half has V8 compile the code
+    await costOf(cluster, many); // the next one pays for its garbage, as small graphs do for each other's
     costs.large.push((await costOf(cluster, many)).processor);
   }
   return [{
@@ -144,6 +145,6 @@ export function roles(setting: Setting): Rows {
     "silence": () => silence(setting),
     "python": () => underPython(setting),
     "loop": () => loop(setting),
-    "zero-worker": () => zeroWorker(setting), // last: it leaves this process with a large heap
+    "zero-worker": () => zeroWorker(setting), // late: it leaves this process with a large heap
   };
 }

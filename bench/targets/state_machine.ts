@@ -11,6 +11,7 @@ import type { Rows, Setting } from "./family.ts";
 import { figure, type Line, smaller } from "./judge.ts";
 
 function core({ isQuick, rounds }: Setting): Line[] {
+  collectGarbage(); // of earlier rows
   const graphs = isQuick ? 1 : 10;
   const shapes = [["independent tasks", 1, 150_000], ["chains of ten", 10, 100_000]] as const;
   return shapes.flatMap(([shape, chain, least]) =>
