@@ -201,21 +201,21 @@ function scatterLines(
   nbytes: number,
   median: (kind: Kind, link: Protocol, value: (one: Scattered) => number, pages?: Pages) => number,
 ): Line[] {
+  const besideDask = (link: Protocol, step: "scatter" | "gather", pages?: Pages) => {
+    const rate = (kind: Kind) => nbytes / 1e6 / median(kind, link, (one) => one[step], pages);
+    return faster(rate("deno"), rate("python"), "MB/s", 1);
+  };
   return [
     ...(["scatter", "gather"] as const).map((step) => ({
       what: `${step} of ${figure(nbytes / 1e6)} MB of floats in one array`,
       target: "≥ Dask's with numpy",
-      readings: overLinks((link) => {
-        const rate = (kind: Kind) => nbytes / 1e6 / median(kind, link, (one) => one[step]);
-        return faster(rate("deno"), rate("python"), "MB/s", 1);
-      }),
+      readings: overLinks((link) => besideDask(link, step)),
     })),
     {
       what: "gather of the same array, by a client that is started with large pages",
       target: "none",
       readings: overLinks((link) => {
-        const rate = (kind: Kind) => nbytes / 1e6 / median(kind, link, ({ gather }) => gather, "large");
-        const { value, text } = faster(rate("deno"), rate("python"), "MB/s", 1);
+        const { value, text } = besideDask(link, "gather", "large");
         return { value, text };
       }),
     },
