@@ -19,6 +19,21 @@ const limits = new Set<{ readonly bytes: number }>();
 
 /** Looks after which a paused worker that can free nothing more goes on. */
 const PATIENCE = 30;
+/**
+ * When nothing has happened for as many looks, garbage is collected only at each of these. It takes a fifth
+ * of a core otherwise, for as long as the process is large.
+ */
+const QUIET_LOOKS = 100;
+/** Part of the limit by which a process may grow in which nothing happens. */
+const QUIET_GROWTH = 0.01;
+
+/** The results that a worker has in memory. */
+export interface ResultsInMemory {
+  /** Their bytes. */
+  readonly nbytes: number;
+  /** Whether some may leave it while the worker is paused. */
+  readonly mayLeave: boolean;
+}
 
 /** What a {@linkcode MemoryGuard} is made with. */
 export interface MemoryGuardParts {
@@ -34,8 +49,10 @@ export interface MemoryGuardParts {
   readonly used: () => number;
   /** Writes results to disk; absent if there is none. */
   readonly evict: ((nbytes: number) => void) | undefined;
-  /** Whether memory may become free while the worker is paused: tasks run, or results can go to disk. */
-  readonly mayFree: () => boolean;
+  /** Whether tasks run. */
+  readonly isBusy: () => boolean;
+  /** What is in memory now. */
+  readonly results: () => ResultsInMemory;
   /** Frees memory elsewhere. */
   readonly onScarce: () => void;
   /** Stops beginning tasks, or goes on. */
@@ -55,6 +72,8 @@ export class MemoryGuard implements Disposable {
    * keeps what JavaScript gives back. So there is no use in waiting for them.
    */
   #stuck = 0;
+  /** Since when nothing has happened that makes garbage: the bytes then, and the looks since. */
+  #quiet = { share: 0, results: 0, looks: 0 };
 
   /** Begins to look. */
   constructor(parts: MemoryGuardParts) {
@@ -65,17 +84,17 @@ export class MemoryGuard implements Disposable {
   }
 
   #look(): void {
-    const { limit, thresholds, used, evict, mayFree, onScarce, onPause } = this.#parts;
+    const { limit, thresholds, used, evict, onScarce, onPause } = this.#parts;
     let all = 0;
     for (const { bytes } of limits) all += bytes;
     const share = used() * limit / all;
-    if (share <= limit * thresholds.pause) this.#stuck = 0;
-    else if (this.#isPaused && !mayFree()) {
-      if (++this.#idleLooks >= PATIENCE) this.#stuck = share;
-    } else this.#idleLooks = 0;
+    const isHigh = share > limit * thresholds.pause;
+    if (isHigh) this.#countIdleLook(share);
+    else this.#stuck = Math.min(this.#stuck, share); // not 0: it may be only just below
     const relief = reliefFor(share, limit, thresholds, this.#stuck);
     if (relief.evict > 0) evict?.(relief.evict);
-    if (relief.evict > 0 || relief.isPaused) {
+    if (relief.evict === 0 && !relief.isPaused) this.#quiet.looks = 0;
+    else if (this.#mayHaveGarbage(share)) {
       makeRoom();
       onScarce();
     }
@@ -85,8 +104,25 @@ export class MemoryGuard implements Disposable {
     const sizes = `Process memory: ${bytesText(share)} -- Worker memory limit: ${bytesText(limit)}`;
     if (relief.isPaused) {
       logger.warning(`${at}. Pausing worker.  ${sizes}${evict === undefined ? NO_DISK : ""}`);
-    } else logger.warning(`${at}${this.#stuck > 0 ? NOTHING_TO_FREE : ""}. Resuming worker. ${sizes}`);
+    } else logger.warning(`${at}${isHigh ? NOTHING_TO_FREE : ""}. Resuming worker. ${sizes}`);
     onPause(relief.isPaused);
+  }
+
+  #countIdleLook(share: number): void {
+    const { isBusy, results } = this.#parts;
+    if (!this.#isPaused || isBusy() || results().mayLeave) this.#idleLooks = 0;
+    else if (++this.#idleLooks >= PATIENCE) this.#stuck = share;
+  }
+
+  /** Counts a look at scarce memory. Returns whether garbage is to be collected. */
+  #mayHaveGarbage(share: number): boolean {
+    const { limit, isBusy, results } = this.#parts;
+    const { nbytes } = results();
+    if (isBusy() || nbytes !== this.#quiet.results || share > this.#quiet.share + limit * QUIET_GROWTH) {
+      this.#quiet = { share, results: nbytes, looks: 0 };
+    }
+    const looks = this.#quiet.looks++;
+    return looks < PATIENCE || looks % QUIET_LOOKS === 0;
   }
 
   /** Looks no more. */

@@ -2,6 +2,10 @@ import { assertEquals } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/clock.ts";
 import { MemoryGuard } from "./memory_guard.ts";
 
+const NO_RESULTS = { nbytes: 0, mayLeave: false };
+const BUSY = { isBusy: () => true, results: () => NO_RESULTS };
+const IDLE = { ...BUSY, isBusy: () => false };
+
 /** A clock that goes on when it is told to. */
 class Ticks {
   readonly callbacks: Set<() => void> = new Set();
@@ -30,7 +34,7 @@ Deno.test("MemoryGuard writes to disk, pauses and resumes, by the sum of the lim
       intervalMs: 100,
       used: () => used,
       evict: (nbytes) => seen.push(`${name}: ${nbytes} bytes`),
-      mayFree: () => true,
+      ...BUSY,
       onScarce: () => {},
       onPause: (isPaused) => seen.push(`${name} ${isPaused ? "pauses" : "resumes"}`),
     });
@@ -52,7 +56,7 @@ Deno.test("MemoryGuard writes to disk, pauses and resumes, by the sum of the lim
 
 Deno.test("MemoryGuard resumes if there is nothing left to free, and pauses again if memory grows on", () => {
   const ticks = new Ticks();
-  let [used, mayFree] = [850, true];
+  let [used, isBusy] = [850, true];
   const seen: boolean[] = [];
   using _guard = new MemoryGuard({
     clock: ticks.clock,
@@ -61,7 +65,8 @@ Deno.test("MemoryGuard resumes if there is nothing left to free, and pauses agai
     intervalMs: 100,
     used: () => used,
     evict: () => {},
-    mayFree: () => mayFree,
+    isBusy: () => isBusy,
+    results: () => NO_RESULTS,
     onScarce: () => {},
     onPause: (isPaused) => seen.push(isPaused),
   });
@@ -70,7 +75,7 @@ Deno.test("MemoryGuard resumes if there is nothing left to free, and pauses agai
     return seen.splice(0);
   };
   assertEquals(look(), [true]);
-  mayFree = false;
+  isBusy = false;
   assertEquals(look(), [false]);
   used = 890;
   assertEquals(look(), []);
@@ -81,8 +86,58 @@ Deno.test("MemoryGuard resumes if there is nothing left to free, and pauses agai
   used = 700;
   assertEquals(look(), [false]);
   used = 810;
-  mayFree = true;
+  isBusy = true;
   assertEquals(look(), [true]);
+});
+
+Deno.test("MemoryGuard remembers what it could not free when the process takes a little less", () => {
+  const ticks = new Ticks();
+  let used = 810;
+  const seen: boolean[] = [];
+  using _guard = new MemoryGuard({
+    clock: ticks.clock,
+    limit: 1000,
+    thresholds: { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 },
+    intervalMs: 100,
+    used: () => used,
+    evict: () => {},
+    ...IDLE,
+    onScarce: () => {},
+    onPause: (isPaused) => seen.push(isPaused),
+  });
+  for (let i = 0; i < 100; i++) ticks.tick();
+  for (used of [790, 810, 790, 830]) ticks.tick();
+  assertEquals(seen, [true, false]);
+});
+
+Deno.test("MemoryGuard seldom has garbage collected while nothing happens", () => {
+  const ticks = new Ticks();
+  let [used, nbytes, isBusy, collections] = [750, 100, false, 0];
+  using _guard = new MemoryGuard({
+    clock: ticks.clock,
+    limit: 1000,
+    thresholds: { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 },
+    intervalMs: 100,
+    used: () => used,
+    evict: undefined,
+    isBusy: () => isBusy,
+    results: () => ({ nbytes, mayLeave: true }),
+    onScarce: () => collections++,
+    onPause: () => {},
+  });
+  const within = (looks: number): number => {
+    collections = 0;
+    for (let i = 0; i < looks; i++) ticks.tick();
+    return collections;
+  };
+  const changes = [() => nbytes = 50, () => used = 770, () => isBusy = true];
+  for (const change of changes) {
+    within(50);
+    assertEquals(within(200), 2);
+    change();
+    assertEquals(within(20), 20);
+  }
+  assertEquals(within(200), 200);
 });
 
 Deno.test("MemoryGuard resumes above the limit, too, if there is no nanny that would end the worker", () => {
@@ -95,7 +150,7 @@ Deno.test("MemoryGuard resumes above the limit, too, if there is no nanny that w
     intervalMs: 100,
     used: () => 1100,
     evict: () => {},
-    mayFree: () => false,
+    ...IDLE,
     onScarce: () => {},
     onPause: (isPaused) => seen.push(isPaused),
   });
@@ -118,7 +173,7 @@ Deno.test("MemoryGuard resumes when results are gone, although nothing else make
       return used();
     },
     evict: undefined,
-    mayFree: () => true,
+    ...BUSY,
     onScarce: () => {},
     onPause: (isPaused) => {
       results = [];

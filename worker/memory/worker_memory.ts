@@ -113,11 +113,10 @@ export class WorkerMemory implements AsyncDisposable {
     return this.limit === 0 ? "no limit" : bytesText(this.limit);
   }
 
-  /** Begins to look at the process. `isBusy` tells whether tasks run. */
+  /** Begins to look at the process. */
   watch(
-    { hasNanny, isBusy, ...does }: Pick<MemoryGuardParts, "used" | "onScarce" | "onPause"> & {
+    { hasNanny, ...does }: Pick<MemoryGuardParts, "used" | "isBusy" | "onScarce" | "onPause"> & {
       readonly hasNanny: boolean;
-      readonly isBusy: () => boolean;
     },
   ): void {
     const { store, limit } = this;
@@ -129,7 +128,10 @@ export class WorkerMemory implements AsyncDisposable {
       thresholds: { ...this.#settings, terminate },
       intervalMs: this.#settings.intervalMs,
       ...does,
-      mayFree: () => isBusy() || (store instanceof SpillingStore ? store.mayEvict : store.nbytes.memory > 0),
+      results: () => {
+        const nbytes = store.nbytes.memory;
+        return { nbytes, mayLeave: store instanceof SpillingStore ? store.mayEvict : nbytes > 0 };
+      },
       evict: store instanceof SpillingStore ? (nbytes) => store.evict(nbytes) : undefined,
     });
   }
