@@ -55,9 +55,9 @@ export class SpillingStore implements Store {
   /** Results that are too small for the disk. */
   readonly #small = new KeyTable<Key, Serialized>();
   /** The other results in memory, the least recently used first. */
-  readonly #large = new TextMap<Key, Serialized>();
+  readonly #large = new KeyTable<Key, Serialized>();
   /** Results on disk. Those that were read again are in memory as well. */
-  readonly #spilled = new TextMap<Key, Spilled>();
+  readonly #spilled = new KeyTable<Key, Spilled>();
   /** Results that are being read. */
   readonly #reading = new TextMap<Key, Promise<Serialized | undefined>>();
   /** See {@linkcode Store.traffic}. */

@@ -19,7 +19,7 @@ import {
 } from "../../messages/scheduler_worker.ts";
 import { permissionsFrom } from "../../messages/permissions.ts";
 import type { WorkerMachine } from "./machine.ts";
-import { State, stateName, type TaskState } from "./task_state.ts";
+import { type Run, State, stateName, type TaskState } from "./task_state.ts";
 import { timeoutOf } from "./timed_runs.ts";
 import { sendTaskFinished } from "./transitions_execute.ts";
 import { sendAddKeys } from "./transitions_gather.ts";
@@ -58,13 +58,7 @@ export function computeTask(m: WorkerMachine, stimulus: ComputeTask): void { // 
     return;
   }
   m.generation--;
-  ts.runSpec = stimulus.run_spec;
-  ts.attempt = stimulus.attempt ?? 1;
-  ts.isActor = stimulus.actor;
-  ts.timeout = timeoutOf(stimulus);
-  ts.annotations = stimulus.annotations;
-  const { permissions } = stimulus.annotations;
-  ts.permissions = permissions === undefined ? null : permissionsFrom(permissions) ?? {};
+  ts.run = runOf(stimulus);
   ts.priority = stimulus.priority;
   ts.generation = generation;
   // A task that still runs must give back the resources that it took.
@@ -76,6 +70,19 @@ export function computeTask(m: WorkerMachine, stimulus: ComputeTask): void { // 
     m.updateHolders(dependency, input[2]);
   }
   m.recommend(ts, State.WAITING);
+}
+
+function runOf(stimulus: ComputeTask): Run { // hot: per task
+  const { annotations } = stimulus;
+  const { permissions } = annotations;
+  return {
+    spec: stimulus.run_spec,
+    attempt: stimulus.attempt ?? 1,
+    isActor: stimulus.actor,
+    timeout: timeoutOf(stimulus),
+    permissions: permissions === undefined ? null : permissionsFrom(permissions) ?? {},
+    annotations,
+  };
 }
 
 function restrictionsOf(stimulus: ComputeTask): Readonly<Record<string, number>> | null {

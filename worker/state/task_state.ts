@@ -9,7 +9,7 @@ import { assert, assertTask } from "../../internal/assert.ts";
 import type { HeapItem } from "../../internal/heap.ts";
 import { IndexedLine } from "../../internal/indexed_line.ts";
 import { type Members, NONE } from "../../internal/members.ts";
-import { type Address, EMPTY, type Key, type Priority } from "../../messages/common.ts";
+import type { Address, Key, Priority } from "../../messages/common.ts";
 import type { Permissions } from "../../messages/permissions.ts";
 import type { RunSpec } from "../../messages/run_spec.ts";
 import type { StartStop } from "../../messages/worker_scheduler.ts";
@@ -91,6 +91,22 @@ export type Payload = ExecuteSuccess | ExecuteFailure | Secede | null;
  */
 export const NO_GENERATION: number = -Infinity;
 
+/** What is needed only to run a task. A worker can hold many results, and keeps none of this for them. */
+export interface Run {
+  /** Function and arguments. */
+  readonly spec: RunSpec;
+  /** Number of this run, from 1. */
+  readonly attempt: number;
+  /** Whether the result is an actor, which stays with the executor. */
+  readonly isActor: boolean;
+  /** Seconds that it may run. */
+  readonly timeout: number;
+  /** What it may do, if it asks for less than others; `null` if not. */
+  readonly permissions: Permissions | null;
+  /** What came with it. */
+  readonly annotations: Readonly<Record<string, unknown>>;
+}
+
 const NO_DEPENDENCIES: readonly TaskState[] = [];
 const NO_STARTSTOPS: readonly StartStop[] = [];
 
@@ -124,20 +140,10 @@ export class TaskState implements HeapItem {
   executingSince: number = 0;
   /** Whether the scheduler wants it back, unless it has begun. */
   isRecalled: boolean = false;
-  /** What to run; `null` for a task that runs elsewhere, or ran. */
-  runSpec: RunSpec | null = null;
-  /** Number of this run, from 1. */
-  attempt: number = 1;
-  /** Whether the result is an actor, which stays with the executor. */
-  isActor: boolean = false;
-  /** Seconds that it may run. */
-  timeout: number = Infinity;
-  /** What it may do, if it asks for less than others; `null` if not. */
-  permissions: Permissions | null = null;
+  /** What to run, and how; `null` for a task that runs elsewhere, or ran. */
+  run: Run | null = null;
   /** Whether a client waits for the result. */
   inlineResult: boolean = false;
-  /** What came with it. */
-  annotations: Readonly<Record<string, unknown>> = EMPTY;
   /** Smaller runs first. */
   priority: Priority;
   /** Breaks ties of priority: grows smaller with every task, so that the last comes first. */

@@ -40,9 +40,10 @@ function secondsOf(text: string): number {
 
 /** The executor got a task. */
 export function beginTimedRun(m: WorkerMachine, ts: TaskState): void { // hot: per task
-  if (ts.timeout === Infinity) return;
+  const timeout = ts.run?.timeout ?? Infinity;
+  if (timeout === Infinity) return;
   assertTask(ts.executingRunId !== null, ts, "has a time-out, and the executor does not have it");
-  m.timedRuns.set(ts, { dueAt: m.now + ts.timeout, overSince: undefined });
+  m.timedRuns.set(ts, { dueAt: m.now + timeout, overSince: undefined });
 }
 
 /** Handles all deadlines that have passed. */
@@ -65,7 +66,7 @@ export function executionAge(m: WorkerMachine, { key, seconds }: ExecutionAge): 
   const ts = m.tasks.get(key);
   const run = ts === undefined ? undefined : m.timedRuns.get(ts);
   if (ts === undefined || run === undefined || run.overSince !== undefined) return;
-  const left = ts.timeout - (seconds ?? 0);
+  const left = (ts.run?.timeout ?? Infinity) - (seconds ?? 0);
   assert(!Number.isNaN(left), "A task has been running for no time that is a number");
   if (left > 0) {
     run.dueAt = m.now + left;

@@ -21,7 +21,7 @@ const UNKNOWN_TYPE: Uint8Array = Uint8Array.of(0x80, 4, 0x8c, 6, 0x6f, 0x62, 0x6
 
 /** Waits for the dependencies that are not here. */
 export function releasedWaiting(m: WorkerMachine, ts: TaskState): void { // hot: per task
-  assertTask(ts.runSpec !== null, ts, "is to wait, and has nothing to run");
+  assertTask(ts.run !== null, ts, "is to wait, and has nothing to run");
   for (const dependency of ts.dependencies) {
     if (dependency.state === State.MEMORY) continue;
     ts.addWaitingFor(dependency);
@@ -54,8 +54,8 @@ export function waitingConstrained(m: WorkerMachine, ts: TaskState): void {
 
 /** Hands a task to the executor. */
 export function readyExecuting(m: WorkerMachine, ts: TaskState): void { // hot: per task
-  const runSpec = ts.runSpec;
-  assertTask(runSpec !== null, ts, "is ready and has nothing to run");
+  const { run } = ts;
+  assertTask(run !== null, ts, "is ready and has nothing to run");
   assertTask(m.executing.has(ts), ts, "is to be run without a slot");
   assertTask(ts.executingRunId === null, ts, "is run twice at a time");
   m.setState(ts, State.EXECUTING);
@@ -67,14 +67,14 @@ export function readyExecuting(m: WorkerMachine, ts: TaskState): void { // hot: 
     op: "execute",
     key: ts.key,
     run_id: ts.runId,
-    attempt: ts.attempt,
-    timeout: ts.timeout,
-    permissions: ts.permissions,
-    run_spec: runSpec,
+    attempt: run.attempt,
+    timeout: run.timeout,
+    permissions: run.permissions,
+    run_spec: run.spec,
     dependencies: keysOf(ts.dependencies),
-    actor: ts.isActor,
+    actor: run.isActor,
     inline_result: ts.inlineResult,
-    annotations: ts.annotations,
+    annotations: run.annotations,
   });
 }
 
@@ -144,7 +144,7 @@ export function executingRescheduled(m: WorkerMachine, ts: TaskState): void {
 export function executingError(m: WorkerMachine, ts: TaskState, payload: Payload): void {
   assertTask(payload !== null && payload.op === "execute-failure", ts, "fails without an error");
   m.setState(ts, State.ERROR);
-  ts.runSpec = null;
+  ts.run = null;
   m.instructions.push({
     op: "task-erred",
     status: "error",
@@ -178,7 +178,7 @@ export function toMemory(m: WorkerMachine, ts: TaskState): void { // hot: per ta
   assertTask(ts.executingRunId === null, ts, "is here, and the executor has it");
   m.setState(ts, State.MEMORY);
   m.nbytes += ts.nbytes;
-  ts.runSpec = null; // the arguments are not needed any more
+  ts.run = null; // the arguments are not needed any more
   if (ts.dependents.size === 0) return;
   for (const dependent of ts.dependents.list) {
     dependent.removeWaitingFor(ts);

@@ -145,7 +145,7 @@ function isGoing(ts: TaskState, state: State): boolean {
 }
 
 function validateWaiting(ts: TaskState): void {
-  assert(ts.runSpec !== null, "It has nothing to run");
+  assert(ts.run !== null, "It has nothing to run");
   assert(ts.waitingForData.size > 0, "It waits for nothing");
   for (const dependency of ts.dependencies) {
     const here = dependency.state === State.MEMORY;
@@ -157,7 +157,7 @@ function validateWaiting(ts: TaskState): void {
 }
 
 function validateRunnable(ts: TaskState): void {
-  assert(ts.runSpec !== null, "It has nothing to run");
+  assert(ts.run !== null, "It has nothing to run");
   assert(ts.waitingForData.size === 0, "It waits");
 }
 
@@ -176,12 +176,12 @@ function validateFlight(m: WorkerMachine, ts: TaskState): void {
 function validateMemory(ts: TaskState): void {
   assert(ts.nbytes >= 0, "Its result has no size");
   assert(ts.waitingForData.size === 0, "It waits");
-  assert(ts.runSpec === null, "It keeps its arguments");
+  assert(ts.run === null, "It keeps its arguments");
 }
 
 function validateGoing(m: WorkerMachine, ts: TaskState): void {
   if (ts.previous === State.FLIGHT) validateFlight(m, ts);
-  else assert(ts.runSpec !== null, "It has nothing to run");
+  else assert(ts.run !== null, "It has nothing to run");
 }
 
 function validateCollections(m: WorkerMachine): void {

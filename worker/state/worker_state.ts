@@ -128,8 +128,8 @@ export class WorkerState {
   /** Run spec and number of the run of a task that the executor has. */
   executingTask(key: Key): { readonly runSpec: RunSpec; readonly attempt: number } | undefined {
     const ts = this.#machine.tasks.get(key);
-    if (ts === undefined || ts.runSpec === null || !ts.isRunning()) return undefined;
-    return { runSpec: ts.runSpec, attempt: ts.attempt };
+    if (ts === undefined || ts.run === null || !ts.isRunning()) return undefined;
+    return { runSpec: ts.run.spec, attempt: ts.run.attempt };
   }
 
   /** Bytes of every result that is here. */
