@@ -42,11 +42,12 @@ const registry = new FinalizationRegistry(() => {
   if (look !== undefined) rest(look.begun, SHORT_REST);
 });
 
-const listeners: (() => void)[] = [];
+const listeners = new Set<() => void>();
 
-/** Calls `act` after each look that began here. */
-export function onCollected(act: () => void): void {
-  listeners.push(act);
+/** Calls `act` after each look that began here. Returns a function that ends this. */
+export function onCollected(act: () => void): () => void {
+  listeners.add(act);
+  return () => void listeners.delete(act);
 }
 
 /**

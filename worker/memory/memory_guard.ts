@@ -6,6 +6,7 @@
 
 import { getLogger } from "../../config/logging.ts";
 import type { Clock } from "../../internal/clock.ts";
+import { onCollected } from "../../internal/garbage.ts";
 import { makeRoom } from "../../internal/shared_memory.ts";
 import { bytesText } from "../../internal/units.ts";
 import { type MemoryThresholds, reliefFor } from "./memory_pressure.ts";
@@ -55,6 +56,8 @@ export interface MemoryGuardParts {
   readonly results: () => ResultsInMemory;
   /** Frees memory elsewhere. */
   readonly onScarce: () => void;
+  /** Gives memory that is free back to the system. */
+  readonly trim: () => void;
   /** Stops beginning tasks, or goes on. */
   readonly onPause: (isPaused: boolean) => void;
 }
@@ -63,7 +66,8 @@ export interface MemoryGuardParts {
 export class MemoryGuard implements Disposable {
   readonly #parts: MemoryGuardParts;
   readonly #own: { readonly bytes: number };
-  readonly #stop: () => void;
+  readonly #stops: readonly (() => void)[];
+  #isScarce = false;
   #isPaused = false;
   /** Looks since nothing was left that could be freed. */
   #idleLooks = 0;
@@ -80,7 +84,10 @@ export class MemoryGuard implements Disposable {
     this.#parts = parts;
     this.#own = { bytes: parts.limit };
     limits.add(this.#own);
-    this.#stop = parts.clock.every(parts.intervalMs, () => this.#look());
+    this.#stops = [
+      parts.clock.every(parts.intervalMs, () => this.#look()),
+      onCollected(() => this.#isScarce && parts.trim()),
+    ];
   }
 
   #look(): void {
@@ -93,7 +100,8 @@ export class MemoryGuard implements Disposable {
     else this.#stuck = Math.min(this.#stuck, share); // not 0: it may be only just below
     const relief = reliefFor(share, limit, thresholds, this.#stuck);
     if (relief.evict > 0) evict?.(relief.evict);
-    if (relief.evict === 0 && !relief.isPaused) this.#quiet.looks = 0;
+    this.#isScarce = relief.evict > 0 || relief.isPaused;
+    if (!this.#isScarce) this.#quiet.looks = 0;
     else if (this.#mayHaveGarbage(share)) {
       makeRoom();
       onScarce();
@@ -127,7 +135,7 @@ export class MemoryGuard implements Disposable {
 
   /** Looks no more. */
   [Symbol.dispose](): void {
-    this.#stop();
+    for (const stop of this.#stops) stop();
     limits.delete(this.#own);
   }
 }

@@ -1,9 +1,10 @@
 import { assertEquals } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/clock.ts";
+import { collectGarbage, onCollected } from "../../internal/garbage.ts";
 import { MemoryGuard } from "./memory_guard.ts";
 
 const NO_RESULTS = { nbytes: 0, mayLeave: false };
-const BUSY = { isBusy: () => true, results: () => NO_RESULTS };
+const BUSY = { isBusy: () => true, results: () => NO_RESULTS, onScarce: () => {}, trim: () => {} };
 const IDLE = { ...BUSY, isBusy: () => false };
 
 /** A clock that goes on when it is told to. */
@@ -35,7 +36,6 @@ Deno.test("MemoryGuard writes to disk, pauses and resumes, by the sum of the lim
       used: () => used,
       evict: (nbytes) => seen.push(`${name}: ${nbytes} bytes`),
       ...BUSY,
-      onScarce: () => {},
       onPause: (isPaused) => seen.push(`${name} ${isPaused ? "pauses" : "resumes"}`),
     });
   const look = (bytes: number): string[] => {
@@ -65,9 +65,8 @@ Deno.test("MemoryGuard resumes if there is nothing left to free, and pauses agai
     intervalMs: 100,
     used: () => used,
     evict: () => {},
+    ...BUSY,
     isBusy: () => isBusy,
-    results: () => NO_RESULTS,
-    onScarce: () => {},
     onPause: (isPaused) => seen.push(isPaused),
   });
   const look = (): boolean[] => {
@@ -102,7 +101,6 @@ Deno.test("MemoryGuard remembers what it could not free when the process takes a
     used: () => used,
     evict: () => {},
     ...IDLE,
-    onScarce: () => {},
     onPause: (isPaused) => seen.push(isPaused),
   });
   for (let i = 0; i < 100; i++) ticks.tick();
@@ -120,6 +118,7 @@ Deno.test("MemoryGuard seldom has garbage collected while nothing happens", () =
     intervalMs: 100,
     used: () => used,
     evict: undefined,
+    ...BUSY,
     isBusy: () => isBusy,
     results: () => ({ nbytes, mayLeave: true }),
     onScarce: () => collections++,
@@ -151,7 +150,6 @@ Deno.test("MemoryGuard resumes above the limit, too, if there is no nanny that w
     used: () => 1100,
     evict: () => {},
     ...IDLE,
-    onScarce: () => {},
     onPause: (isPaused) => seen.push(isPaused),
   });
   for (let i = 0; i < 100; i++) ticks.tick();
@@ -174,7 +172,6 @@ Deno.test("MemoryGuard resumes when results are gone, although nothing else make
     },
     evict: undefined,
     ...BUSY,
-    onScarce: () => {},
     onPause: (isPaused) => {
       results = [];
       if (!isPaused) resolve();
@@ -186,4 +183,35 @@ Deno.test("MemoryGuard resumes when results are gone, although nothing else make
   fill();
   await promise;
   assertEquals(results, []);
+});
+
+Deno.test("MemoryGuard trims after a collection of garbage, but only while memory is scarce", async () => {
+  const ticks = new Ticks();
+  let [used, trims] = [100, 0];
+  const trimsOfCollection = async (): Promise<number> => {
+    ticks.tick();
+    trims = 0;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const stops = [onCollected(resolve), systemClock.every(10, () => collectGarbage())];
+    await promise;
+    for (const stop of stops) stop();
+    return trims;
+  };
+  {
+    using _guard = new MemoryGuard({
+      clock: ticks.clock,
+      limit: 1000,
+      thresholds: { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 },
+      intervalMs: 100,
+      used: () => used,
+      evict: undefined,
+      ...BUSY,
+      trim: () => trims++,
+      onPause: () => {},
+    });
+    assertEquals(await trimsOfCollection(), 0);
+    used = 750;
+    assertEquals(await trimsOfCollection(), 1);
+  }
+  assertEquals(await trimsOfCollection(), 0);
 });

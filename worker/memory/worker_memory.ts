@@ -18,6 +18,7 @@ import { MemoryStore } from "./memory_store.ts";
 import { removeLeftOvers, SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import type { Store } from "./store.ts";
+import { Trimmer } from "./trimmer.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -50,6 +51,7 @@ export class WorkerMemory implements AsyncDisposable {
   readonly #settings: MemorySettings;
   readonly #clock: Clock;
   readonly #scope: Scope | undefined;
+  readonly #trimmer: Trimmer;
   #guard: MemoryGuard | undefined;
   #closing: Promise<void> | undefined;
 
@@ -62,6 +64,7 @@ export class WorkerMemory implements AsyncDisposable {
   ) {
     this.#settings = settings;
     this.#clock = clock;
+    this.#trimmer = new Trimmer(clock);
     this.limit = limit;
     this.directory = directory;
     if (directory === "") {
@@ -128,6 +131,7 @@ export class WorkerMemory implements AsyncDisposable {
       thresholds: { ...this.#settings, terminate },
       intervalMs: this.#settings.intervalMs,
       ...does,
+      trim: () => this.#trimmer.trim(),
       results: () => {
         const nbytes = store.nbytes.memory;
         return { nbytes, mayLeave: store instanceof SpillingStore ? store.mayEvict : nbytes > 0 };
@@ -143,6 +147,7 @@ export class WorkerMemory implements AsyncDisposable {
 
   async #close(): Promise<void> {
     this.#guard?.[Symbol.dispose]();
+    this.#trimmer[Symbol.dispose]();
     await this.#scope?.close();
     if (!(this.store instanceof SpillingStore)) return;
     await this.store[Symbol.asyncDispose]().catch((error) =>

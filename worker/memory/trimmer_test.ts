@@ -1,0 +1,32 @@
+import { assertEquals } from "@std/assert";
+import { programCommand, runToEnd } from "../../testing/processes.ts";
+
+const urlOf = (path: string) => JSON.stringify(new URL(path, import.meta.url).href);
+
+/** Frees 120 MB that lie before a small array in the allocator's heap, and waits for half of them to go. */
+const PROGRAM = `
+  import { systemClock } from ${urlOf("../../internal/clock.ts")};
+  import { Trimmer } from ${urlOf("trimmer.ts")};
+
+  const used = () => Deno.memoryUsage().rss;
+  const results = Array.from({ length: 30_000 }, () => new Uint8Array(4096).fill(1));
+  const before = used();
+  results.fill(null, 0, -1);
+  gc();
+  console.log(used() > before - 60e6 ? "stays" : "goes by itself");
+
+  using trimmer = new Trimmer(systemClock);
+  for (let looks = 0; used() > before - 60e6 && looks < 2500; looks++) {
+    trimmer.trim();
+    await new Promise((resolve) => setTimeout(resolve, 10));
+  }
+  console.log(used() > before - 60e6 ? "stays" : "goes", results.at(-1).length);
+`;
+
+// A process of its own, as other tests share this one's memory. It must end by itself.
+Deno.test("Trimmer has free memory go back to the system, without any permission", {
+  ignore: Deno.build.os !== "linux",
+}, async () => {
+  const ended = await runToEnd({ command: programCommand(PROGRAM, "--v8-flags=--expose-gc") });
+  assertEquals(ended, { code: 0, stdout: "stays\ngoes 4096\n", stderr: "" });
+});
