@@ -1,7 +1,7 @@
 /**
  * A module that a worker loads first (`--preload`). It looks at the clock each millisecond, and prints how
- * late it was when the worker ends; and, as the machine may have other things to do, how much processor time
- * the thread took between two looks. Only for Linux.
+ * late it was at each `SIGUSR2`; and, as the machine may have other things to do, how much processor time the
+ * thread took between two looks. Only for Linux.
  *
  * @module
  */
@@ -37,9 +37,28 @@ function quantiles(values: number[]): Quantiles {
   return { "median": at(0.5), "p99": at(0.99), "p99.9": at(0.999), "worst": at(1 - 1e-9) };
 }
 
-/** Prints the quantiles. */
+/** What the timer saw in some time. */
+export interface Delays {
+  /** How late it was. */
+  readonly late: Quantiles;
+  /** Processor time of its thread between two looks. */
+  readonly busy: Quantiles;
+}
+
+let reports = 0;
+
+/** Prints the delays since the last report. */
+function report(): void {
+  const delays: Delays = { late: quantiles(late.splice(0)), busy: quantiles(busy.splice(0)) };
+  // deno-lint-ignore no-console -- what it is for
+  console.error(`delays ${++reports}: ${JSON.stringify(delays)}`);
+  [last, lastBusy] = [performance.now(), processorTime()];
+}
+
+Deno.addSignalListener("SIGUSR2", report);
+
+/** Looks no more. */
 export function daskTeardown(): void {
   clearInterval(timer);
-  // deno-lint-ignore no-console -- what it is for
-  console.error(`event loop late: ${JSON.stringify({ late: quantiles(late), busy: quantiles(busy) })}`);
+  Deno.removeSignalListener("SIGUSR2", report);
 }

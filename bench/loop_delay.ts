@@ -1,36 +1,49 @@
 /**
- * How late the event loop of a worker is that holds many results, half of them on disk: it runs tasks that
- * read old results, while a timer of its own looks at the clock each millisecond.
+ * How late the event loop of a worker is that holds many results, most of them on disk. A timer of its own
+ * looks at the clock each millisecond: while the worker makes the results as fast as it can, and then while
+ * it makes new ones from old ones, by tasks of a millisecond.
  *
  * `deno task bench:loop [--keys N] [--mib N]`
  *
  * @module
  */
 
-import { Client, wait } from "../mod.ts";
+import { Client, type Future, wait } from "../mod.ts";
 import { wholeNumber } from "../cli/flags.ts";
 import { TestProcess } from "../testing/processes.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 import { type Certificates, makeCertificates, securityOf, tlsFlags } from "./clusters.ts";
-import type { Quantiles } from "./loop_clock.ts";
+import type { Delays, Quantiles } from "./loop_clock.ts";
 
 /** Bytes of each result. */
 const NBYTES = 4096;
 const BATCH = 5000;
 
+/** The delays of one part of a run. */
+export interface Phase extends Delays {
+  /** How long it took. */
+  readonly seconds: number;
+}
+
 /** What the timer of a worker saw. */
-export interface Delays {
-  /** How late it was. */
-  readonly late: Quantiles;
-  /** Processor time of its thread between two looks. */
-  readonly busy: Quantiles;
+export interface LoopRun {
+  /** While it made the results, and read some. */
+  readonly filling: Phase;
+  /** While it ran tasks of a millisecond on them. */
+  readonly working: Phase;
   /** MiB of results on disk at the end. */
   readonly spilled: number;
 }
 
+/** Returns a new result after a millisecond of work. */
+function changed(bytes: Uint8Array): Uint8Array {
+  for (const until = performance.now() + 1; performance.now() < until;);
+  return bytes.slice().reverse();
+}
+
 /** Has a new worker with a memory limit in MiB make so many results, and read some, over `tls`. */
-export async function loopDelays(count: number, limit: number, certificates: Certificates): Promise<Delays> {
+export async function loopDelays(count: number, limit: number, certificates: Certificates): Promise<LoopRun> {
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir();
   stack.defer(() => Deno.remove(folder, { recursive: true }));
@@ -57,7 +70,28 @@ export async function loopDelays(count: number, limit: number, certificates: Cer
   await worker.line(/Registered to:\s+t\S+/);
 
   await using client = await Client.connect(address, { security: securityOf(certificates, "tls") });
-  const held = [];
+  let phases = 0;
+  const phase = async (work: () => Promise<void>): Promise<Phase> => {
+    const begun = performance.now();
+    await work();
+    const seconds = (performance.now() - begun) / 1000;
+    worker.kill("SIGUSR2");
+    const [, delays = ""] = await worker.line(new RegExp(`delays ${++phases}: (.*)\\n`));
+    return { ...JSON.parse(delays) as Delays, seconds };
+  };
+  const held: Future<Uint8Array>[] = [];
+  const filling = await phase(() => fill(client, held, count));
+  const working = await phase(async () => {
+    const results = client.with({ pure: true }).map(changed, held.filter((_, i) => i % 12 === 1));
+    await wait(results);
+    if (results.some(({ status }) => status !== "finished")) throw new Error("A task failed");
+  });
+  const [info] = Object.values((await client.schedulerInfo()).workers);
+  return { filling, working, spilled: (info?.metrics.spilledBytes?.disk ?? 0) / 2 ** 20 };
+}
+
+/** Adds `count` results to `held`, and reads some of them. */
+async function fill(client: Client, held: Future<Uint8Array>[], count: number): Promise<void> {
   for (let from = 0; from < count; from += BATCH) {
     const batch = client.map(
       (i: number, nbytes: number) => new Uint8Array(nbytes).fill(i),
@@ -67,14 +101,9 @@ export async function loopDelays(count: number, limit: number, certificates: Cer
     await wait(batch);
     held.push(...batch);
   }
-  const random = held.filter((_, i) => i % 20 === 0);
-  const lengths = await client.gather(client.map((bytes: Uint8Array) => bytes.length, random));
+  const some = held.filter((_, i) => i % 20 === 0);
+  const lengths = await client.gather(client.map((bytes: Uint8Array) => bytes.length, some));
   if (lengths.some((length) => length !== NBYTES)) throw new Error("A result has another length now");
-  const [info] = Object.values((await client.schedulerInfo()).workers);
-  worker.kill("SIGTERM");
-  const [, delays = ""] = await worker.line(/event loop late: (.*)\n/);
-  const spilled = (info?.metrics.spilledBytes?.disk ?? 0) / 2 ** 20;
-  return { ...JSON.parse(delays) as Omit<Delays, "spilled">, spilled };
 }
 
 async function main(): Promise<void> {
@@ -86,12 +115,16 @@ async function main(): Promise<void> {
   const limit = wholeNumber("mib", text["mib"] ?? "500", 64, 1_000_000);
 
   await using certificates = await makeCertificates();
-  const { late, busy, spilled } = await loopDelays(count, limit, certificates);
+  const { spilled, ...phases } = await loopDelays(count, limit, certificates);
   const shown = (all: Quantiles) =>
     Object.entries(all).map(([name, ms]) => `${name} ${ms.toFixed(1)} ms`).join(", ");
   say(`${count} results of ${NBYTES} bytes, memory limit ${limit} MiB`);
   say(`on disk: ${spilled.toFixed(0)} MiB`);
-  say(`event loop late: ${shown(late)}; processor time between looks: ${shown(busy)}`);
+  for (const [name, { late, busy, seconds }] of Object.entries(phases)) {
+    say(`${name}, ${seconds.toFixed(1)} s`);
+    say(`  event loop late: ${shown(late)}`);
+    say(`  processor time between looks: ${shown(busy)}`);
+  }
 }
 
 if (import.meta.main) await main();

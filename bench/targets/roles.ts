@@ -7,7 +7,7 @@
 
 import { wait } from "../../mod.ts";
 import type { Protocol } from "../clusters.ts";
-import { type Delays, loopDelays } from "../loop_delay.ts";
+import { loopDelays, type LoopRun } from "../loop_delay.ts";
 import { processorTime, sumOf, untilReleased } from "../processor_time.ts";
 import { PAGE, quantile, replaceSection } from "../report.ts";
 import { gainOf, onBothSchedulers, schedulersTable, WORKLOADS } from "../schedulers.ts";
@@ -127,14 +127,21 @@ async function underPython(setting: Setting): Promise<Line[]> {
 
 async function loop({ isQuick, rounds, certificates }: Setting): Promise<Line[]> {
   const keys = isQuick ? 10_000 : 100_000;
-  const runs: Delays[] = [];
+  const runs: LoopRun[] = [];
   while (runs.length < rounds) runs.push(await loopDelays(keys, 500, certificates));
   const spilled = quantile(runs.map((run) => run.spilled));
-  const late = quantile(runs.map((run) => run.late["p99.9"]));
+  const seconds = quantile(runs.map((run) => run.filling.seconds));
+  const late = (phase: "filling" | "working") =>
+    overLinks(() => atMost(quantile(runs.map((run) => run[phase].late["p99.9"])), " ms", 20), ["tls"]);
   return [{
-    what: `delay of a worker's event loop with ${figure(keys)} keys, ${figure(spilled)} MiB on disk, p99.9`,
+    what: `delay of a worker's event loop while it makes ${figure(keys)} results in ${figure(seconds)} s, ` +
+      `${figure(spilled)} MiB of them for the disk, p99.9`,
     target: "≤ 20 ms",
-    readings: overLinks(() => atMost(late, " ms", 20), ["tls"]),
+    readings: late("filling"),
+  }, {
+    what: "the same while it runs tasks of 1 ms on them",
+    target: "≤ 20 ms",
+    readings: late("working"),
   }];
 }
 
