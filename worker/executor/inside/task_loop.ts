@@ -42,7 +42,7 @@ import { UsedInputs } from "./used_inputs.ts";
  * Maximum milliseconds that outcomes wait for others, and only before tasks that are expected to be shorter.
  */
 const BATCH_MS = 1;
-/** Built-ins are looked at in such intervals while tasks wait, which takes about one percent of the time. */
+/** Built-ins are looked at in such intervals while tasks wait, which takes up to 3 % of the time. */
 const INSPECTION_MS = 3;
 /**
  * As long after the last look for a task that comes alone. It takes 0.2 ms then, as nothing is in the CPU's
