@@ -7,6 +7,7 @@
  */
 
 import { assert } from "../internal/assert.ts";
+import { Fifo } from "../internal/fifo.ts";
 import type { Clock } from "../internal/clock.ts";
 import type { ClientStreamMessage } from "../messages/client_scheduler.ts";
 import { parseClientReport } from "../messages/scheduler_client.ts";
@@ -49,7 +50,7 @@ export class Performer {
   readonly #state: ClientState;
   readonly #clock: Clock;
   /** Calls that wait until the scheduler has handled the message with this number, in order. */
-  readonly #unheard: (PromiseWithResolvers<void> & { readonly number: number })[] = [];
+  readonly #unheard = new Fifo<PromiseWithResolvers<void> & { readonly number: number }>();
   #isFlushQueued = false;
   /** Time at which this turn began, so that the clock is not read for each submit. */
   #turn = 0;
@@ -88,7 +89,7 @@ export class Performer {
     if (effects.nextDeadline !== this.#deadline) this.#setTimer(effects.nextDeadline);
     this.watchers.tell(effects.ended);
     if (effects.changed.length > 0) this.changes.tell(effects.changed);
-    if (this.#unheard.length > 0) this.#tellHeard(effects.heard);
+    if (this.#unheard.size > 0) this.#tellHeard(effects.heard);
     return effects;
   }
 
@@ -130,11 +131,11 @@ export class Performer {
 
   #tellHeard(heard: number): void {
     for (
-      let first = this.#unheard[0];
+      let first = this.#unheard.at(0);
       first !== undefined && first.number <= heard;
-      first = this.#unheard[0]
+      first = this.#unheard.at(0)
     ) {
-      this.#unheard.shift();
+      this.#unheard.drop();
       first.resolve();
     }
   }

@@ -6,6 +6,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
+import { Fifo } from "../../internal/fifo.ts";
 import { TextMap } from "../../internal/text_map.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Want } from "./key_state.ts";
@@ -14,37 +15,44 @@ const NONE: readonly never[] = [];
 
 /** A task that was submitted meanwhile, with one of its inputs. */
 interface Doubt {
-  /** Number of the last cancellation before. */
-  readonly number: number;
   readonly want: Want;
   readonly input: Want;
+}
+
+/** A cancellation that is not confirmed. */
+interface Cancellation {
+  /** Number of its message. */
+  readonly number: number;
+  readonly wants: readonly Want[];
+  /** Those that arose between it and the next one. */
+  readonly doubts: Doubt[];
 }
 
 /** Cancellations on their way, the oldest first. */
 export class Cancellations {
   /** Number of the last one, 0 if there was none. */
   last = 0;
-  /** Cancelled wants, by the number of the message. */
-  #ended: { readonly number: number; readonly wants: readonly Want[] }[] = [];
+  readonly #open = new Fifo<Cancellation>();
   /** By the key of the input: the scheduler may tell of each key that is cancelled alone. */
-  readonly #doubts = new TextMap<Key, Doubt[]>();
+  readonly #doubts = new TextMap<Key, Set<Doubt>>();
 
   /** Adds a cancellation. Waits for `wants` are told when it is confirmed. */
   add(number: number, wants: readonly Want[]): void {
     assert(number > this.last, "Cancellations are numbered in another order than they are sent");
     this.last = number;
-    this.#ended.push({ number, wants });
+    this.#open.push({ number, wants, doubts: [] });
   }
 
   /** Notes that a task takes inputs that may turn out to be cancelled. */
   doubt(want: Want, inputs: readonly Want[]): void {
     assert(this.last > 0, "A task may take something cancelled, and nothing was");
+    const last = this.#open.at(-1);
+    if (last === undefined) return;
     for (const input of inputs) {
       assert(input !== want, "A task takes its own result");
-      const doubt = { number: this.last, want, input };
-      const others = this.#doubts.get(input.key);
-      if (others === undefined) this.#doubts.set(input.key, [doubt]);
-      else others.push(doubt);
+      const doubt = { want, input };
+      last.doubts.push(doubt);
+      this.#doubts.set(input.key, (this.#doubts.get(input.key) ?? new Set<Doubt>()).add(doubt));
     }
   }
 
@@ -68,17 +76,21 @@ export class Cancellations {
 
   /** The scheduler has handled messages up to `heard`. Returns the wants that are confirmed to have ended. */
   confirm(heard: number): readonly Want[] {
-    if (this.#ended.length === 0) return NONE;
-    const isOver = ({ number }: { readonly number: number }) => number <= heard;
-    const over = this.#ended.filter(isOver);
-    this.#ended = this.#ended.filter((one) => !isOver(one));
-    for (const [key, doubts] of this.#doubts) {
-      const left = doubts.filter((one) => !isOver(one));
-      if (left.length > 0) this.#doubts.set(key, left);
-      else this.#doubts.delete(key);
+    if (this.#open.size === 0) return NONE;
+    const over: Cancellation[] = [];
+    for (let one = this.#open.at(0); one !== undefined && one.number <= heard; one = this.#open.at(0)) {
+      this.#open.drop();
+      over.push(one);
+      for (const doubt of one.doubts) this.#forget(doubt);
     }
-    assert(this.#ended.length > 0 || this.#doubts.size === 0, "Tasks are in doubt for no reason");
+    assert(this.#open.size > 0 || this.#doubts.size === 0, "Tasks are in doubt for no reason");
     return over.flatMap(({ wants }) => wants);
+  }
+
+  #forget(doubt: Doubt): void {
+    const all = this.#doubts.get(doubt.input.key);
+    all?.delete(doubt);
+    if (all?.size === 0) this.#doubts.delete(doubt.input.key);
   }
 }
 

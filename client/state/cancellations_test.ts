@@ -31,6 +31,19 @@ Deno.test("Cancellations looks only at tasks that take something cancelled, as m
   assertEquals(cancellations.reached([inputs[0]?.key as Key], 1), []);
 });
 
+Deno.test("Cancellations ends a doubt with the cancellation before it, and no other", () => {
+  const wantOf = (key: string) => ({ key, since: 0 } as unknown as Want);
+  const [input, first, second, early, late] = ["input", "a", "b", "c", "d"].map(wantOf) as [Want, ...Want[]];
+  const cancellations = new Cancellations();
+  cancellations.add(1, [first as Want]);
+  cancellations.doubt(early as Want, [input]);
+  cancellations.add(3, [second as Want]);
+  cancellations.doubt(late as Want, [input]);
+  assertEquals([cancellations.confirm(0), cancellations.reached([input.key], 0)], [[], [early, late]]);
+  assertEquals([cancellations.confirm(2), cancellations.reached([input.key], 2)], [[first], [late]]);
+  assertEquals([cancellations.confirm(3), cancellations.reached([input.key], 3)], [[second], []]);
+});
+
 Deno.test("reasonByInput names the input, and of a chain only the first cause, if there is one", () => {
   const [a, b] = ["a", "b"] as [Key, Key];
   assertEquals(reasonByInput(a, undefined), 'it takes "a", which was cancelled');

@@ -9,15 +9,16 @@
  */
 
 import { assert } from "../../internal/assert.ts";
+import { Fifo } from "../../internal/fifo.ts";
 import type { ClientStreamMessage } from "../../messages/client_scheduler.ts";
 
 /** Sent messages, the oldest first. */
 export class SentLog {
-  #messages: ClientStreamMessage[] = [];
+  #messages = new Fifo<ClientStreamMessage>();
 
   /** Number of messages. */
   get size(): number {
-    return this.#messages.length;
+    return this.#messages.size;
   }
 
   /** Adds messages that are sent now. */
@@ -28,32 +29,34 @@ export class SentLog {
   /** The scheduler heard at least a part of message `number`, and so all that was sent before it. */
   heard(number: number): void { // hot: per batch
     let count = 0;
-    for (let i = 0; i < this.#messages.length; i++) {
-      const own = numberOf(this.#messages[i]);
+    for (let i = 0; i < this.#messages.size; i++) {
+      const own = numberOf(this.#messages.at(i));
       if (own === undefined) continue;
       if (own >= number) break;
       count = i + 1;
     }
-    if (count > 0) this.#messages.splice(0, count);
+    this.#messages.drop(count);
   }
 
   /** The scheduler answered the oldest heartbeat, and so heard all that was sent before it. */
   answered(): void {
-    this.#messages.splice(0, this.#messages.findIndex(isHeartbeat) + 1);
+    this.#messages.drop([...this.#messages].findIndex(isHeartbeat) + 1);
   }
 
   /** Returns what is to be sent again, if the last message that was handled as a whole is `handled`. */
   after(handled: number): readonly ClientStreamMessage[] {
     this.heard(handled + 1);
-    this.#messages = this.#messages.filter((message) => !isHeartbeat(message));
+    const again = [...this.#messages].filter((message) => !isHeartbeat(message));
+    this.clear();
+    this.add(again);
     const isHandled = (message: ClientStreamMessage) => (numberOf(message) ?? Infinity) <= handled;
-    assert(!this.#messages.some(isHandled), "A message is sent again that was handled");
-    return [...this.#messages];
+    assert(!again.some(isHandled), "A message is sent again that was handled");
+    return again;
   }
 
   /** Forgets all. */
   clear(): void {
-    this.#messages = [];
+    this.#messages = new Fifo();
   }
 }
 

@@ -1,0 +1,18 @@
+import { assertEquals } from "@std/assert";
+import { Fifo } from "./fifo.ts";
+
+Deno.test("Fifo does as an array does", () => {
+  const [fifo, array] = [new Fifo<number>(), [] as number[]];
+  for (let i = 0; i < 500; i++) {
+    if (i % 7 < 5) {
+      fifo.push(i);
+      array.push(i);
+    } else {
+      const count = i % 100 === 96 ? 1000 : i % 4;
+      fifo.drop(count);
+      array.splice(0, count);
+    }
+    assertEquals([fifo.size, [...fifo]], [array.length, array]);
+    for (const index of [-20, -2, -1, 0, 1, 20]) assertEquals(fifo.at(index), array.at(index));
+  }
+});
