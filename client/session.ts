@@ -43,7 +43,8 @@ import {
 import type { ProgressReport } from "./futures/progress_report.ts";
 import type { Watchers } from "./futures/watchers.ts";
 import { follow } from "./fetch/follow.ts";
-import { areHere, type Fetched, ResultFetcher, valuesOf } from "./fetch/results.ts";
+import type { Fetched } from "./fetch/joint_fetches.ts";
+import { areHere, ResultFetcher, valuesOf } from "./fetch/results.ts";
 import { comeBack } from "./comeback.ts";
 import { ClientUse } from "./lingering.ts";
 import { Performer } from "./performer.ts";

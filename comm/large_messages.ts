@@ -4,14 +4,15 @@
  * @module
  */
 
-import { OneAtATime, pauseIfBusy } from "../internal/turns.ts";
+import { Gate } from "../internal/gate.ts";
+import { pauseIfBusy } from "../internal/turns.ts";
 import { decodeMessage, decodeMessageInSlices } from "../protocol/message.ts";
 import type { DecodeLimits } from "../protocol/msgpack_decode.ts";
 
 /** Bytes of a message that is decoded in one go. As each can be a value, that takes some milliseconds. */
 const SMALL_BYTES = 64 * 1024;
 /** Only one at a time, because a message takes up to sixty times its size while it is handled. */
-const large = new OneAtATime();
+const large = new Gate(1);
 
 /**
  * Decodes a message, at once if it is small.
@@ -38,11 +39,15 @@ async function decodeInTurns(
   // The first slice is enough for a message whose bytes are payloads.
   const first = decoding.next();
   if (first.done === true) return first.value;
-  using _turn = await large.enter();
-  for (;;) {
-    await pauseIfBusy("go on");
-    if (isOver()) return void decoding.return(undefined);
-    const slice = decoding.next();
-    if (slice.done === true) return slice.value;
+  await large.enter();
+  try {
+    for (;;) {
+      await pauseIfBusy("go on");
+      if (isOver()) return void decoding.return(undefined);
+      const slice = decoding.next();
+      if (slice.done === true) return slice.value;
+    }
+  } finally {
+    large.leave();
   }
 }

@@ -109,17 +109,3 @@ function nextTurn(): void {
   // What it does now, it does before that.
   setImmediate(() => isNobodyWaiting() || performance.now() - since < BUSY_MS ? nextTurn() : rest());
 }
-
-/** Lets only one caller work at a time, in the order of the calls. For work that takes much memory. */
-export class OneAtATime {
-  #last: Promise<unknown> = Promise.resolve();
-
-  /** Resolves when it is the caller's turn; disposing of the result ends the turn. */
-  async enter(): Promise<Disposable> {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const before = this.#last;
-    this.#last = promise;
-    await before;
-    return { [Symbol.dispose]: resolve };
-  }
-}

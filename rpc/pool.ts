@@ -1,8 +1,9 @@
 /**
  * Pool of open links to peers, for requests. Source: `ConnectionPool` in `distributed/core.py`.
  *
- * A comm carries one request at a time; concurrent requests to one peer use several comms. An idle comm has a
- * pending read, so that the end of its peer is noticed at once, before the next request.
+ * A comm carries one request at a time; concurrent requests to one peer use several comms (`throttle.ts` says
+ * how many). An idle comm has a pending read, so that the end of its peer is noticed at once, before the next
+ * request.
  *
  * @module
  */
@@ -14,6 +15,7 @@ import type { Comm } from "../comm/comm.ts";
 import type { ConnectOptions } from "../comm/connect.ts";
 import { type Platform, systemPlatform } from "../comm/platform.ts";
 import { CommClosed } from "../comm/errors.ts";
+import { Throttles } from "./throttle.ts";
 import { LivenessMonitor } from "./liveness.ts";
 import { Pace, UnansweredError } from "./pace.ts";
 import { RpcError } from "./errors.ts";
@@ -30,7 +32,10 @@ const PATIENCE = 3;
 
 /** Options of a {@linkcode ConnectionPool}. */
 export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
-  /** Maximum number of links. When it is reached, idle links are closed, and requests wait. Default: 512. */
+  /**
+   * Maximum number of links. When it is reached, idle links are closed, and requests wait. Each operation
+   * that may wait for others can have as many more: else it could keep out what it waits for. Default: 512.
+   */
   readonly limit?: number | undefined;
   /**
    * Address of the scheduler: its certificate must allow that role. All other peers must have the role
@@ -51,6 +56,9 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #limit: number;
   readonly #links = new Set<Link>();
   readonly #idle = new Map<Address, Link[]>();
+  readonly #throttles: Throttles;
+  /** Number of requests under way whose operation may wait. */
+  #waits = 0;
   /** Dials that are under way. */
   readonly #dials = new Set<Promise<void>>();
   /** Aborts the dials to each peer. */
@@ -69,6 +77,11 @@ export class ConnectionPool implements AsyncDisposable {
     this.#options = options;
     this.#platform = options.platform ?? systemPlatform;
     this.#limit = options.limit ?? LINKS_MAX;
+    this.#throttles = new Throttles({
+      clock: this.#platform.clock,
+      limit: this.#limit,
+      isDialling: (address) => this.#dialling.has(address),
+    });
     this.liveness = new LivenessMonitor({
       silenceTimeout: options.silenceTimeout,
       platform: this.#platform,
@@ -120,7 +133,7 @@ export class ConnectionPool implements AsyncDisposable {
     return withRequestRetries(ask, retries, this.#platform, signal);
   }
 
-  #callOnce<Request, Reply>(
+  async #callOnce<Request, Reply>(
     address: Address,
     operation: Operation<Request, Reply>,
     request: FieldsOf<Request>,
@@ -128,11 +141,20 @@ export class ConnectionPool implements AsyncDisposable {
     dial: DialLimits | undefined,
     onPart: ((part: Reply) => void) | undefined,
   ): Promise<Reply> { // hot: per request
-    const isOver = this.#ended.signal.aborted || signal?.aborted === true;
-    const idle = isOver ? undefined : this.#takeIdle(address);
-    if (idle !== undefined) return this.#ask(idle, operation, request, signal, onPart);
-    return this.#acquire(address, signal, dial)
-      .then((link) => this.#ask(link, operation, request, signal, onPart));
+    const throttle = this.#throttles.of(address, operation.op);
+    const wait = throttle.enter(this.#idle.has(address), signal);
+    if (wait !== undefined) await wait;
+    const waits = operation.mayWait === true ? 1 : 0;
+    this.#waits += waits;
+    try {
+      const isOver = this.#ended.signal.aborted || signal?.aborted === true;
+      const link = (isOver ? undefined : this.#takeIdle(address)) ??
+        await this.#acquire(address, signal, dial);
+      return await this.#ask(link, operation, request, signal, onPart);
+    } finally {
+      this.#waits -= waits;
+      throttle.leave();
+    }
   }
 
   /** A silent link may be dead though its peer is well. Returns a new one, or throws `unanswered`. */
@@ -187,6 +209,7 @@ export class ConnectionPool implements AsyncDisposable {
     address: Address,
     reason: CommClosed = new CommClosed(address, `Links to "${address}" were dropped: it is gone`),
   ): void {
+    for (const throttle of this.#throttles.to(address)) throttle.turnAway(reason);
     for (const controller of this.#dialling.get(address) ?? []) controller.abort(reason);
     for (const link of this.#links) if (link.comm.peerAddress === address) this.#drop(link, reason);
   }
@@ -212,7 +235,7 @@ export class ConnectionPool implements AsyncDisposable {
       signal?.throwIfAborted();
       const idle = this.#takeIdle(address);
       if (idle !== undefined) return idle;
-      if (this.open < this.#limit) return await this.#dial(address, signal, limits);
+      if (this.open < this.#limit + this.#waits) return await this.#dial(address, signal, limits);
       if (this.#closeOneIdle()) continue;
       this.#change ??= Promise.withResolvers();
       await orAborted(this.#change.promise, signal);
@@ -246,6 +269,8 @@ export class ConnectionPool implements AsyncDisposable {
       });
       return link;
     } catch (error) {
+      // A few at a time would each wait for their time-out, and the last for the sum of all.
+      if (signal?.aborted !== true) { for (const throttle of this.#throttles.to(address)) throttle.open(); }
       throw ended.aborted ? closedError(address) : error;
     } finally {
       this.#dials.delete(done.promise);

@@ -6,9 +6,10 @@ import { SCHEMES, sidesOf } from "../testing/links.ts";
 import type { Comm } from "../comm/comm.ts";
 import { CommClosed, CommTimeoutError } from "../comm/errors.ts";
 import { systemPlatform } from "../comm/platform.ts";
-import { systemClock } from "../internal/clock.ts";
+import { type Clock, systemClock } from "../internal/clock.ts";
 import { RpcError } from "./errors.ts";
-import { ConnectionPool } from "./pool.ts";
+import { LOOK_MS } from "./throttle.ts";
+import { ConnectionPool, type ConnectionPoolOptions } from "./pool.ts";
 import { Server } from "./server.ts";
 
 /** A server whose `hold` answers when the test says so. */
@@ -93,7 +94,7 @@ Deno.test("ConnectionPool serves a hundred requests at once over TLS", async () 
   await using pool = new ConnectionPool({ ...(await sidesOf("tls")).client, timeout: "5 minutes" });
   const numbers = Array.from({ length: 100 }, (_, x) => x);
   assertEquals(await Promise.all(numbers.map((x) => pool.call(peer.address, ...echo(x)))), numbers);
-  assertEquals([pool.open, pool.active, peer.comms.size], [100, 0, 100]);
+  assertEquals([pool.open, pool.active], [peer.comms.size, 0]);
 });
 
 Deno.test("ConnectionPool closes idle links to make room for others", async () => {
@@ -246,4 +247,111 @@ Deno.test("ConnectionPool asks for results again if nothing came over a link: it
   await peer.holding(2);
   peer.held[1]?.resolve("well");
   assertEquals([await asked, peer.comms.size], ["well", 2]);
+});
+
+/** A pool whose requests wait in their throttles until `look` is called. */
+function poolWithLooks(options: ConnectionPoolOptions = {}): { pool: ConnectionPool; look: () => void } {
+  const looks = new Set<() => void>();
+  const every: Clock["every"] = (milliseconds, callback) => {
+    if (milliseconds !== LOOK_MS) return systemClock.every(milliseconds, callback);
+    looks.add(callback);
+    return () => void looks.delete(callback);
+  };
+  const platform = { ...systemPlatform, clock: { ...systemClock, every } };
+  return { pool: new ConnectionPool({ ...options, platform }), look: () => [...looks].forEach((f) => f()) };
+}
+
+const numbersTo = (length: number) => Array.from({ length }, (_, x) => x);
+
+Deno.test("ConnectionPool sends many short requests over a few links", async () => {
+  await using peer = await Peer.start();
+  await using pool = poolWithLooks().pool;
+  const numbers = numbersTo(1000);
+  assertEquals(await Promise.all(numbers.map((x) => pool.call(peer.address, ...echo(x)))), numbers);
+  assertEquals(peer.comms.size, 8);
+});
+
+Deno.test("ConnectionPool opens more links for requests that take long, and uses them again", async () => {
+  await using peer = await Peer.start();
+  const { pool, look } = poolWithLooks();
+  await using _ = pool;
+  const replies = numbersTo(30).map(() => pool.call(peer.address, ...hold));
+  look(); // it is still dialling
+  for (const count of [8, 24, 30]) {
+    await peer.holding(count);
+    assertEquals(pool.open, count);
+    look();
+  }
+  for (const held of peer.held) held.resolve(null);
+  await Promise.all(replies);
+  const again = numbersTo(30).map(() => pool.call(peer.address, ...hold));
+  await peer.holding(60);
+  for (const held of peer.held) held.resolve(null);
+  await Promise.all(again);
+  assertEquals(peer.comms.size, 30);
+});
+
+Deno.test("ConnectionPool adds one link at a time while requests move on", async () => {
+  await using peer = await Peer.start();
+  const { pool, look } = poolWithLooks();
+  await using _ = pool;
+  const replies = Promise.allSettled(numbersTo(30).map(() => pool.call(peer.address, ...hold)));
+  await peer.holding(8);
+  for (const held of peer.held) held.resolve(null);
+  await peer.holding(16);
+  look();
+  await peer.holding(17);
+  assertEquals(pool.open, 9);
+  await pool.close();
+  await replies;
+});
+
+Deno.test("ConnectionPool lets no request stand behind those that wait for it", async () => {
+  await using peer = await Peer.start();
+  await using pool = new ConnectionPool({ limit: 20 });
+  const waits = numbersTo(50).map(() => pool.call(peer.address, { ...hold[0], mayWait: true }, {}));
+  await peer.holding(20);
+  assertEquals(await pool.call(peer.address, ...echo("release")), "release");
+  assertEquals(peer.held.length, 20);
+  for (const i of numbersTo(50)) {
+    await peer.holding(i + 1);
+    peer.held[i]?.resolve(null);
+  }
+  await Promise.all(waits);
+});
+
+Deno.test("ConnectionPool ends requests that have no link yet: by their signal, and by remove", async () => {
+  await using peer = await Peer.start();
+  await using pool = poolWithLooks().pool;
+  const controller = new AbortController();
+  const calls = numbersTo(12).map((i) =>
+    pool.call(peer.address, ...hold, i === 8 ? controller.signal : undefined).catch(String)
+  );
+  await peer.holding(8);
+  controller.abort(new Error("enough"));
+  assertEquals(await calls[8], "Error: enough");
+  peer.held[0]?.resolve(null);
+  await peer.holding(9);
+  pool.remove(peer.address);
+  const ends = await Promise.all(calls);
+  assertEquals(ends.filter((end) => String(end).includes("it is gone")).length, 10);
+  assertEquals([pool.open, peer.held.length], [0, 9]);
+});
+
+Deno.test("ConnectionPool has all requests dial at once when a dial has failed", async () => {
+  const dials: PromiseWithResolvers<Comm>[] = [];
+  const all = Promise.withResolvers<void>();
+  const connect = () => {
+    const dial = Promise.withResolvers<Comm>();
+    if (dials.push(dial) === 100) all.resolve();
+    return dial.promise;
+  };
+  const network = { ...systemPlatform.network, connect };
+  await using pool = new ConnectionPool({ platform: { ...systemPlatform, network } });
+  const address = "tcp://127.0.0.1:1" as Address;
+  const calls = Promise.allSettled(numbersTo(100).map((x) => pool.call(address, ...echo(x))));
+  dials[0]?.reject(new CommTimeoutError(address, "no answer"));
+  await all.promise;
+  for (const dial of dials) dial.reject(new CommTimeoutError(address, "no answer"));
+  await calls;
 });

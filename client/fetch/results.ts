@@ -20,6 +20,7 @@ import type { GetDataReply } from "../../messages/results.ts";
 import { Serialized } from "../../protocol/serialized.ts";
 import { deserializeFrame, deserializeValue } from "../../protocol/values.ts";
 import { isolated, sharesMemory } from "../submit/isolate.ts";
+import { type Fetch, type Fetched, JointFetches } from "./joint_fetches.ts";
 import { whilePresent } from "./presence.ts";
 import type { KeyState } from "../state/key_state.ts";
 
@@ -34,9 +35,6 @@ const DIAL: DialLimits = { timeout: 2000, tries: 1 };
 const UNREACHABLE_MS = 60_000;
 /** Maximum number of keys in a check whether a worker still holds results. */
 const LOOKED_UP_MAX = 100;
-
-/** Fetched results, still serialized. */
-export type Fetched = Map<KeyState, Serialized>;
 
 /**
  * Families of values that clients read. Workers of Python try them in this order. After `error` they give
@@ -72,8 +70,10 @@ export class ResultFetcher {
     this.#sharesMemory = sharesMemory(scheduler);
   }
 
-  /** Adds the results of finished tasks to `fetched`. Returns the tasks whose results no holder gave. */
-  async fetch(
+  /** See {@linkcode Fetch}. */
+  readonly fetch: Fetch = new JointFetches((...args) => this.#fetch(...args)).fetch;
+
+  async #fetch(
     states: readonly KeyState[],
     fetched: Fetched,
     signal: AbortSignal | undefined,

@@ -6,8 +6,9 @@
  */
 
 import type { Config } from "../../config/config.ts";
-import { timeoutMs } from "../../internal/deadline.ts";
+import { Deadline, timeoutMs } from "../../internal/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
+import { Gate } from "../../internal/gate.ts";
 import { checkOptions } from "../../internal/options.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
@@ -16,6 +17,12 @@ import { orGiveBack, type SharedHost } from "./host.ts";
 
 /** Renewals within the time after which the scheduler ends a lease. */
 const RENEWALS = 5;
+
+/**
+ * Those who wait for leases, by client and semaphore. No more of them ask the scheduler than there are
+ * leases, as each takes a link.
+ */
+const GATES = new WeakMap<SharedHost, Map<string, Gate>>();
 
 /**
  * Seconds after which the scheduler ends a lease that is not renewed, because its program died; null: never.
@@ -73,22 +80,47 @@ export class Semaphore {
    */
   async acquire(options?: WaitOptions): Promise<Lease> {
     checkOptions(`${this.#kind}.acquire`, options, WAIT_OPTIONS);
+    const { clock } = this.#host.platform;
+    const milliseconds = timeoutMs(options?.timeout);
+    const until = clock.now() + milliseconds;
+    const tooLate = () => new TimeoutError(`Gave up waiting for ${this.#what} after ${milliseconds} ms`);
+    const gates = GATES.get(this.#host) ?? new Map<string, Gate>();
+    const id = `${this.maxLeases} ${this.name}`;
+    const gate = gates.get(id) ?? new Gate(this.maxLeases);
+    GATES.set(this.#host, gates.set(id, gate));
+    {
+      using deadline = new Deadline(options, tooLate, clock);
+      await gate.enter(deadline.signal);
+    }
+    try {
+      const lease = await this.#ask(options, Math.max(until - clock.now(), 0));
+      if (lease !== undefined) return lease;
+      throw tooLate();
+    } finally {
+      gate.leave();
+      if (gate.inside === 0) gates.delete(id);
+    }
+  }
+
+  get #what(): string {
+    return `${this.#kind.toLowerCase()} "${this.name}"`;
+  }
+
+  /** Asks the scheduler for a lease. Resolves to undefined if there was none within `milliseconds`. */
+  async #ask(options: WaitOptions | undefined, milliseconds: number): Promise<Lease | undefined> {
     const { semaphore_acquire: acquire, semaphore_release: release, semaphore_register: register } =
       SCHEDULER_OPERATIONS;
     const name = this.name as Key;
     const lease_id = this.#host.platform.ids.uuid();
     const limits = { name, max_leases: this.maxLeases, lease_timeout: leaseSeconds(this.#host.config) };
-    const what = `${this.#kind.toLowerCase()} "${this.name}"`;
-    await this.#host.ask(register, limits, options, what);
-    const milliseconds = timeoutMs(options?.timeout);
+    await this.#host.ask(register, limits, options, this.#what);
     const timeout = milliseconds === Infinity ? null : milliseconds / 1000;
     const signal = options?.signal === undefined ? undefined : { signal: options.signal };
     const hasLease = await orGiveBack(
       this.#host.ask(acquire, { name, lease_id, timeout }, signal, "semaphore_acquire"),
       (options) => this.#host.ask(release, { name, lease_id }, options, "release"),
     );
-    if (hasLease) return this.#leaseOf(lease_id);
-    throw new TimeoutError(`Gave up waiting for ${what} after ${milliseconds} ms`);
+    return hasLease ? this.#leaseOf(lease_id) : undefined;
   }
 
   /** Returns the number of leases that are taken. */

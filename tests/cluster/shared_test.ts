@@ -36,6 +36,32 @@ Deno.test("Client.lock: one program has a lock at a time, the next gets it when 
   await assertRejects(() => given, Error, "enough");
 });
 
+Deno.test("Client.semaphore serves more callers of one program than it may have links, in their order", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const { client } = cluster;
+  const numbers = Array.from({ length: 700 }, (_, i) => i);
+  const served: number[] = [];
+  const first = await client.lock("l").acquire();
+  const all = Promise.all(numbers.map(async (i) => {
+    await using _lease = await client.lock("l").acquire();
+    served.push(i);
+  }));
+  await assertRejects(() => client.lock("l").acquire({ timeout: 100 }), TimeoutError, `"l" after 100 ms`);
+  await first.release();
+  await all;
+  assertEquals(served, numbers);
+  assert((await client.links()).length < 10);
+});
+
+Deno.test("Client.queue takes items from a program that waits for more than it may have links", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  await using queue = await cluster.client.queue<number>("q");
+  const numbers = Array.from({ length: 600 }, (_, i) => i);
+  const got = Promise.all(numbers.map(() => queue.get()));
+  for (const i of numbers) await queue.put(i);
+  assertEquals((await got).toSorted((a, b) => a - b), numbers);
+});
+
 Deno.test("Client.event wakes those who wait", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using other = await cluster.connect();

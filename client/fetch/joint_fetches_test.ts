@@ -1,0 +1,77 @@
+import { assertEquals, assertNotStrictEquals, assertRejects } from "@std/assert";
+import type { Address, Key } from "../../messages/common.ts";
+import { serializeValue } from "../../protocol/values.ts";
+import type { KeyState } from "../state/key_state.ts";
+import { type Fetched, JointFetches } from "./joint_fetches.ts";
+
+/** A fetch that ends when the test says so. */
+interface Asked {
+  readonly keys: string;
+  readonly signal: AbortSignal | undefined;
+  end(missing?: string): void;
+  fail(error: Error): void;
+}
+
+/** Fetches of which so many are under way that further ones are joined. A key begins with its worker. */
+function busyFetches() {
+  const asked: Asked[] = [];
+  const joint = new JointFetches((states, fetched, signal) => {
+    const { promise, resolve, reject: fail } = Promise.withResolvers<KeyState[]>();
+    const end = (missing?: string) => {
+      for (const state of states) if (state.key !== missing) fetched.set(state, serializeValue(state.key));
+      resolve(states.filter(({ key }) => key === missing));
+    };
+    asked.push({ keys: states.map(({ key }) => key).join(" "), signal, end, fail });
+    return promise;
+  });
+  const fetch = async (key: string, signal?: AbortSignal) => {
+    const state = { key: key as Key, workers: [key[0] as Address] } as unknown as KeyState;
+    const fetched: Fetched = new Map();
+    const missing = await joint.fetch([state], fetched, signal);
+    return missing.length > 0 ? "missing" : fetched.get(state);
+  };
+  for (let i = 0; i < 8; i++) void fetch(`z${i}`);
+  assertEquals(asked.splice(0).length, 8);
+  const news = async () => {
+    await new Promise((resolve) => setTimeout(resolve));
+    return asked.splice(0);
+  };
+  return { fetch, news };
+}
+
+Deno.test("JointFetches asks each worker once for all that is wanted in a turn", async () => {
+  const { fetch, news } = busyFetches();
+  const all = Promise.all(["a1", "b1", "a2", "a3", "a1"].map((key) => fetch(key)));
+  const asked = await news();
+  assertEquals(asked.map(({ keys }) => keys), ["a1 a2 a3", "b1", "a1"]);
+  for (const { end } of asked) end("a2");
+  const values = await all;
+  assertEquals(values.map((value) => value === "missing"), [false, false, true, false, false]);
+  assertNotStrictEquals(values[0], values[4]);
+});
+
+Deno.test("JointFetches lets the error of one result reach no other caller", async () => {
+  const { fetch, news } = busyFetches();
+  const [good, bad] = [fetch("a1"), fetch("a2")];
+  (await news())[0]?.fail(new Error("a2 is too large"));
+  const [first, second] = await news();
+  first?.end();
+  second?.fail(new Error("a2 is too large"));
+  await assertRejects(() => bad, Error, "too large");
+  assertEquals(await good, serializeValue("a1"));
+});
+
+Deno.test("JointFetches gives a fetch up when the last of its callers does", async () => {
+  const { fetch, news } = busyFetches();
+  const callers = ["a1", "a2"].map((key) => {
+    const controller = new AbortController();
+    return { controller, ended: fetch(key, controller.signal) };
+  });
+  const [asked] = await news();
+  for (const { controller, ended } of callers) {
+    assertEquals(asked?.signal?.aborted, false);
+    controller.abort(new Error("enough"));
+    await assertRejects(() => ended, Error, "enough");
+  }
+  assertEquals([asked?.signal?.aborted, await news()], [true, []]);
+});

@@ -1,0 +1,127 @@
+/**
+ * Decides how many requests go to a peer at a time, and so how many links are opened to it. To open one takes
+ * as long as ten short requests (`docs/decisions/0105-many-requests-few-links.md`).
+ *
+ * Requests of one operation to one peer share a throttle. So none stands behind others that wait for it, as
+ * the release of a lock would.
+ *
+ * @module
+ */
+
+import type { Clock } from "../internal/clock.ts";
+import { Gate } from "../internal/gate.ts";
+import type { Address } from "../messages/common.ts";
+
+/** Requests that a new throttle carries at a time. */
+const FEW = 8;
+/** Milliseconds between two looks at a throttle while requests wait in it. */
+export const LOOK_MS = 40;
+/**
+ * By so many it gets wider if no request has ended since the last look. To double it would be too much: a
+ * peer that only collects garbage looks the same.
+ */
+const STALLED_STEP = 16;
+
+/** What {@linkcode Throttles} needs from its pool. */
+export interface ThrottleParts {
+  /** Time. */
+  readonly clock: Pick<Clock, "every">;
+  /** Maximum width of a throttle. */
+  readonly limit: number;
+  /** Whether a link to the peer is being opened. */
+  readonly isDialling: (address: Address) => boolean;
+}
+
+/** The throttles that are in use. */
+export class Throttles {
+  readonly #parts: ThrottleParts;
+  /** By operation first: these are few, so their maps stay. */
+  readonly #throttles = new Map<string, Map<Address, Throttle>>();
+
+  /** Has no throttles yet. */
+  constructor(parts: ThrottleParts) {
+    this.#parts = parts;
+  }
+
+  /** Returns the throttle of a request, which must enter it at once. */
+  of(address: Address, op: string): Throttle { // hot: per request
+    const byPeer = this.#throttles.get(op) ?? new Map<Address, Throttle>();
+    const known = byPeer.get(address);
+    if (known !== undefined) return known;
+    const throttle = new Throttle(address, this.#parts, byPeer);
+    this.#throttles.set(op, byPeer.set(address, throttle));
+    return throttle;
+  }
+
+  /** Returns the throttles to a peer. */
+  to(address: Address): Throttle[] {
+    return [...this.#throttles.values()].flatMap((byPeer) => byPeer.get(address) ?? []);
+  }
+}
+
+/** Requests of one operation to one peer. It ends with the last of them. */
+export class Throttle {
+  readonly #address: Address;
+  readonly #parts: ThrottleParts;
+  readonly #home: Map<Address, Throttle>;
+  readonly #gate: Gate;
+  /** Whether a request has ended since the last look. */
+  #hasMoved = false;
+  #stopLooks: (() => void) | undefined = undefined;
+
+  /** @param home Has it while it is in use. */
+  constructor(address: Address, parts: ThrottleParts, home: Map<Address, Throttle>) {
+    this.#address = address;
+    this.#parts = parts;
+    this.#home = home;
+    this.#gate = new Gate(Math.min(FEW, parts.limit));
+  }
+
+  /** As {@linkcode Gate.enter}. A link that is idle costs nothing, so the throttle gets wider for it. */
+  enter(hasIdleLink: boolean, signal?: AbortSignal): Promise<void> | undefined { // hot: per request
+    const gate = this.#gate;
+    if (hasIdleLink && gate.waiting === 0) this.#widen(gate.inside + 1);
+    const wait = gate.enter(signal);
+    if (wait !== undefined && this.#stopLooks === undefined) {
+      this.#hasMoved = false;
+      this.#stopLooks = this.#parts.clock.every(LOOK_MS, () => this.#look());
+    }
+    return wait;
+  }
+
+  /** Ends a request that got in. */
+  leave(): void { // hot: per request
+    this.#hasMoved = true;
+    this.#gate.leave();
+    if (this.#gate.waiting === 0) this.#rest();
+    if (this.#gate.inside === 0) this.#home.delete(this.#address);
+  }
+
+  /** Lets as many requests go on as it may. */
+  open(): void {
+    this.#widen(Infinity);
+  }
+
+  /** As {@linkcode Gate.turnAway}. */
+  turnAway(reason: unknown): void {
+    this.#gate.turnAway(reason);
+  }
+
+  #look(): void {
+    const { waiting, width } = this.#gate;
+    if (waiting === 0) return this.#rest();
+    // While requests end, more links help only if the peer is far, or slow. So they come ever more slowly.
+    const step = this.#hasMoved ? FEW / width : STALLED_STEP;
+    if (!this.#parts.isDialling(this.#address)) this.#widen(width + step);
+    this.#hasMoved = false;
+  }
+
+  #widen(width: number): void {
+    this.#gate.widen(Math.min(width, this.#parts.limit));
+  }
+
+  #rest(): void {
+    this.#stopLooks?.();
+    this.#stopLooks = undefined;
+  }
+}
