@@ -9,6 +9,7 @@ import { DISTRIBUTED } from "../../internal/errors.ts";
 import { shortName } from "../../internal/short_names.ts";
 import type { SyntaxNode } from "../../internal/syntax/node.ts";
 import { type ParsedFunction, parseFunction } from "../../internal/syntax/parse_function.ts";
+import { isReadOnly } from "../../internal/syntax/read_only.ts";
 import { findReadParameters } from "../../internal/syntax/read_parameters.ts";
 import type { FunctionHash } from "../../messages/common.ts";
 import { encodeMsgpack } from "../../protocol/msgpack.ts";
@@ -148,13 +149,17 @@ export function makerOf(make: (...args: never[]) => unknown): (...args: never[])
 }
 
 function makeBody(name: string, text: string): NamedFunctionBody {
-  const { source, stops, reads, isHarmless, isImmediate, impurity } = standaloneSource(name, text);
+  const { source, stops, reads, isReadOnly, isHarmless, isImmediate, impurity } = standaloneSource(
+    name,
+    text,
+  );
   const body = encodeMsgpack({ // what is undefined is left out
     kind: "source",
     name,
     source,
     stops: stops.length > 0 ? stops : undefined,
     reads: reads.length > 0 ? reads : undefined,
+    readonly: isReadOnly || undefined,
     harmless: isHarmless || undefined,
     immediate: isImmediate || undefined,
   });
@@ -186,6 +191,8 @@ interface Standalone {
   readonly isHarmless: boolean;
   /** Whether it has done all that it does when it returns. */
   readonly isImmediate: boolean;
+  /** Whether it changes nothing in its arguments. */
+  readonly isReadOnly: boolean;
   /** See {@linkcode NamedFunctionBody.impurity}. */
   readonly impurity: string | undefined;
 }
@@ -228,6 +235,7 @@ function standaloneSource(name: string, source: string): Standalone {
     source: sent,
     stops: findStopPoints(node, shift),
     reads: findReadParameters(node, globals),
+    isReadOnly: isReadOnly(node, globals),
     isHarmless: isHarmless(node),
     isImmediate: isImmediate(source, globals),
     impurity: findImpurity(node, globals),

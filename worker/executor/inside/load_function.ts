@@ -40,6 +40,14 @@ export function onlyReads(fn: TaskFunction, argument: unknown): boolean {
   return readers.get(fn)?.includes(argument) === true;
 }
 
+/** Functions whose client found that they change nothing in their arguments. */
+const readOnly = new WeakSet<TaskFunction>();
+
+/** Whether a loaded function is known to change nothing in its arguments, at any depth. */
+export function isReadOnly(fn: TaskFunction): boolean {
+  return readOnly.has(fn);
+}
+
 /** Functions whose client found that they leave the built-ins alone. */
 const harmless = new WeakSet<TaskFunction>();
 
@@ -104,6 +112,7 @@ export function loadFunction(
     );
   }
   if (Array.isArray(reads)) readers.set(fn as TaskFunction, reads);
+  if (fields["readonly"] === true) readOnly.add(fn as TaskFunction);
   if (fields["harmless"] === true) harmless.add(fn as TaskFunction);
   if (fields["immediate"] === true) immediate.add(fn as TaskFunction);
   return fn as TaskFunction;

@@ -3,6 +3,7 @@
  *
  * A task may change what it gets, so it gets a copy of memory that others use. Only for a function that reads
  * a typed array and does nothing else with it, the copy is left out (`internal/syntax/read_parameters.ts`).
+ * Functions that change nothing at all can get an operand that was decoded for an earlier task.
  *
  * @module
  */
@@ -10,8 +11,9 @@
 import { crc32 } from "node:zlib";
 import { deserializeArguments, deserializeShared, deserializeValue } from "../../../protocol/values.ts";
 import type { Batch, Job } from "./job.ts";
+import { KEPT_BYTES_MIN, KeptOperands } from "./kept_operands.ts";
 import { lend } from "./lent_arrays.ts";
-import { FunctionLoadError, onlyReads, type TaskFunction } from "./load_function.ts";
+import { FunctionLoadError, isReadOnly, onlyReads, type TaskFunction } from "./load_function.ts";
 import {
   Copied,
   frameView,
@@ -21,6 +23,8 @@ import {
   unpackPayload,
 } from "./packing.ts";
 import { placeAt, placeCarried } from "./references.ts";
+
+const kept = new KeptOperands();
 
 /**
  * Returns the function of a task.
@@ -64,18 +68,32 @@ export function decodeArguments(job: Job, validate: boolean): unknown[] { // hot
  */
 function unpackValue(batch: Batch, index: number): ReturnType<typeof unpackPayload> {
   const row = batch.values[index];
-  if (row === undefined) throw new RangeError(`A batch has no value ${index}`);
+  if (row === undefined) throw noValue(index);
   return unpackPayload(batch.bytes, row[0], row, 2, --row[1] > 0 ? Copied.all : Copied.shared);
 }
 
 function decodeDependency(job: Job, position: number, index: number, validate: boolean): unknown {
   const { batch } = job;
   const row = batch.values[index];
-  if (row !== undefined && row[0] < 0) { // plain data: decoding copies
-    return batch.lists.decode(row, frameView(batch.bytes, row[2] as number, row[3] as number));
+  if (row === undefined) throw noValue(index);
+  const lent = row[0] < 0 ? undefined : lendDependency(job, position, row, validate);
+  if (lent !== undefined) return lent;
+  if ((row.length === 4 && (row[3] as number) < KEPT_BYTES_MIN) || !isReadOnly(functionOf(job))) {
+    return decodeOwn(batch, row, index);
   }
-  const lent = row === undefined ? undefined : lendDependency(job, position, row, validate);
-  return lent ?? deserializeValue(unpackValue(batch, index));
+  const payload = unpackPayload(batch.bytes, row[0], row, 2, Copied.small);
+  return kept.valueOf(payload, () => decodeOwn(batch, row, index));
+}
+
+/** Returns a value that no other task has. */
+function decodeOwn(batch: Batch, row: PackedValue, index: number): unknown { // hot: per input
+  if (row[0] >= 0) return deserializeValue(unpackValue(batch, index));
+  // Plain data: decoding copies.
+  return batch.lists.decode(row, frameView(batch.bytes, row[2] as number, row[3] as number));
+}
+
+function noValue(index: number): RangeError {
+  return new RangeError(`A batch has no value ${index}`);
 }
 
 /** Returns a typed array in shared memory, if the function only reads it where it gets it. */

@@ -223,3 +223,35 @@ Deno.test("Results get to their places in any order of the dependencies, and one
   harness.executor.execute([request]);
   assertEquals(deserializeValue(success(await harness.outcome(request.key)).result), ["1", "2", "true"]);
 });
+
+Deno.test("Tasks that change nothing share an operand, and never see what others have done to theirs", async () => {
+  await using harness = await Harness.start();
+  const rows = Array.from({ length: 20_000 }, (_, id) => ({ id }));
+  for (const table of [rows, rows.slice(0, 2000), [...rows, { id: 0, day: new Date(0) }]]) {
+    const operand = serializeValue(table);
+    const run = (fn: (table: { id: number }[]) => unknown) => apply(harness, fn, operand);
+    for (let i = 0; i < 4; i++) {
+      assertEquals(await run((table) => table[1]?.id), 1);
+      assertEquals(await run((table) => table.map((row) => ++row.id)[1]), 2);
+    }
+  }
+});
+
+Deno.test("A thread decodes an operand for few of the tasks that only read it", async () => {
+  await using harness = await Harness.start();
+  // Its body says that it changes nothing, which no client would say of this function.
+  const source = "(table) => table.uses = (table.uses ?? 0) + 1";
+  const functionHash = "wrong" as FunctionHash;
+  harness.executor.addFunction(
+    functionHash,
+    encodeMsgpack({ kind: "source", name: "f", source, readonly: true }),
+  );
+  const operand = serializeValue({ text: "x".repeat(5000) });
+  let uses: unknown = 0;
+  for (let i = 0; i < 100 && uses !== 3; i++) { // a collection of garbage lets it begin anew
+    const request = requestFor(harness, () => {}, operand);
+    harness.executor.execute([{ ...request, functionHash }]);
+    uses = deserializeValue(success(await harness.outcome(request.key)).result);
+  }
+  assertEquals(uses, 3);
+});
