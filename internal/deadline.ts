@@ -5,6 +5,7 @@
  * @module
  */
 
+import { onAbort } from "./abort.ts";
 import { type Clock, systemClock, TIMER_MAX_MS } from "./clock.ts";
 import { outOfRange } from "./errors.ts";
 import { parseTimedelta } from "./units.ts";
@@ -83,11 +84,10 @@ export async function orAborted<T>(promise: Promise<T>, signal: AbortSignal | un
   if (signal === undefined) return await promise;
   signal.throwIfAborted();
   const { promise: aborted, reject } = Promise.withResolvers<never>();
-  const onAbort = () => reject(signal.reason);
-  signal.addEventListener("abort", onAbort, { once: true });
+  const stop = onAbort(signal, () => reject(signal.reason));
   try {
     return await Promise.race([promise, aborted]);
   } finally {
-    signal.removeEventListener("abort", onAbort);
+    stop();
   }
 }

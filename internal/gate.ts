@@ -4,6 +4,8 @@
  * @module
  */
 
+import { onAbort } from "./abort.ts";
+
 /** A caller who waits. In a linked list: to find the first entry of a `Set` takes long if many have left. */
 interface Waiter {
   /** Ends the wait; undefined when it has ended. */
@@ -47,18 +49,17 @@ export class Gate {
     if (this.#inside < this.#width) return void this.#inside++;
     if (signal?.aborted === true) return Promise.reject(signal.reason);
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const onAbort = () => waiter.settle?.({ reason: signal?.reason });
+    const stop = signal && onAbort(signal, () => waiter.settle?.({ reason: signal.reason }));
     const waiter: Waiter = {
       settle: (error) => {
         waiter.settle = undefined;
-        signal?.removeEventListener("abort", onAbort);
+        stop?.();
         if (--this.#waiting === 0) this.#first = this.#last = undefined;
         if (error === undefined) resolve();
         else reject(error.reason);
       },
       next: undefined,
     };
-    signal?.addEventListener("abort", onAbort);
     if (this.#last === undefined) this.#first = waiter;
     else this.#last.next = waiter;
     this.#last = waiter;
