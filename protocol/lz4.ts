@@ -18,12 +18,21 @@ const HASH_BITS = 14;
 /** Maximum ratio of an LZ4 block: a length byte of 255 stands for at most 255 bytes. */
 const RATIO_MAX = 255;
 
+/** Fewer bytes are copied one by one: a call of `set` or `copyWithin` takes as long. */
+const FEW_BYTES = 32;
+/** Maximum bytes of the memory to compress into that is kept for the next block. */
+const SCRATCH_MAX = 2 ** 21;
+
 const table = new Int32Array(1 << HASH_BITS);
+let scratch = new Uint8Array(0);
 
 /** Compresses `plain`, which must be shorter than 2 GiB. */
 export function lz4Compress(plain: Uint8Array): Uint8Array<ArrayBuffer> {
   const size = plain.length;
-  const out = new Uint8Array(4 + size + Math.ceil(size / RATIO_MAX) + 16);
+  const most = 4 + size + Math.ceil(size / RATIO_MAX) + 16;
+  const out = most <= scratch.length ? scratch : new Uint8Array(most);
+  if (most <= SCRATCH_MAX) scratch = out;
+  const words = new DataView(plain.buffer, plain.byteOffset, size);
   new DataView(out.buffer).setUint32(0, size, true);
   table.fill(-1);
   let at = 4;
@@ -32,16 +41,20 @@ export function lz4Compress(plain: Uint8Array): Uint8Array<ArrayBuffer> {
   const matchEnd = size - LAST_LITERALS;
   let misses = 0;
   for (let i = 0; i < searchEnd;) {
-    const word = read32(plain, i);
+    const word = words.getInt32(i, true);
     const slot = Math.imul(word, 0x9e3779b1) >>> (32 - HASH_BITS);
     const candidate = table[slot] as number;
     table[slot] = i;
-    if (candidate < 0 || i - candidate > OFFSET_MAX || read32(plain, candidate) !== word) {
+    if (candidate < 0 || i - candidate > OFFSET_MAX || words.getInt32(candidate, true) !== word) {
       i += 1 + (misses++ >> 6); // larger steps through incompressible data
       continue;
     }
     misses = 0;
     let length = MIN_MATCH;
+    while (
+      i + length + 4 <= matchEnd &&
+      words.getInt32(candidate + length, true) === words.getInt32(i + length, true)
+    ) length += 4;
     while (i + length < matchEnd && plain[candidate + length] === plain[i + length]) length++;
     at = writeSequence(out, at, plain, anchor, i, i - candidate, length);
     i += length;
@@ -51,9 +64,20 @@ export function lz4Compress(plain: Uint8Array): Uint8Array<ArrayBuffer> {
   return out.slice(0, at);
 }
 
-function read32(bytes: Uint8Array, at: number): number {
-  return (bytes[at] as number) | ((bytes[at + 1] as number) << 8) | ((bytes[at + 2] as number) << 16) |
-    ((bytes[at + 3] as number) << 24);
+function copy(source: Uint8Array, from: number, target: Uint8Array, to: number, count: number): void {
+  if (count >= FEW_BYTES) target.set(source.subarray(from, from + count), to);
+  else for (let i = 0; i < count; i++) target[to + i] = source[from + i] as number;
+}
+
+/** Repeats the `offset` bytes before `to`, until there are `length` more. */
+function repeat(bytes: Uint8Array, to: number, offset: number, length: number): void {
+  const from = to - offset;
+  if (length < FEW_BYTES) return copy(bytes, from, bytes, to, length);
+  for (let done = 0; done < length;) { // what is repeated doubles
+    const count = Math.min(offset + done, length - done);
+    bytes.copyWithin(to + done, from, from + count);
+    done += count;
+  }
 }
 
 /** Writes the literals of `plain` from `anchor` to `end`, then a match; no match if `length` is 0. */
@@ -71,7 +95,7 @@ function writeSequence(
   let at = start;
   out[at++] = (Math.min(literals, 15) << 4) | Math.min(extra, 15);
   if (literals >= 15) at = writeLength(out, at, literals - 15);
-  out.set(plain.subarray(anchor, end), at);
+  copy(plain, anchor, out, at, literals);
   at += literals;
   if (length === 0) return at;
   out[at++] = offset & 0xff;
@@ -94,11 +118,27 @@ function writeLength(out: Uint8Array, start: number, value: number): number {
  * @throws {SerializationError} If `packed` is damaged, or the result is too large.
  */
 export function lz4Decompress(packed: Uint8Array, most = Infinity): Uint8Array<ArrayBuffer> {
-  if (packed.length < 5) throw damaged("too short");
-  const size = new DataView(packed.buffer, packed.byteOffset, 4).getUint32(0, true);
+  const size = sizeOf(packed);
   if (size > packed.length * RATIO_MAX) throw damaged(`${packed.length} bytes can't hold ${size}`);
   if (size > most) throw damaged(`it holds ${size} bytes, and at most ${most} are read here`);
   const out = new Uint8Array(size);
+  lz4DecompressInto(packed, out);
+  return out;
+}
+
+function sizeOf(packed: Uint8Array): number {
+  if (packed.length < 5) throw damaged("too short");
+  return new DataView(packed.buffer, packed.byteOffset, 4).getUint32(0, true);
+}
+
+/**
+ * As {@linkcode lz4Decompress}, into memory of the result's size.
+ *
+ * @throws {SerializationError} If `packed` is damaged, or holds another number of bytes.
+ */
+export function lz4DecompressInto(packed: Uint8Array, out: Uint8Array): void {
+  const size = sizeOf(packed);
+  if (size !== out.length) throw damaged(`it holds ${size} bytes, not ${out.length}`);
   let from = 4;
   let to = 0;
   while (from < packed.length) {
@@ -111,7 +151,7 @@ export function lz4Decompress(packed: Uint8Array, most = Infinity): Uint8Array<A
       }
     }
     if (to + literals > size || from + literals > packed.length) throw damaged("literals beyond the end");
-    out.set(packed.subarray(from, from + literals), to);
+    copy(packed, from, out, to, literals);
     from += literals;
     to += literals;
     if (from >= packed.length) break;
@@ -126,12 +166,10 @@ export function lz4Decompress(packed: Uint8Array, most = Infinity): Uint8Array<A
       }
     }
     if (to + length > size) throw damaged("a match beyond the end");
-    if (offset >= length) out.copyWithin(to, to - offset, to - offset + length);
-    else for (let i = to; i < to + length; i++) out[i] = out[i - offset] as number;
+    repeat(out, to, offset, length);
     to += length;
   }
   if (to !== size) throw damaged(`holds ${to} bytes and announces ${size}`);
-  return out;
 }
 
 function damaged(reason: string): SerializationError {

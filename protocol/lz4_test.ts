@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
-import { lz4Compress, lz4Decompress } from "./lz4.ts";
+import { lz4Compress, lz4Decompress, lz4DecompressInto } from "./lz4.ts";
 import { maybeCompress } from "./compression.ts";
 import { SerializationError } from "./serialized.ts";
 
@@ -141,4 +141,17 @@ Deno.test("lz4Decompress gives as many bytes as are allowed, and not one more", 
   const packed = lz4Compress(new Uint8Array(100));
   assertEquals(lz4Decompress(packed, 100), new Uint8Array(100));
   assertThrows(() => lz4Decompress(packed, 99), SerializationError, "at most 99");
+});
+
+Deno.test("lz4DecompressInto restores repetitions of any period and length, and writes nowhere else", () => {
+  for (const period of [1, 2, 3, 7, 31, 32, 33, 100]) {
+    for (let length = 0; length < 300; length++) {
+      const plain = Uint8Array.from({ length: length + 3 }, (_, i) => 1 + i % period).subarray(3);
+      const memory = new Uint8Array(length + 2);
+      lz4DecompressInto(lz4Compress(plain), memory.subarray(1, -1));
+      assertEquals(memory, Uint8Array.of(0, ...plain, 0));
+    }
+  }
+  const packed = lz4Compress(new Uint8Array(50));
+  assertThrows(() => lz4DecompressInto(packed, new Uint8Array(49)), SerializationError, "50 bytes, not 49");
 });

@@ -6,7 +6,7 @@
  */
 
 import { type Compression, maybeCompress } from "../../protocol/compression.ts";
-import { lz4Decompress } from "../../protocol/lz4.ts";
+import { lz4DecompressInto } from "../../protocol/lz4.ts";
 
 /** Bytes that are compressed at once, which takes a few milliseconds. */
 const SLICE = 1 << 20;
@@ -44,5 +44,5 @@ export async function unpackSlice(
   if (word % 2 === 0) return await fill(slice);
   const packed = new Uint8Array(length);
   await fill(packed);
-  slice.set(lz4Decompress(packed, slice.byteLength));
+  lz4DecompressInto(packed, slice);
 }

@@ -7,8 +7,10 @@
 import { crc32 } from "node:zlib";
 import { getLogger } from "../../config/logging.ts";
 import { messageOf } from "../../internal/errors.ts";
+import { sharedMemory } from "../../internal/shared_memory.ts";
 import { pauseIfBusy } from "../../internal/turns.ts";
 import { COMPRESS_MIN_BYTES, type Compression } from "../../protocol/compression.ts";
+import { BIG_FRAME_BYTES } from "../../protocol/frames.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/serialized.ts";
 
 import { packSlice, slicesOf, unpackSlice } from "./packed_slices.ts";
@@ -275,7 +277,8 @@ class SpillFile {
       let found = 0;
       const frames: Uint8Array[] = [];
       for (const length of lengths) {
-        const frame = new Uint8Array(length);
+        // Shared, or each task that takes it would need a copy.
+        const frame = length >= BIG_FRAME_BYTES ? sharedMemory(length) : new Uint8Array(length);
         for (const slice of slicesOf(frame, isPacked ? undefined : SLICE)) {
           if (isPacked) await unpackSlice(slice, (bytes) => fill(file, bytes));
           else await fill(file, slice);

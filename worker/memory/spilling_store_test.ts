@@ -209,3 +209,19 @@ Deno.test("removeLeftOvers removes the folders of workers that are gone, and no 
   assertEquals([...Deno.readDirSync(shared)], []);
   await removeLeftOvers(`${fixture.parent}/none`);
 });
+
+Deno.test("SpillFolder reads a large frame into memory that threads share", async () => {
+  const parent = await Deno.makeTempDir();
+  try {
+    for (const compression of [null, "lz4"] as const) {
+      await using folder = await SpillFolder.create(parent, compression);
+      const frames = [new Uint8Array(100).fill(1), new Uint8Array(100_000).fill(2)];
+      const [spilled] = await folder.write([new Serialized({ serializer: "dask" }, frames)]);
+      const read = (await spilled?.read())?.frames ?? [];
+      assertEquals(read.map(({ buffer }) => buffer instanceof SharedArrayBuffer), [false, true]);
+      assertEquals(read.map((frame) => frame.slice()), frames);
+    }
+  } finally {
+    await Deno.remove(parent, { recursive: true });
+  }
+});
