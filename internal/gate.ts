@@ -42,8 +42,8 @@ export class Gate {
   }
 
   /**
-   * Lets the caller in. Returns what to wait for, if others come first; that rejects with the reason of
-   * `signal`. Who got in must {@linkcode leave}.
+   * Lets the caller in. Returns undefined if it is in at once, else a promise, which rejects with the reason
+   * of `signal`. A caller that got in must {@linkcode leave}.
    */
   enter(signal?: AbortSignal): Promise<void> | undefined { // hot: per request
     if (this.#inside < this.#width) return void this.#inside++;
@@ -79,7 +79,7 @@ export class Gate {
     this.#admit();
   }
 
-  /** Has the waits of all who are not inside reject with `reason`. */
+  /** Rejects all waits with `reason`. */
   turnAway(reason: unknown): void {
     for (let waiter = this.#first; waiter !== undefined; waiter = waiter.next) waiter.settle?.({ reason });
   }

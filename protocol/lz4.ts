@@ -18,9 +18,9 @@ const HASH_BITS = 14;
 /** Maximum ratio of an LZ4 block: a length byte of 255 stands for at most 255 bytes. */
 const RATIO_MAX = 255;
 
-/** Fewer bytes are copied one by one: a call of `set` or `copyWithin` takes as long. */
+/** Below this many bytes, a loop is faster than `set` or `copyWithin`. */
 const FEW_BYTES = 32;
-/** Maximum bytes of the memory to compress into that is kept for the next block. */
+/** Largest buffer that is kept for the next block. */
 const SCRATCH_MAX = 2 ** 21;
 
 const table = new Int32Array(1 << HASH_BITS);

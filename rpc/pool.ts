@@ -34,7 +34,8 @@ const PATIENCE = 3;
 export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
   /**
    * Maximum number of links. When it is reached, idle links are closed, and requests wait. Each operation
-   * that may wait for others can have as many more: else it could keep out what it waits for. Default: 512.
+   * of the scheduler that may wait for others, such as `queue_get`, can have as many more: else it could keep
+   * out what it waits for. Default: 512.
    */
   readonly limit?: number | undefined;
   /**
@@ -57,7 +58,7 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #links = new Set<Link>();
   readonly #idle = new Map<Address, Link[]>();
   readonly #throttles: Throttles;
-  /** Number of requests under way whose operation may wait. */
+  /** Number of requests under way for which the scheduler may wait. */
   #waits = 0;
   /** Dials that are under way. */
   readonly #dials = new Set<Promise<void>>();
@@ -144,17 +145,28 @@ export class ConnectionPool implements AsyncDisposable {
     const throttle = this.#throttles.of(address, operation.op);
     const wait = throttle.enter(this.#idle.has(address), signal);
     if (wait !== undefined) await wait;
-    const waits = operation.mayWait === true ? 1 : 0;
+    const waits = operation.mayWait === true && address === this.#options.scheduler ? 1 : 0;
     this.#waits += waits;
+    let link: Link | undefined;
     try {
       const isOver = this.#ended.signal.aborted || signal?.aborted === true;
-      const link = (isOver ? undefined : this.#takeIdle(address)) ??
+      link = (isOver ? undefined : this.#takeIdle(address)) ??
         await this.#acquire(address, signal, dial);
       return await this.#ask(link, operation, request, signal, onPart);
+    } catch (error) {
+      // Else they would dial a few at a time, and the last would wait for the sum of all time-outs.
+      if (link === undefined && signal?.aborted !== true && !this.#hasLinkTo(address)) {
+        throttle.turnAway(error);
+      }
+      throw error;
     } finally {
       this.#waits -= waits;
       throttle.leave();
     }
+  }
+
+  #hasLinkTo(address: Address): boolean {
+    return this.#links.values().some(({ comm }) => comm.peerAddress === address);
   }
 
   /** A silent link may be dead though its peer is well. Returns a new one, or throws `unanswered`. */
@@ -269,8 +281,6 @@ export class ConnectionPool implements AsyncDisposable {
       });
       return link;
     } catch (error) {
-      // A few at a time would each wait for their time-out, and the last for the sum of all.
-      if (signal?.aborted !== true) { for (const throttle of this.#throttles.to(address)) throttle.open(); }
       throw ended.aborted ? closedError(address) : error;
     } finally {
       this.#dials.delete(done.promise);

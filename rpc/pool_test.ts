@@ -8,8 +8,8 @@ import { CommClosed, CommTimeoutError } from "../comm/errors.ts";
 import { systemPlatform } from "../comm/platform.ts";
 import { type Clock, systemClock } from "../internal/clock.ts";
 import { RpcError } from "./errors.ts";
-import { LOOK_MS } from "./throttle.ts";
-import { ConnectionPool, type ConnectionPoolOptions } from "./pool.ts";
+import { DIAL_LOOKS, LOOK_MS } from "./throttle.ts";
+import { ConnectionPool } from "./pool.ts";
 import { Server } from "./server.ts";
 
 /** A server whose `hold` answers when the test says so. */
@@ -250,15 +250,15 @@ Deno.test("ConnectionPool asks for results again if nothing came over a link: it
 });
 
 /** A pool whose requests wait in their throttles until `look` is called. */
-function poolWithLooks(options: ConnectionPoolOptions = {}): { pool: ConnectionPool; look: () => void } {
+function poolWithLooks(network = systemPlatform.network): { pool: ConnectionPool; look: () => void } {
   const looks = new Set<() => void>();
   const every: Clock["every"] = (milliseconds, callback) => {
     if (milliseconds !== LOOK_MS) return systemClock.every(milliseconds, callback);
     looks.add(callback);
     return () => void looks.delete(callback);
   };
-  const platform = { ...systemPlatform, clock: { ...systemClock, every } };
-  return { pool: new ConnectionPool({ ...options, platform }), look: () => [...looks].forEach((f) => f()) };
+  const platform = { ...systemPlatform, network, clock: { ...systemClock, every } };
+  return { pool: new ConnectionPool({ platform }), look: () => [...looks].forEach((f) => f()) };
 }
 
 const numbersTo = (length: number) => Array.from({ length }, (_, x) => x);
@@ -308,7 +308,7 @@ Deno.test("ConnectionPool adds one link at a time while requests move on", async
 
 Deno.test("ConnectionPool lets no request stand behind those that wait for it", async () => {
   await using peer = await Peer.start();
-  await using pool = new ConnectionPool({ limit: 20 });
+  await using pool = new ConnectionPool({ limit: 20, scheduler: peer.address });
   const waits = numbersTo(50).map(() => pool.call(peer.address, { ...hold[0], mayWait: true }, {}));
   await peer.holding(20);
   assertEquals(await pool.call(peer.address, ...echo("release")), "release");
@@ -338,20 +338,26 @@ Deno.test("ConnectionPool ends requests that have no link yet: by their signal, 
   assertEquals([pool.open, peer.held.length], [0, 9]);
 });
 
-Deno.test("ConnectionPool has all requests dial at once when a dial has failed", async () => {
+Deno.test("ConnectionPool waits only a while for dials, and fails all requests with the first of them", async () => {
   const dials: PromiseWithResolvers<Comm>[] = [];
-  const all = Promise.withResolvers<void>();
   const connect = () => {
     const dial = Promise.withResolvers<Comm>();
-    if (dials.push(dial) === 100) all.resolve();
+    dials.push(dial);
     return dial.promise;
   };
-  const network = { ...systemPlatform.network, connect };
-  await using pool = new ConnectionPool({ platform: { ...systemPlatform, network } });
+  const { pool, look } = poolWithLooks({ ...systemPlatform.network, connect });
+  await using _ = pool;
   const address = "tcp://127.0.0.1:1" as Address;
-  const calls = Promise.allSettled(numbersTo(100).map((x) => pool.call(address, ...echo(x))));
-  dials[0]?.reject(new CommTimeoutError(address, "no answer"));
-  await all.promise;
+  const calls = numbersTo(100).map((x) => pool.call(address, ...echo(x)).catch(String));
+  const afterLooks = async (count: number) => {
+    for (let i = 0; i < count; i++) look();
+    await new Promise((resolve) => setTimeout(resolve));
+    return dials.length;
+  };
+  assertEquals([await afterLooks(DIAL_LOOKS), await afterLooks(1)], [8, 24]);
   for (const dial of dials) dial.reject(new CommTimeoutError(address, "no answer"));
-  await calls;
+  assertEquals([new Set(await Promise.all(calls)), dials.length], [
+    new Set(["CommTimeoutError: no answer"]),
+    24,
+  ]);
 });

@@ -2,8 +2,8 @@
  * Decides how many requests go to a peer at a time, and so how many links are opened to it. To open one takes
  * as long as ten short requests (`docs/decisions/0105-many-requests-few-links.md`).
  *
- * Requests of one operation to one peer share a throttle. So none stands behind others that wait for it, as
- * the release of a lock would.
+ * Requests of one operation to one peer share a throttle. So the release of a lock never waits behind
+ * requests for that lock.
  *
  * @module
  */
@@ -17,10 +17,12 @@ const FEW = 8;
 /** Milliseconds between two looks at a throttle while requests wait in it. */
 export const LOOK_MS = 40;
 /**
- * By so many it gets wider if no request has ended since the last look. To double it would be too much: a
+ * How much wider it gets if no request has ended since the last look. To double it would be too much: a
  * peer that only collects garbage looks the same.
  */
 const STALLED_STEP = 16;
+/** Looks in a row that do nothing while the peer is dialled. Not more, as a dial can hang. */
+export const DIAL_LOOKS = 5;
 
 /** What {@linkcode Throttles} needs from its pool. */
 export interface ThrottleParts {
@@ -67,9 +69,11 @@ export class Throttle {
   readonly #gate: Gate;
   /** Whether a request has ended since the last look. */
   #hasMoved = false;
+  /** Looks in a row that did nothing. */
+  #passed = 0;
   #stopLooks: (() => void) | undefined = undefined;
 
-  /** @param home Has it while it is in use. */
+  /** @param home The map from which it removes itself when its last request ends. */
   constructor(address: Address, parts: ThrottleParts, home: Map<Address, Throttle>) {
     this.#address = address;
     this.#parts = parts;
@@ -97,11 +101,6 @@ export class Throttle {
     if (this.#gate.inside === 0) this.#home.delete(this.#address);
   }
 
-  /** Lets as many requests go on as it may. */
-  open(): void {
-    this.#widen(Infinity);
-  }
-
   /** As {@linkcode Gate.turnAway}. */
   turnAway(reason: unknown): void {
     this.#gate.turnAway(reason);
@@ -110,9 +109,10 @@ export class Throttle {
   #look(): void {
     const { waiting, width } = this.#gate;
     if (waiting === 0) return this.#rest();
-    // While requests end, more links help only if the peer is far, or slow. So they come ever more slowly.
-    const step = this.#hasMoved ? FEW / width : STALLED_STEP;
-    if (!this.#parts.isDialling(this.#address)) this.#widen(width + step);
+    this.#passed = this.#passed < DIAL_LOOKS && this.#parts.isDialling(this.#address) ? this.#passed + 1 : 0;
+    // While requests end, more links help only if the peer is far, or slow. So they come ever more slowly:
+    // the width grows by a fraction.
+    if (this.#passed === 0) this.#widen(width + (this.#hasMoved ? FEW / width : STALLED_STEP));
     this.#hasMoved = false;
   }
 

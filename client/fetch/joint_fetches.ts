@@ -5,13 +5,13 @@
  * @module
  */
 
-import { orAborted } from "../../internal/deadline.ts";
+import { CommTimeoutError } from "../../comm/errors.ts";
 import { TextMap } from "../../internal/text_map.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import type { KeyState } from "../state/key_state.ts";
 
-/** So many fetches go alone, so that a small result does not wait for a large one. */
+/** Up to this many fetches run alone, so that a small result does not wait for a large one. */
 const ALONE_MAX = 8;
 /** Maximum number of results that are fetched together. */
 const JOINT_MAX = 256;
@@ -26,21 +26,20 @@ export type Fetch = (
   signal: AbortSignal | undefined,
 ) => Promise<KeyState[]>;
 
-/** Results of one worker that were asked for in one turn. */
+/** Results of one worker that were asked for at the same moment. */
 interface Joint {
   readonly states: Map<Key, KeyState>;
+  /** The signal of all callers. Who has a time-out of their own must not wait for results of others. */
+  readonly signal: AbortSignal | undefined;
   readonly fetched: Fetched;
   /** Resolves to the tasks whose results no holder gave. */
   readonly missing: Promise<KeyState[]>;
-  /** Aborted when nobody waits any more. */
-  readonly over: AbortController;
-  waiting: number;
 }
 
 /** Joins fetches of single results while many are under way. */
 export class JointFetches {
   readonly #fetch: Fetch;
-  /** Those that begin at the end of this turn, by their worker. */
+  /** Those that begin in the next microtask, by their worker. */
   readonly #open = new Map<Address | undefined, Joint>();
   #alone = 0;
 
@@ -66,40 +65,31 @@ export class JointFetches {
 
   /** Resolves to undefined if the result must be fetched alone. */
   async #join(state: KeyState, fetched: Fetched, signal?: AbortSignal): Promise<KeyState[] | undefined> {
-    const joint = this.#jointFor(state);
+    const joint = this.#jointFor(state, signal);
     joint.states.set(state.key, state);
-    joint.waiting++;
     try {
-      const missing = await orAborted(joint.missing, signal);
+      const missing = await joint.missing;
       const value = joint.fetched.get(state);
       if (value !== undefined) fetched.set(state, value);
       return missing.includes(state) ? [state] : [];
     } catch (error) {
-      if (signal?.aborted === true) throw error;
+      if (signal?.aborted === true || joint.states.size === 1 || error instanceof CommTimeoutError) {
+        throw error;
+      }
       return undefined; // the error may be that of another result
-    } finally {
-      if (--joint.waiting === 0) joint.over.abort();
     }
   }
 
-  #jointFor(state: KeyState): Joint {
-    const [worker] = state.workers;
+  #jointFor({ key, workers: [worker] }: KeyState, signal: AbortSignal | undefined): Joint {
     const open = this.#open.get(worker);
+    const hasRoom = open !== undefined && open.signal === signal && open.states.size < JOINT_MAX;
     // Two callers can't share a result: each may change its memory.
-    if (open !== undefined && open.states.size < JOINT_MAX && !open.states.has(state.key)) return open;
-    const begin = () => {
+    if (hasRoom && !open.states.has(key)) return open;
+    const missing = Promise.resolve().then(() => {
       if (this.#open.get(worker) === joint) this.#open.delete(worker);
-      return this.#fetch([...joint.states.values()], joint.fetched, joint.over.signal);
-    };
-    const missing = Promise.resolve().then(begin);
-    missing.catch(() => {}); // all may have given up
-    const joint: Joint = {
-      states: new TextMap(),
-      fetched: new Map(),
-      missing,
-      over: new AbortController(),
-      waiting: 0,
-    };
+      return this.#fetch([...joint.states.values()], joint.fetched, signal);
+    });
+    const joint: Joint = { states: new TextMap(), signal, fetched: new Map(), missing };
     this.#open.set(worker, joint);
     return joint;
   }

@@ -61,17 +61,17 @@ Deno.test("JointFetches lets the error of one result reach no other caller", asy
   assertEquals(await good, serializeValue("a1"));
 });
 
-Deno.test("JointFetches gives a fetch up when the last of its callers does", async () => {
+Deno.test("JointFetches joins only callers who give up together", async () => {
   const { fetch, news } = busyFetches();
-  const callers = ["a1", "a2"].map((key) => {
-    const controller = new AbortController();
-    return { controller, ended: fetch(key, controller.signal) };
-  });
-  const [asked] = await news();
-  for (const { controller, ended } of callers) {
-    assertEquals(asked?.signal?.aborted, false);
-    controller.abort(new Error("enough"));
-    await assertRejects(() => ended, Error, "enough");
-  }
-  assertEquals([asked?.signal?.aborted, await news()], [true, []]);
+  const [one, other] = [new AbortController(), new AbortController()];
+  const ends = Promise.allSettled([fetch("a1", one.signal), fetch("a2", one.signal)]);
+  void fetch("a3", other.signal);
+  const asked = await news();
+  assertEquals(asked.map(({ keys, signal }) => [keys, signal === one.signal]), [["a1 a2", true], [
+    "a3",
+    false,
+  ]]);
+  one.abort("enough");
+  asked[0]?.fail(one.signal.reason);
+  assertEquals([(await ends).map(({ status }) => status), await news()], [["rejected", "rejected"], []]);
 });

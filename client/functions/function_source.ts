@@ -9,7 +9,7 @@ import { DISTRIBUTED } from "../../internal/errors.ts";
 import { shortName } from "../../internal/short_names.ts";
 import type { SyntaxNode } from "../../internal/syntax/node.ts";
 import { type ParsedFunction, parseFunction } from "../../internal/syntax/parse_function.ts";
-import { isReadOnly } from "../../internal/syntax/read_only.ts";
+import { changesNothing } from "../../internal/syntax/changes_nothing.ts";
 import { findReadParameters } from "../../internal/syntax/read_parameters.ts";
 import type { FunctionHash } from "../../messages/common.ts";
 import { encodeMsgpack } from "../../protocol/msgpack.ts";
@@ -149,7 +149,7 @@ export function makerOf(make: (...args: never[]) => unknown): (...args: never[])
 }
 
 function makeBody(name: string, text: string): NamedFunctionBody {
-  const { source, stops, reads, isReadOnly, isHarmless, isImmediate, impurity } = standaloneSource(
+  const { source, stops, reads, changesNothing, isHarmless, isImmediate, impurity } = standaloneSource(
     name,
     text,
   );
@@ -159,7 +159,7 @@ function makeBody(name: string, text: string): NamedFunctionBody {
     source,
     stops: stops.length > 0 ? stops : undefined,
     reads: reads.length > 0 ? reads : undefined,
-    readonly: isReadOnly || undefined,
+    changes_nothing: changesNothing || undefined,
     harmless: isHarmless || undefined,
     immediate: isImmediate || undefined,
   });
@@ -192,7 +192,7 @@ interface Standalone {
   /** Whether it has done all that it does when it returns. */
   readonly isImmediate: boolean;
   /** Whether it changes nothing in its arguments. */
-  readonly isReadOnly: boolean;
+  readonly changesNothing: boolean;
   /** See {@linkcode NamedFunctionBody.impurity}. */
   readonly impurity: string | undefined;
 }
@@ -235,7 +235,7 @@ function standaloneSource(name: string, source: string): Standalone {
     source: sent,
     stops: findStopPoints(node, shift),
     reads: findReadParameters(node, globals),
-    isReadOnly: isReadOnly(node, globals),
+    changesNothing: changesNothing(node, globals),
     isHarmless: isHarmless(node),
     isImmediate: isImmediate(source, globals),
     impurity: findImpurity(node, globals),

@@ -60,6 +60,11 @@ export interface SharedHost {
  */
 const SILENCE_MS = 30_000;
 
+/** Returns the client's own limits for a wait that the scheduler is to end. */
+export function withPatience(options: DeadlineOptions | undefined): DeadlineOptions {
+  return { signal: options?.signal, timeout: timeoutMs(options?.timeout) + SILENCE_MS };
+}
+
 /**
  * Asks for what may take long. The scheduler is told how long the wait may be: Dask's own does not notice
  * that nobody waits any more, and would give the answer away.
@@ -75,7 +80,7 @@ export async function askWithin<Request extends { readonly timeout: number | nul
 ): Promise<Reply> {
   const milliseconds = timeoutMs(options?.timeout);
   const timeout = milliseconds === Infinity ? null : milliseconds / 1000;
-  const limits = { signal: options?.signal, timeout: milliseconds + SILENCE_MS };
+  const limits = withPatience(options);
   try {
     return await host.ask(operation, { ...request, timeout } as unknown as FieldsOf<Request>, limits, what);
   } catch (cause) {

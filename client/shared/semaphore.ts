@@ -13,14 +13,14 @@ import { checkOptions } from "../../internal/options.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { orGiveBack, type SharedHost } from "./host.ts";
+import { askWithin, orGiveBack, type SharedHost, withPatience } from "./host.ts";
 
 /** Renewals within the time after which the scheduler ends a lease. */
 const RENEWALS = 5;
 
 /**
- * Those who wait for leases, by client and semaphore. No more of them ask the scheduler than there are
- * leases, as each takes a link.
+ * Those who wait for leases, by client and semaphore. At most `maxLeases` of them ask the scheduler at a
+ * time, as each takes a link.
  */
 const GATES = new WeakMap<SharedHost, Map<string, Gate>>();
 
@@ -73,7 +73,9 @@ export class Semaphore {
   }
 
   /**
-   * Waits for a lease.
+   * Waits for a lease. Callers of one client get leases in the order of their calls, and clients take turns.
+   * A client can wait for 512 locks and semaphores at a time; further waits begin when one of these has
+   * ended.
    *
    * @throws {TimeoutError} If `timeout` passes first.
    * @throws {RpcError} If the semaphore exists with another number of leases.
@@ -93,7 +95,7 @@ export class Semaphore {
       await gate.enter(deadline.signal);
     }
     try {
-      const lease = await this.#ask(options, Math.max(until - clock.now(), 0));
+      const lease = await this.#ask(options?.signal, until);
       if (lease !== undefined) return lease;
       throw tooLate();
     } finally {
@@ -106,18 +108,18 @@ export class Semaphore {
     return `${this.#kind.toLowerCase()} "${this.name}"`;
   }
 
-  /** Asks the scheduler for a lease. Resolves to undefined if there was none within `milliseconds`. */
-  async #ask(options: WaitOptions | undefined, milliseconds: number): Promise<Lease | undefined> {
+  /** Asks the scheduler for a lease. Resolves to undefined if there was none `until` then. */
+  async #ask(signal: AbortSignal | undefined, until: number): Promise<Lease | undefined> {
     const { semaphore_acquire: acquire, semaphore_release: release, semaphore_register: register } =
       SCHEDULER_OPERATIONS;
     const name = this.name as Key;
     const lease_id = this.#host.platform.ids.uuid();
     const limits = { name, max_leases: this.maxLeases, lease_timeout: leaseSeconds(this.#host.config) };
-    await this.#host.ask(register, limits, options, this.#what);
-    const timeout = milliseconds === Infinity ? null : milliseconds / 1000;
-    const signal = options?.signal === undefined ? undefined : { signal: options.signal };
+    // The scheduler says when the time is over: with none at all, a free lease is still taken.
+    const left = () => ({ signal, timeout: Math.max(until - this.#host.platform.clock.now(), 0) });
+    await this.#host.ask(register, limits, withPatience(left()), this.#what);
     const hasLease = await orGiveBack(
-      this.#host.ask(acquire, { name, lease_id, timeout }, signal, "semaphore_acquire"),
+      askWithin(this.#host, acquire, { name, lease_id }, left(), this.#what),
       (options) => this.#host.ask(release, { name, lease_id }, options, "release"),
     );
     return hasLease ? this.#leaseOf(lease_id) : undefined;

@@ -126,7 +126,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   }
 
   /**
-   * Adds an item. Waits while the queue is full.
+   * Adds an item. Waits while the queue is full. Calls that overlap may arrive in any order.
    *
    * @throws {TimeoutError} If `timeout` passes first.
    * @throws {SerializationError} If the item is neither plain nor a Future.

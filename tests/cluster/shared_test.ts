@@ -53,6 +53,12 @@ Deno.test("Client.semaphore serves more callers of one program than it may have 
   assert((await client.links()).length < 10);
 });
 
+Deno.test("Client.lock with a time-out of 0 takes a lock that is free, and no other", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  await using _lease = await cluster.client.lock("l").acquire({ timeout: 0 });
+  await assertRejects(() => cluster.client.lock("l").acquire({ timeout: 0 }), TimeoutError, `"l" after 0 ms`);
+});
+
 Deno.test("Client.queue takes items from a program that waits for more than it may have links", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   await using queue = await cluster.client.queue<number>("q");

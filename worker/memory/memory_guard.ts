@@ -20,12 +20,11 @@ const limits = new Set<{ readonly bytes: number }>();
 
 /** Looks after which a paused worker that can free nothing more goes on. */
 const PATIENCE = 30;
-/**
- * When nothing has happened for as many looks, garbage is collected only at each of these. It takes a fifth
- * of a core otherwise, for as long as the process is large.
- */
+/** Looks without any change after which a worker is idle. */
+const SETTLING_LOOKS = 30;
+/** An idle worker collects garbage once in this many looks. At each look it would take a third of a core. */
 const QUIET_LOOKS = 100;
-/** Part of the limit by which a process may grow in which nothing happens. */
+/** Growth, as a part of the limit, that counts as no change. */
 const QUIET_GROWTH = 0.01;
 
 /** The results that a worker has in memory. */
@@ -56,8 +55,8 @@ export interface MemoryGuardParts {
   readonly results: () => ResultsInMemory;
   /** Frees memory elsewhere. */
   readonly onScarce: () => void;
-  /** Gives memory that is free back to the system. */
-  readonly trim: () => void;
+  /** Gives memory that is free back to the system. For that the process may grow by `room` bytes. */
+  readonly trim: (room: number) => void;
   /** Stops beginning tasks, or goes on. */
   readonly onPause: (isPaused: boolean) => void;
 }
@@ -67,7 +66,8 @@ export class MemoryGuard implements Disposable {
   readonly #parts: MemoryGuardParts;
   readonly #own: { readonly bytes: number };
   readonly #stops: readonly (() => void)[];
-  #isScarce = false;
+  /** Bytes until a nanny ends the process; undefined if there is no reason to trim. */
+  #trimRoom: number | undefined = undefined;
   #isPaused = false;
   /** Looks since nothing was left that could be freed. */
   #idleLooks = 0;
@@ -76,7 +76,7 @@ export class MemoryGuard implements Disposable {
    * keeps what JavaScript gives back. So there is no use in waiting for them.
    */
   #stuck = 0;
-  /** Since when nothing has happened that makes garbage: the bytes then, and the looks since. */
+  /** The sizes when the worker was last active, and the looks since. */
   #quiet = { share: 0, results: 0, looks: 0 };
 
   /** Begins to look. */
@@ -86,7 +86,7 @@ export class MemoryGuard implements Disposable {
     limits.add(this.#own);
     this.#stops = [
       parts.clock.every(parts.intervalMs, () => this.#look()),
-      onCollected(() => this.#isScarce && parts.trim()),
+      onCollected(() => this.#trimRoom !== undefined && parts.trim(this.#trimRoom)),
     ];
   }
 
@@ -97,15 +97,17 @@ export class MemoryGuard implements Disposable {
     const share = used() * limit / all;
     const isHigh = share > limit * thresholds.pause;
     if (isHigh) this.#countIdleLook(share);
-    else this.#stuck = Math.min(this.#stuck, share); // not 0: it may be only just below
+    else this.#stuck = Math.min(this.#stuck, share); // not 0, or a short dip would cost another pause
     const relief = reliefFor(share, limit, thresholds, this.#stuck);
     if (relief.evict > 0) evict?.(relief.evict);
-    this.#isScarce = relief.evict > 0 || relief.isPaused;
-    if (!this.#isScarce) this.#quiet.looks = 0;
-    else if (this.#mayHaveGarbage(share)) {
+    const isScarce = relief.evict > 0 || relief.isPaused;
+    if (!isScarce) this.#quiet.looks = 0;
+    else if (this.#countScarceLook(share)) {
       makeRoom();
       onScarce();
     }
+    const mayTrim = isScarce && this.#quiet.looks <= QUIET_LOOKS;
+    this.#trimRoom = mayTrim ? limit * thresholds.terminate - share : undefined;
     if (relief.isPaused === this.#isPaused) return;
     this.#isPaused = relief.isPaused;
     const at = `Worker is at ${Math.round(100 * share / limit)}% memory usage`;
@@ -123,14 +125,14 @@ export class MemoryGuard implements Disposable {
   }
 
   /** Counts a look at scarce memory. Returns whether garbage is to be collected. */
-  #mayHaveGarbage(share: number): boolean {
+  #countScarceLook(share: number): boolean {
     const { limit, isBusy, results } = this.#parts;
     const { nbytes } = results();
     if (isBusy() || nbytes !== this.#quiet.results || share > this.#quiet.share + limit * QUIET_GROWTH) {
       this.#quiet = { share, results: nbytes, looks: 0 };
     }
     const looks = this.#quiet.looks++;
-    return looks < PATIENCE || looks % QUIET_LOOKS === 0;
+    return looks < SETTLING_LOOKS || looks % QUIET_LOOKS === 0;
   }
 
   /** Looks no more. */

@@ -185,17 +185,17 @@ Deno.test("MemoryGuard resumes when results are gone, although nothing else make
   assertEquals(results, []);
 });
 
-Deno.test("MemoryGuard trims after a collection of garbage, but only while memory is scarce", async () => {
+Deno.test("MemoryGuard trims after a collection of garbage, but only while memory is scarce, and changes", async () => {
   const ticks = new Ticks();
-  let [used, trims] = [100, 0];
-  const trimsOfCollection = async (): Promise<number> => {
+  let used = 100;
+  const rooms: number[] = [];
+  const trimsOfCollection = async (): Promise<number[]> => {
     ticks.tick();
-    trims = 0;
     const { promise, resolve } = Promise.withResolvers<void>();
     const stops = [onCollected(resolve), systemClock.every(10, () => collectGarbage())];
     await promise;
     for (const stop of stops) stop();
-    return trims;
+    return rooms.splice(0);
   };
   {
     using _guard = new MemoryGuard({
@@ -205,13 +205,17 @@ Deno.test("MemoryGuard trims after a collection of garbage, but only while memor
       intervalMs: 100,
       used: () => used,
       evict: undefined,
-      ...BUSY,
-      trim: () => trims++,
+      ...IDLE,
+      trim: (room) => rooms.push(room),
       onPause: () => {},
     });
-    assertEquals(await trimsOfCollection(), 0);
+    assertEquals(await trimsOfCollection(), []);
     used = 750;
-    assertEquals(await trimsOfCollection(), 1);
+    assertEquals(await trimsOfCollection(), [200]);
+    for (let i = 0; i < 100; i++) ticks.tick();
+    assertEquals(await trimsOfCollection(), []);
+    used = 780;
+    assertEquals(await trimsOfCollection(), [170]);
   }
-  assertEquals(await trimsOfCollection(), 0);
+  assertEquals(await trimsOfCollection(), []);
 });

@@ -14,11 +14,13 @@ import { runtime, type Thread } from "../../internal/runtime.ts";
 const logger = getLogger("distributed.worker.memory");
 
 const moduleOf = (source: string) => `data:text/javascript,${encodeURIComponent(source)}`;
-/** To start a thread stops the one that does it for some 20 ms. So a helper does it, not the main thread. */
+/** A thread that starts another is blocked for some 20 ms. So a helper does it, not the main thread. */
 const HELPER = moduleOf(`onmessage = () => new Worker("${moduleOf("close()")}", { type: "module" });`);
 
 /** Minimum milliseconds between two trims. Each takes some 50 ms of another core. */
 const REST_MS = 1000;
+/** Bytes that the helper takes, with the thread that it starts. */
+const HELPER_BYTES = 25 * 2 ** 20;
 /** Milliseconds without a trim after which the helper ends. */
 const HELPER_MS = 30_000;
 
@@ -34,10 +36,14 @@ export class Trimmer implements Disposable {
     if (Deno.build.os !== "linux") this.#restsUntil = Infinity;
   }
 
-  /** Has free memory go back to the system soon, unless that was done just before. */
-  trim(): void {
+  /**
+   * Has free memory go back to the system soon, unless that was done just before.
+   *
+   * @param room Bytes by which the process may grow for that.
+   */
+  trim(room = Infinity): void {
     const now = this.#clock.now();
-    if (now < this.#restsUntil) return;
+    if (now < this.#restsUntil || (this.#helper === undefined && room < HELPER_BYTES)) return;
     this.#restsUntil = now + REST_MS;
     const thread = this.#helper?.thread ?? runtime.startThread(HELPER, (message) => {
       logger.debug(`Free memory stays with the process: ${message}`);

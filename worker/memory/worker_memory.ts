@@ -131,7 +131,7 @@ export class WorkerMemory implements AsyncDisposable {
       thresholds: { ...this.#settings, terminate },
       intervalMs: this.#settings.intervalMs,
       ...does,
-      trim: () => this.#trimmer.trim(),
+      trim: (room) => this.#trimmer.trim(room),
       results: () => {
         const nbytes = store.nbytes.memory;
         return { nbytes, mayLeave: store instanceof SpillingStore ? store.mayEvict : nbytes > 0 };

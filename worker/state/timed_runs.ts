@@ -64,16 +64,16 @@ export function endTimedRuns(m: WorkerMachine): void {
 /** The executor says for how long a task has been running; null if it has not begun. */
 export function executionAge(m: WorkerMachine, { key, seconds }: ExecutionAge): void {
   const ts = m.tasks.get(key);
-  const run = ts === undefined ? undefined : m.timedRuns.get(ts);
-  if (ts === undefined || run === undefined || run.overSince !== undefined) return;
+  const timed = ts === undefined ? undefined : m.timedRuns.get(ts);
+  if (ts === undefined || timed === undefined || timed.overSince !== undefined) return;
   const left = (ts.run?.timeout ?? Infinity) - (seconds ?? 0);
   assert(!Number.isNaN(left), "A task has been running for no time that is a number");
   if (left > 0) {
-    run.dueAt = m.now + left;
+    timed.dueAt = m.now + left;
     return;
   }
-  run.overSince = m.now;
-  run.dueAt = m.now + m.cancelGrace;
+  timed.overSince = m.now;
+  timed.dueAt = m.now + m.cancelGrace;
   m.note(ts, "timeout");
   m.instructions.push({ op: "interrupt", key, reason: "timeout" });
 }

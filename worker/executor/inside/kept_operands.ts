@@ -2,64 +2,79 @@
  * Operands that tasks of this thread take again and again, such as a table in which each looks something up.
  * To decode one takes a hundred times as long as to see that its bytes are the same.
  *
- * They are only for functions that change nothing (`internal/syntax/read_only.ts`), and are kept only until
- * garbage is collected.
+ * They are only for functions that change nothing (`internal/syntax/changes_nothing.ts`), and are kept only
+ * until garbage is collected.
  *
  * @module
  */
 
 import { Buffer } from "node:buffer";
+import { isDeepStrictEqual } from "node:util";
 import { crc32 } from "node:zlib";
-import type { Serialized } from "../../../protocol/serialized.ts";
+import type { Serialized, SerializedHeader } from "../../../protocol/serialized.ts";
 import { isShared } from "./packing.ts";
 
 /** Smaller operands are decoded for each task: to keep them saves little. */
 export const KEPT_BYTES_MIN = 4096;
-/** So are larger ones: the next task may need the heap, and nothing is freed in the turn of its last use. */
+/** Larger ones are not kept: a `WeakRef` holds its value until the turn ends, whatever comes next. */
 const KEPT_BYTES_MAX = 64 * 2 ** 20;
 /** Number of operands that are remembered. */
 const RECENT_MAX = 64;
-/** Bytes at the start of an operand by which it is looked up. */
+/** Bytes at each end of a frame by which an operand is looked up. */
 const SAMPLE_BYTES = 256;
 
+/** Prototypes of objects that have nothing in them but numbers. Not `Buffer`'s: its `slice` makes no copy. */
+const LEAVES: ReadonlySet<unknown> = new Set(
+  [
+    ...[Date, BigInt64Array, BigUint64Array, Float16Array, Float32Array, Float64Array, Int8Array, Int16Array],
+    ...[Int32Array, Uint8Array, Uint8ClampedArray, Uint16Array, Uint32Array],
+  ].map(({ prototype }) => prototype),
+);
+
 interface Kept {
-  readonly header: string;
+  readonly header: SerializedHeader;
   readonly frames: readonly Uint8Array[];
   readonly value: unknown;
+  /** The task that got it last. */
+  task: object;
 }
 
 /** The recent operands of a thread. */
 export class KeptOperands {
-  /** By a checksum, the least recently used first. Undefined for those that were used once, as most are. */
-  readonly #recent = new Map<number, WeakRef<Kept> | undefined>();
+  /** By a checksum, the least recently used first. Most are used once, and would only fill the old heap. */
+  readonly #recent = new Map<number, WeakRef<Kept> | "used once" | "not to be shared">();
 
   /**
    * Returns the value of an operand. Other tasks may get the same object.
    *
+   * @param task Who asks. It never gets an object twice: two operands with equal bytes are still two.
    * @param payload The operand; its frames are only read.
    * @param decode Returns a value of it that nobody else has.
    */
-  valueOf(payload: Serialized, decode: () => unknown): unknown {
-    const { frames, nbytes } = payload;
-    if (nbytes > KEPT_BYTES_MAX) return decode();
-    const sum = frames.reduce((sum, frame) => crc32(frame.subarray(0, SAMPLE_BYTES), sum), nbytes);
-    const known = this.#recent.get(sum)?.deref();
-    if (!this.#recent.delete(sum)) {
-      this.#remember(sum, undefined);
-      return decode();
+  get(task: object, payload: Serialized, decode: () => unknown): unknown {
+    const { header, frames, nbytes } = payload;
+    // The order in the header of one of Python's collections matters, and is not compared.
+    if (nbytes > KEPT_BYTES_MAX || header["is-collection"] === true) return decode();
+    const sum = frames.reduce(withSample, nbytes);
+    const seen = this.#recent.get(sum);
+    this.#recent.delete(sum);
+    this.#recent.set(sum, seen ?? "used once");
+    if (this.#recent.size > RECENT_MAX) this.#recent.delete(this.#recent.keys().next().value as number);
+    if (seen === undefined || seen === "not to be shared") return decode();
+    const known = seen === "used once" ? undefined : seen.deref();
+    if (known?.task === task) return decode();
+    if (known !== undefined && isDeepStrictEqual(known.header, header) && areEqual(known.frames, frames)) {
+      known.task = task;
+      return known.value;
     }
-    const header = JSON.stringify(payload.header);
-    const kept = known?.header === header && areEqual(known.frames, frames)
-      ? known
-      : { header, frames: frames.map(lasting), value: decode() };
-    this.#remember(sum, new WeakRef(kept));
+    const kept: Kept = { header, frames: frames.map(lasting), value: decode(), task };
+    this.#recent.set(sum, mayBeShared(kept.value) ? new WeakRef(kept) : "not to be shared");
     return kept.value;
   }
+}
 
-  #remember(sum: number, kept: WeakRef<Kept> | undefined): void {
-    this.#recent.set(sum, kept);
-    if (this.#recent.size > RECENT_MAX) this.#recent.delete(this.#recent.keys().next().value as number);
-  }
+function withSample(sum: number, frame: Uint8Array): number {
+  return crc32(frame.subarray(-SAMPLE_BYTES), crc32(frame.subarray(0, SAMPLE_BYTES), sum));
 }
 
 /** Returns a frame that nobody changes. Memory that is not shared may be given to a task. */
@@ -70,4 +85,19 @@ function lasting(frame: Uint8Array): Uint8Array {
 function areEqual(some: readonly Uint8Array[], others: readonly Uint8Array[]): boolean {
   return some.length === others.length &&
     some.every((frame, i) => Buffer.compare(frame, others[i] as Uint8Array) === 0);
+}
+
+/** Whether it has only objects whose changes show in a function's source, unlike those of a `RegExp`. */
+function mayBeShared(value: unknown): boolean {
+  const found = new Set<object>();
+  const add = (part: unknown) => typeof part === "object" && part !== null && found.add(part);
+  add(value);
+  for (const one of found) { // also walks what is added
+    const prototype: unknown = Object.getPrototypeOf(one);
+    if (prototype === Object.prototype || prototype === Array.prototype) Object.values(one).forEach(add);
+    else if (one instanceof Set) one.forEach(add);
+    else if (one instanceof Map) [...one.keys(), ...one.values()].forEach(add);
+    else if (!LEAVES.has(prototype)) return false;
+  }
+  return true;
 }

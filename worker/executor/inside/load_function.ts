@@ -41,11 +41,11 @@ export function onlyReads(fn: TaskFunction, argument: unknown): boolean {
 }
 
 /** Functions whose client found that they change nothing in their arguments. */
-const readOnly = new WeakSet<TaskFunction>();
+const unchanging = new WeakSet<TaskFunction>();
 
 /** Whether a loaded function is known to change nothing in its arguments, at any depth. */
-export function isReadOnly(fn: TaskFunction): boolean {
-  return readOnly.has(fn);
+export function changesNothing(fn: TaskFunction): boolean {
+  return unchanging.has(fn);
 }
 
 /** Functions whose client found that they leave the built-ins alone. */
@@ -112,7 +112,7 @@ export function loadFunction(
     );
   }
   if (Array.isArray(reads)) readers.set(fn as TaskFunction, reads);
-  if (fields["readonly"] === true) readOnly.add(fn as TaskFunction);
+  if (fields["changes_nothing"] === true) unchanging.add(fn as TaskFunction);
   if (fields["harmless"] === true) harmless.add(fn as TaskFunction);
   if (fields["immediate"] === true) immediate.add(fn as TaskFunction);
   return fn as TaskFunction;

@@ -8,12 +8,14 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { crc32 } from "node:zlib";
+import type { Serialized } from "../../../protocol/serialized.ts";
 import { deserializeArguments, deserializeShared, deserializeValue } from "../../../protocol/values.ts";
 import type { Batch, Job } from "./job.ts";
 import { KEPT_BYTES_MIN, KeptOperands } from "./kept_operands.ts";
 import { lend } from "./lent_arrays.ts";
-import { FunctionLoadError, isReadOnly, onlyReads, type TaskFunction } from "./load_function.ts";
+import { changesNothing, FunctionLoadError, onlyReads, type TaskFunction } from "./load_function.ts";
 import {
   Copied,
   frameView,
@@ -78,11 +80,12 @@ function decodeDependency(job: Job, position: number, index: number, validate: b
   if (row === undefined) throw noValue(index);
   const lent = row[0] < 0 ? undefined : lendDependency(job, position, row, validate);
   if (lent !== undefined) return lent;
-  if ((row.length === 4 && (row[3] as number) < KEPT_BYTES_MIN) || !isReadOnly(functionOf(job))) {
-    return decodeOwn(batch, row, index);
-  }
+  const isSmall = row.length === 4 && (row[3] as number) < KEPT_BYTES_MIN; // most have one frame
+  if (isSmall || !changesNothing(functionOf(job))) return decodeOwn(batch, row, index);
   const payload = unpackPayload(batch.bytes, row[0], row, 2, Copied.small);
-  return kept.valueOf(payload, () => decodeOwn(batch, row, index));
+  const value = kept.get(job.task, payload, () => decodeOwn(batch, row, index));
+  if (validate) checkKept(job, value, unpackPayload(batch.bytes, row[0], row, 2, Copied.all));
+  return value;
 }
 
 /** Returns a value that no other task has. */
@@ -90,6 +93,12 @@ function decodeOwn(batch: Batch, row: PackedValue, index: number): unknown { // 
   if (row[0] >= 0) return deserializeValue(unpackValue(batch, index));
   // Plain data: decoding copies.
   return batch.lists.decode(row, frameView(batch.bytes, row[2] as number, row[3] as number));
+}
+
+/** @throws {Error} If an earlier task has changed `value`: then its client was wrong about its function. */
+function checkKept({ key }: Job, value: unknown, payload: Serialized): void {
+  if (isDeepStrictEqual(value, deserializeValue(payload))) return;
+  throw new Error(`Task "${key}" would get a result that another task has changed: please report this bug`);
 }
 
 function noValue(index: number): RangeError {

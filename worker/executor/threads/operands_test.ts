@@ -244,7 +244,7 @@ Deno.test("A thread decodes an operand for few of the tasks that only read it", 
   const functionHash = "wrong" as FunctionHash;
   harness.executor.addFunction(
     functionHash,
-    encodeMsgpack({ kind: "source", name: "f", source, readonly: true }),
+    encodeMsgpack({ kind: "source", name: "f", source, changes_nothing: true }),
   );
   const operand = serializeValue({ text: "x".repeat(5000) });
   let uses: unknown = 0;
@@ -254,4 +254,24 @@ Deno.test("A thread decodes an operand for few of the tasks that only read it", 
     uses = deserializeValue(success(await harness.outcome(request.key)).result);
   }
   assertEquals(uses, 3);
+});
+
+Deno.test("A worker that validates gives no task an operand that another has changed", async () => {
+  await using harness = await Harness.start({ validate: true });
+  const functionHash = "wrong" as FunctionHash;
+  const source = "(table) => table.uses = 1";
+  harness.executor.addFunction(
+    functionHash,
+    encodeMsgpack({ kind: "source", name: "f", source, changes_nothing: true }),
+  );
+  const operand = serializeValue({ text: "x".repeat(5000) });
+  for (let i = 0; i < 100; i++) {
+    const request = requestFor(harness, () => {}, operand);
+    harness.executor.execute([{ ...request, functionHash }]);
+    const outcome = await harness.outcome(request.key);
+    if (outcome.kind !== "success") {
+      return assertStringIncludes(failure(outcome).exceptionText, "has changed");
+    }
+  }
+  throw new Error("All tasks got it");
 });

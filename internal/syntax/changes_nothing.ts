@@ -1,0 +1,184 @@
+/**
+ * Finds functions that change nothing in their arguments, at any depth. Tasks of such functions can share one
+ * decoded operand (`docs/decisions/0106-operands-are-decoded-once.md`).
+ *
+ * This holds for arguments of plain objects, arrays, typed arrays, `Map`, `Set` and `Date`. They can be
+ * changed only by assignments, by built-in methods, and by global functions. A function counts if it uses the
+ * first two only on objects that it has made itself, and names only globals that are known to read.
+ *
+ * @module
+ */
+
+import { asNode, childrenOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
+
+const setOf = (names: string): ReadonlySet<string> => new Set(names.trim().split(/\s+/));
+
+/** Classes whose `new` and `from` make an object that can be changed without harm to their arguments. */
+const MAKERS = setOf(`
+  Array Date Map Set BigInt64Array BigUint64Array Float16Array Float32Array Float64Array Int8Array Int16Array
+  Int32Array Uint8Array Uint8ClampedArray Uint16Array Uint32Array`);
+/** Other globals that change no argument. `Object` does so only if one of {@linkcode OF_OBJECT} follows. */
+const READING = setOf(`
+  BigInt Boolean Error Infinity Intl JSON Math NaN Number Object Promise RangeError RegExp String TextDecoder
+  TextEncoder TypeError URL atob btoa console decodeURIComponent encodeURIComponent isFinite isNaN parseFloat
+  parseInt performance undefined`);
+const OF_OBJECT = setOf("entries fromEntries groupBy hasOwn is keys values");
+
+/** Built-in methods that change their object, besides those of {@linkcode SETTER}. */
+const CHANGERS = setOf(`
+  add clear copyWithin delete fill getOrInsert getOrInsertComputed pop push reverse shift sort splice unshift`);
+const SETTER = /^set([A-Z]|$)/;
+/** Those of them that return their object. */
+const CHAINED = setOf("fill reverse sort");
+/** Built-in methods that can change an argument, or call another method on it. */
+const INDIRECT = setOf("apply bind call captureStackTrace encodeInto");
+/** Properties that lead to such methods, or to memory that a new typed array would share. */
+const DETOURS = setOf("__defineGetter__ __defineSetter__ __proto__ buffer constructor prototype");
+/** Built-in methods that return a new array. */
+const COPIERS = setOf("concat filter flat flatMap map slice split toReversed toSorted toSpliced");
+/** Callees that show which function is called, besides methods with a name. */
+const NAMED = setOf("ArrowFunctionExpression FunctionExpression Identifier");
+
+/** Whether a built-in method of this name may change its object. */
+export function isChanger(name: string): boolean {
+  return CHANGERS.has(name) || SETTER.test(name);
+}
+
+/**
+ * Whether a function changes nothing that it is given.
+ *
+ * @param globals Names that the function does not declare itself.
+ */
+export function changesNothing(fn: SyntaxNode, globals: ReadonlySet<string>): boolean {
+  for (const name of globals) if (!READING.has(name) && !MAKERS.has(name)) return false;
+  const nodes = nodesIn(fn);
+  if (globals.has("Object")) { // alone it could reach `assign`
+    const uses = nodes.filter((node) => node.type === "Identifier" && node["name"] === "Object");
+    if (uses.length !== nodes.filter(isOfObject).length) return false;
+  }
+  const writes = new Writes(nodes);
+  return nodes.every((node) => writes.isSafe(node));
+}
+
+/** The places where one function changes objects. */
+class Writes {
+  readonly #nodes: readonly SyntaxNode[];
+  /** Nodes by their names. They are looked for at the first write: most functions have none. */
+  #declared: ReadonlyMap<unknown, readonly SyntaxNode[]> | undefined = undefined;
+  #newConstants: ReadonlyMap<unknown, readonly SyntaxNode[]> | undefined = undefined;
+
+  constructor(nodes: readonly SyntaxNode[]) {
+    this.#nodes = nodes;
+  }
+
+  /** Whether a node itself changes only what the function has made. */
+  isSafe(node: SyntaxNode): boolean {
+    switch (node.type) {
+      case "MemberExpression":
+        return !DETOURS.has(nameOf(node));
+      case "CallExpression":
+      case "TaggedTemplateExpression": {
+        const callee = asNode(node["callee"] ?? node["tag"]);
+        // An argument may be called, too, as in `items.forEach(set.add, set)`.
+        return isNamed(callee) && this.#isSafeToCall(callee) &&
+          nodesOf(node["arguments"]).every((arg) => this.#isSafeToCall(arg));
+      }
+      case "AssignmentExpression":
+      case "ForInStatement":
+      case "ForOfStatement":
+        return this.#isOwnTarget(node["left"]);
+      case "UpdateExpression":
+        return this.#isOwnTarget(node["argument"]);
+      case "UnaryExpression":
+        return node["operator"] !== "delete" || this.#isOwnTarget(node["argument"]);
+      case "Property": // an own `map` or `slice` would be mistaken for the built-in one, which copies
+        return !DETOURS.has(keyOf(node)) && !COPIERS.has(keyOf(node));
+      case "ClassDeclaration":
+      case "ClassExpression":
+      case "ImportExpression":
+        return false;
+      default:
+        return true;
+    }
+  }
+
+  #isSafeToCall(node: SyntaxNode | undefined): boolean {
+    if (node?.type !== "MemberExpression") return true;
+    return !INDIRECT.has(nameOf(node)) && (!isChanger(nameOf(node)) || this.#isNew(node["object"]));
+  }
+
+  #isOwnTarget(value: unknown): boolean {
+    const node = asNode(value);
+    if (node?.type === "MemberExpression") return !COPIERS.has(nameOf(node)) && this.#isNew(node["object"]);
+    if (node?.type === "ArrayPattern") return childrenOf(node).every((one) => this.#isOwnTarget(one));
+    return node?.type === "Identifier" || node?.type === "VariableDeclaration";
+  }
+
+  /** Whether an expression gives an object that the function has made. What is in it may be of others. */
+  #isNew(value: unknown): boolean {
+    const node = asNode(value);
+    return node?.type === "Identifier" ? this.#isNewConstant(String(node["name"])) : this.#isMade(node);
+  }
+
+  #isMade(node: SyntaxNode | undefined): boolean {
+    const callee = asNode(node?.["callee"]);
+    if (node?.type === "NewExpression") return this.#isMaker(callee);
+    if (node?.type !== "CallExpression") {
+      return node?.type === "ArrayExpression" || node?.type === "ObjectExpression";
+    }
+    if (callee?.type !== "MemberExpression") return false;
+    const [name, object] = [nameOf(callee), asNode(callee["object"])];
+    if (CHAINED.has(name)) return this.#isMade(object);
+    return COPIERS.has(name) || isOfObject(callee) || (name === "from" && this.#isMaker(object));
+  }
+
+  #isMaker(node: SyntaxNode | undefined): boolean {
+    const name = String(node?.["name"]);
+    return MAKERS.has(name) && this.#declarationsOf(name) === 0;
+  }
+
+  /** Whether each variable of this name is a constant with a new object. */
+  #isNewConstant(name: string): boolean {
+    this.#newConstants ??= Map.groupBy(
+      this.#nodes
+        .flatMap((node) =>
+          node.type === "VariableDeclaration" && node["kind"] === "const" ? childrenOf(node) : []
+        )
+        .filter((one) => this.#isMade(asNode(one["init"]))),
+      (one) => asNode(one["id"])?.["name"],
+    );
+    return this.#newConstants.get(name)?.length === this.#declarationsOf(name);
+  }
+
+  /** Returns how often a name is declared, or occurs in a pattern that declares others. */
+  #declarationsOf(name: string): number {
+    this.#declared ??= Map.groupBy(
+      this.#nodes
+        .flatMap((node) => [asNode(node["id"]), asNode(node["param"]), ...nodesOf(node["params"])])
+        .flatMap((pattern) => pattern === undefined ? [] : nodesIn(pattern)),
+      (node) => node["name"],
+    );
+    return this.#declared.get(name)?.length ?? 0;
+  }
+}
+
+/** Name of a property; empty if it is computed. */
+function nameOf(member: SyntaxNode): string {
+  return member["computed"] === true ? "" : String(asNode(member["property"])?.["name"]);
+}
+
+/** Name of a property in a literal or a pattern; empty if it is computed. */
+function keyOf(property: SyntaxNode): string {
+  const key = asNode(property["key"]);
+  return property["computed"] === true ? "" : String(key?.["name"] ?? key?.["value"] ?? "");
+}
+
+/** `Object.keys` and the like. */
+function isOfObject(node: SyntaxNode): boolean {
+  return asNode(node["object"])?.["name"] === "Object" && OF_OBJECT.has(nameOf(node));
+}
+
+/** Whether it shows which function is called. */
+function isNamed(callee: SyntaxNode | undefined): boolean {
+  return callee?.type === "MemberExpression" ? callee["computed"] !== true : NAMED.has(callee?.type ?? "");
+}
