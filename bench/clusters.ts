@@ -40,6 +40,8 @@ export interface ClusterOptions {
   readonly nworkers?: number;
   /** Whether nannies start the workers, as they do by default where they may. Default: no. */
   readonly nannies?: boolean;
+  /** Memory limit of each worker, and the folder for what it has no room for. Default: the workers' own. */
+  readonly memory?: { readonly limit: string; readonly folder: string };
   /** Whether the processes can be inspected; only for this package. */
   readonly inspect?: boolean;
   /** Folder of the package to run, with a slash at the end. Default: this checkout. */
@@ -120,7 +122,11 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   await using cleanup = new AsyncDisposableStack();
   const stack = cleanup.use(new AsyncDisposableStack());
   const deno = [Deno.execPath(), "run", ...inspect ? [inspectFlag] : [], ...rolePermissions] as const;
-  const nannyFlags = options.nannies === true ? ["--allow-run", "--allow-env"] : [];
+  const { memory } = options;
+  const workerFlags = [
+    ...options.nannies === true ? ["--allow-run", "--allow-env"] : [],
+    ...memory === undefined ? [] : [`--allow-write=${memory.folder}`],
+  ];
   const start = (role: "scheduler" | "worker", args: readonly string[]) => {
     const tls = tlsFlags(certificates, role, protocol);
     const made = role === "worker" ? options.workers ?? kind : kind;
@@ -128,7 +134,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
       ? [python, "-m", `distributed.cli.dask_${role}`, "--no-dashboard", ...args, ...tls] as const
       : [
         ...deno,
-        ...role === "worker" ? nannyFlags : [],
+        ...role === "worker" ? workerFlags : [],
         new URL(`${role}.ts`, root).href,
         ...args,
         ...tls,
@@ -149,6 +155,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
       "--nworkers",
       "1",
       ...options.nannies === true ? [] : ["--no-nanny"],
+      ...memory === undefined ? [] : ["--memory-limit", memory.limit, "--local-directory", memory.folder],
     ]);
     await worker.line(/Registered to:\s+t\S+/);
     startSeconds.worker.push((performance.now() - begin) / 1000);

@@ -1,0 +1,122 @@
+"""The same program as client.ts, for Python. Its client is asynchronous, which is Dask's quickest way."""
+
+import asyncio
+import math
+import os
+import random
+import sys
+import time
+
+from distributed import Client, Lock, Queue, wait
+from distributed.security import Security
+
+
+def distinct(count):
+    return [random.random() for _ in range(count)]
+
+
+def noise(_, length):
+    block = b"\x07" + os.urandom(min(length, 65_536) - 1)
+    return block * (length // len(block))
+
+
+def bytes_of(client, count, nbytes):
+    return client.map(noise, distinct(count), [nbytes] * count)
+
+
+async def results(client, count, start):
+    values = await asyncio.gather(*[future.result() for future in bytes_of(client, count, 20_000)])
+    return all(len(value) == 20_000 for value in values)
+
+
+async def scatter(client, count, start):
+    futures = await asyncio.gather(*[client.scatter(x) for x in distinct(count)])
+    return all(future.status == "finished" for future in futures)
+
+
+async def queue(client, count, start):
+    items = await Queue()
+    await asyncio.gather(*[items.put(i) for i in range(count)])
+    return len(set(await asyncio.gather(*[items.get() for _ in range(count)]))) == count
+
+
+async def lock(client, count, start):
+    async def turn():
+        async with Lock("lock"):
+            return 1
+
+    return sum(await asyncio.gather(*[turn() for _ in range(count)])) == count
+
+
+async def cancel(client, count, start):
+    futures = client.map(lambda x: x, distinct(count))
+    await wait(futures)
+    start()
+    await asyncio.gather(*[future.cancel() for future in futures])
+    return await client.submit(lambda x: x < 1, random.random())
+
+
+def find(table, i):
+    return table[f"k{i}"]
+
+
+async def table(client, count, start):
+    entries = {f"k{i}": x for i, x in enumerate(distinct(20_000))}
+    [shared] = await client.scatter([entries], broadcast=True)
+    start()
+    values = await client.gather([client.submit(find, shared, i) for i in range(count)])
+    return all(x == find(entries, i) for i, x in enumerate(values))
+
+
+def fail(x):
+    raise ValueError(x)
+
+
+async def errors(client, count, start):
+    return all(await asyncio.gather(*[future.exception() for future in client.map(fail, distinct(count))]))
+
+
+async def records(client, count, start):
+    def make(length, x):
+        return [{"id": i, "name": f"n{i}", "x": x} for i in range(length)]
+
+    return len(await client.submit(make, count, random.random())) == count
+
+
+class Counter:
+    count = 0
+
+    def add(self):
+        self.count += 1
+        return self.count
+
+
+async def actor(client, count, start):
+    counter = await client.submit(Counter, actor=True)
+    start()
+    return [await counter.add() for _ in range(count)][-1] == count
+
+
+async def run(client, count, start):
+    return sum([len(await client.run(lambda: 1)) for _ in range(count)]) == 2 * count
+
+
+async def spill(client, count, start):
+    firsts = bytes_of(client, count, 2**20)
+    await wait(firsts)
+    return all(value == 7 for value in await client.gather(client.map(lambda data: data[0], firsts)))
+
+
+async def main():
+    address, ca, cert, key, name, count = sys.argv[1:]
+    security = Security(tls_ca_file=ca, tls_client_cert=cert, tls_client_key=key, require_encryption=True)
+    async with Client(address, security=security, asynchronous=True) as client:
+        for times in (math.ceil(int(count) / 10), int(count)):
+            starts = [time.perf_counter()]
+            assert await globals()[name](client, times, lambda: starts.append(time.perf_counter())), name
+            seconds = time.perf_counter() - starts[-1]
+    print(seconds)
+
+
+if __name__ == "__main__":
+    asyncio.run(main())

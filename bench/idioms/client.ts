@@ -1,0 +1,118 @@
+/**
+ * Runs one idiom, after a smaller round for practice, and prints its seconds. `client.py` is the same for
+ * Python.
+ *
+ * @module
+ */
+
+import { type Client, type Future, wait } from "../../mod.ts";
+import { connectByArguments } from "../connect.ts";
+
+/** Does something `count` times. What it does before it calls `start` is not timed. */
+type Idiom = (client: Client, count: number, start: () => void) => Promise<boolean>;
+
+/** Numbers that no earlier task had. */
+const distinct = (length: number) => Array.from({ length }, () => Math.random());
+const indices = (length: number) => Array.from({ length }, (_, i) => i);
+
+/** Returns bytes that begin with a 7, and that LZ4 can't compress: it looks back less than a block. */
+function noise(_: number, length: number): Uint8Array {
+  const block = crypto.getRandomValues(new Uint8Array(Math.min(length, 65_536)));
+  const bytes = new Uint8Array(length);
+  for (let at = 0; at < length; at += block.length) bytes.set(block.subarray(0, length - at), at);
+  return bytes.fill(7, 0, 1);
+}
+
+function bytesOf(client: Client, count: number, nbytes: number): Future<Uint8Array>[] {
+  return client.with({ pure: true }).map(noise, distinct(count), indices(count).fill(nbytes));
+}
+
+const IDIOMS: Readonly<Record<string, Idiom>> = {
+  async results(client, count) {
+    const values = await Promise.all(bytesOf(client, count, 20_000).map((future) => future.result()));
+    return values.every(({ length }) => length === 20_000);
+  },
+  async scatter(client, count) {
+    const futures = await Promise.all(distinct(count).map((x) => client.scatter(x)));
+    return futures.every(({ status }) => status === "finished");
+  },
+  async queue(client, count) {
+    await using queue = await client.queue<number>(`queue-${Math.random()}`);
+    await Promise.all(indices(count).map((i) => queue.put(i)));
+    return new Set(await Promise.all(indices(count).map(() => queue.get()))).size === count;
+  },
+  async lock(client, count) {
+    let done = 0;
+    await Promise.all(
+      indices(count).map(async () => {
+        await using _lease = await client.lock("lock").acquire();
+        done++;
+      }),
+    );
+    return done === count;
+  },
+  async cancel(client, count, start) {
+    const futures = client.map((x: number) => x, distinct(count));
+    await wait(futures);
+    start();
+    await Promise.all(futures.map((future) => future.cancel()));
+    return await client.submit((x: number) => x < 1, Math.random()).result();
+  },
+  async table(client, count, start) {
+    const entries = distinct(20_000).map((x, i) => [`k${i}`, x] as const);
+    const table = await client.scatter(new Map(entries), { broadcast: true });
+    start();
+    const find = (all: Map<string, number>, i: number) => all.get(`k${i}`);
+    const values = await client.gather(indices(count).map((i) => client.submit(find, table, i)));
+    return values.every((x, i) => x === entries[i]?.[1]);
+  },
+  async errors(client, count) {
+    const fail = (x: number) => {
+      throw new RangeError(String(x));
+    };
+    const errors = await Promise.all(client.map(fail, distinct(count)).map((future) => future.exception()));
+    return errors.every((error) => error !== undefined);
+  },
+  async records(client, count) {
+    const make = (length: number, x: number) =>
+      Array.from({ length }, (_, id) => ({ id, name: `n${id}`, x }));
+    return (await client.submit(make, count, Math.random()).result()).length === count;
+  },
+  async actor(client, count, start) {
+    using counter = await client.actor(
+      class {
+        count = 0;
+        add() {
+          return ++this.count;
+        }
+      },
+    );
+    start();
+    for (let i = 1; i < count; i++) await counter.add();
+    return await counter.add() === count;
+  },
+  async run(client, count) {
+    let answers = 0;
+    for (let i = 0; i < count; i++) answers += Object.keys(await client.run(() => 1)).length;
+    return answers === 2 * count;
+  },
+  async spill(client, count) {
+    const firsts = bytesOf(client, count, 2 ** 20);
+    await wait(firsts);
+    const values = await client.gather(client.map((bytes: Uint8Array) => bytes[0], firsts));
+    for (const future of firsts) future.release();
+    return values.every((value) => value === 7);
+  },
+};
+
+const [name = "", count = ""] = Deno.args.slice(4);
+await using client = await connectByArguments(2);
+let seconds = NaN;
+for (const times of [Math.ceil(Number(count) / 10), Number(count)]) {
+  let begun = performance.now();
+  if (await IDIOMS[name]?.(client, times, () => begun = performance.now()) !== true) {
+    throw new Error(`Wrong result of "${name}"`);
+  }
+  seconds = (performance.now() - begun) / 1000;
+}
+Deno.stdout.writeSync(new TextEncoder().encode(`${seconds}\n`));

@@ -1,0 +1,67 @@
+/**
+ * Compares with Dask what programs do besides running graphs: many calls at once, locks, tables, errors,
+ * results on disk. Prints a table, and writes it to `docs/performance.md`.
+ *
+ * `deno task bench:idioms [--rounds N] [--no-write]`
+ *
+ * @module
+ */
+
+import { wholeNumber } from "../../cli/flags.ts";
+import { toolFlags } from "../../tools/flags.ts";
+import { pythonWithDask } from "../../tools/interop.ts";
+import { say } from "../../tools/run.ts";
+import { type Cluster, makeCertificates, printedBy, startCluster } from "../clusters.ts";
+import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";
+
+/** Idioms by their names in `client.ts` and `client.py`, each with how often it is done, and what it is. */
+const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] = [
+  ["results", 500, "results of 20 kB, each asked for by itself, at once"],
+  ["scatter", 300, "numbers, each scattered by itself, at once"],
+  ["queue", 500, "items put into a queue at once, and taken at once"],
+  ["lock", 100, "callers who wait for one lock"],
+  ["cancel", 1000, "Futures, each cancelled by itself"],
+  ["table", 1000, "tasks that look something up in a scattered table of 20,000 entries"],
+  ["errors", 500, "tasks that fail"],
+  ["records", 250_000, "records in one result"],
+  ["actor", 500, "calls of an actor, one after the other"],
+  ["run", 10, "calls of `client.run`, one after the other"],
+  ["spill", 1200, "results of 1 MiB, most of them written to disk and read again"],
+];
+
+const { text, on } = toolFlags(Deno.args, {
+  rounds: { type: "string", value: "N", help: "Rounds of each idiom [3]" },
+  write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+});
+const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
+
+await using certificates = await makeCertificates();
+const python = await pythonWithDask();
+const [loadBefore = 0] = Deno.loadavg();
+const memory = { limit: "500MiB", folder: certificates.folder };
+const common = { protocol: "tls", certificates, python, nannies: true, memory } as const;
+await using theirs = await startCluster({ kind: "python", ...common });
+await using ours = await startCluster({ kind: "deno", ...common });
+
+const lines = ["| what | Python Dask | here | better by |", "|---|--:|--:|--:|"];
+for (const [name, count, what] of IDIOMS) {
+  const seconds = (cluster: Cluster, program: string) =>
+    printedBy<number>({ command: [...cluster.clientCommand(`idioms/${program}`), name, String(count)] });
+  const [dask, here]: [number[], number[]] = [[], []];
+  while (here.length < rounds) {
+    dask.push(await seconds(theirs, "client.py"));
+    here.push(await seconds(ours, "client.ts"));
+  }
+  const times = [dask, here].map((all) => `${Math.round(1000 * quantile(all)).toLocaleString("en")} ms`);
+  const gain = quantile(dask) / quantile(here);
+  const cells = [`${count.toLocaleString("en")} ${what}`, ...times, `${gain.toFixed(gain < 1 ? 2 : 1)}×`];
+  lines.push(`| ${cells.join(" | ")} |`);
+  say(lines.at(-1) ?? "");
+}
+if (on["write"] !== false) {
+  const head = `${await machine()}; ${today()}. Medians of ${rounds}, in turn; load before: ${
+    loadBefore.toFixed(2)
+  }.`;
+  await replaceSection(PAGE, "idioms", [head, "", ...lines].join("\n"));
+  say("\nwritten to docs/performance.md");
+}
