@@ -37,6 +37,8 @@ const PONG = new TextEncoder().encode("pong");
  * which gathers all results would fill it. As `distributed.worker.transfer.message-bytes-limit`.
  */
 const READ_AT_ONCE = 50_000_000;
+/** The same as a part of the memory limit. It is small: the bytes are copied, and stay a while as garbage. */
+const READ_SHARE = 0.01;
 
 /** Maximum bytes of results in the body of a reply. They are copied in one go, and a key can be repeated. */
 const PLAIN_BYTES = 2 ** 20;
@@ -94,7 +96,7 @@ export function workerOperations(
     if (found === undefined) throw new MessageError("This worker is still starting");
     return found;
   };
-  const data = new DataServer(store, transfersMax, transfers);
+  const data = new DataServer(store, transfersMax, transfers, () => worker()?.memoryLimit);
   return {
     close: () => "OK",
     identity: () => identityOf(started()),
@@ -152,8 +154,15 @@ class DataServer {
   #store: Store;
   #transfersMax: number;
   #transfers: Transfers;
+  #memoryLimit: () => number | null | undefined;
 
-  constructor(store: Store, transfersMax: number, transfers: Transfers) {
+  constructor(
+    store: Store,
+    transfersMax: number,
+    transfers: Transfers,
+    memoryLimit: () => number | null | undefined,
+  ) {
+    this.#memoryLimit = memoryLimit;
     this.#store = store;
     this.#transfersMax = transfersMax;
     this.#transfers = transfers;
@@ -170,9 +179,10 @@ class DataServer {
     const limit = sameHost(comm.localAddress, comm.peerAddress) ? 2 * this.#transfersMax : this.#transfersMax;
     if (this.#transfers.count >= limit) return { status: "busy" };
     const unread = keys.length > 1 ? this.#store.unread?.(keys) ?? 0 : 0;
-    if (unread > READ_AT_ONCE && !isPython(comm.peerInfo)) {
+    const most = Math.min(READ_AT_ONCE, Math.ceil(READ_SHARE * (this.#memoryLimit() || Infinity)));
+    if (unread > most && !isPython(comm.peerInfo)) {
       // The peer asks for each half then. Python's would not.
-      await comm.write(errorReply(tooLarge("bytes", unread, READ_AT_ONCE)));
+      await comm.write(errorReply(tooLarge("bytes", unread, most)));
       return DONT_REPLY;
     }
     const taken = this.#store.take(keys);

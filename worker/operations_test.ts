@@ -9,7 +9,7 @@ import type { Address, Key } from "../messages/common.ts";
 import { MessageError } from "../messages/common.ts";
 import { deserializeValue, serializeValue } from "../protocol/values.ts";
 import { connect } from "../comm/connect.ts";
-import { workerOperations } from "./operations.ts";
+import { type ServedWorker, workerOperations } from "./operations.ts";
 import { Transfers } from "./transfers.ts";
 import { LaterStore } from "../testing/later_store.ts";
 import { MemoryStore } from "./memory/memory_store.ts";
@@ -100,26 +100,30 @@ Deno.test("workerOperations: update_data fails while the worker starts, and keep
   assertEquals(taken, []);
 });
 
-Deno.test("workerOperations: get_data reads little from disk at once, and peers ask for the rest", async () => {
-  const store = Object.assign(new MemoryStore(), { unread: (keys: readonly Key[]) => keys.length * 20e6 });
-  const keys = ["a", "b", "c", "d", "e"] as Key[];
-  for (const key of keys) store.set(key, serializeValue(key));
-  const operations = serve(
-    WORKER_OPERATIONS,
-    workerOperations(store, () => undefined, () => ({ nbytes: {} }), 1),
-  );
-  await using server = new Server({ name: "Worker", operations });
-  const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
-  const comm = await connect(contactAddress, {});
-  await using _comm = { [Symbol.asyncDispose]: () => comm.close() };
-  const asked: string[] = [];
-  const reply = await getDataInParts(keys, (some) => {
-    asked.push(some.join(""));
-    return call(comm, WORKER_OPERATIONS.get_data, { keys: some, who: null });
+for (const [memoryLimit, nbytes] of [[null, 20e6], [1e12, 20e6], [500e6, 2e6]] as const) {
+  Deno.test(`workerOperations: get_data reads little from disk at once (limit: ${memoryLimit}), and peers ask for the rest`, async () => {
+    const store = Object.assign(new MemoryStore(), {
+      unread: (keys: readonly Key[]) => keys.length * nbytes,
+    });
+    const keys = ["a", "b", "c", "d", "e"] as Key[];
+    for (const key of keys) store.set(key, serializeValue(key));
+    const operations = serve(
+      WORKER_OPERATIONS,
+      workerOperations(store, () => ({ memoryLimit } as ServedWorker), () => ({ nbytes: {} }), 1),
+    );
+    await using server = new Server({ name: "Worker", operations });
+    const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
+    const comm = await connect(contactAddress, {});
+    await using _comm = { [Symbol.asyncDispose]: () => comm.close() };
+    const asked: string[] = [];
+    const reply = await getDataInParts(keys, (some) => {
+      asked.push(some.join(""));
+      return call(comm, WORKER_OPERATIONS.get_data, { keys: some, who: null });
+    });
+    assertEquals(asked, ["abcde", "ab", "cde", "c", "de"]);
+    assertEquals(reply !== "busy" && [...reply.keys()], keys);
   });
-  assertEquals(asked, ["abcde", "ab", "cde", "c", "de"]);
-  assertEquals(reply !== "busy" && [...reply.keys()], keys);
-});
+}
 
 Deno.test("workerOperations: get_data waits for results that are read first, and holds them until they are taken", async () => {
   const store = new LaterStore();
