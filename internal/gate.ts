@@ -5,12 +5,12 @@
  */
 
 import { onAbort } from "./abort.ts";
+import { Fifo } from "./fifo.ts";
 
-/** A caller who waits. In a linked list: to find the first entry of a `Set` takes long if many have left. */
+/** A caller who waits. */
 interface Waiter {
   /** Ends the wait; undefined when it has ended. */
   settle: ((error?: { readonly reason: unknown }) => void) | undefined;
-  next: Waiter | undefined;
 }
 
 /** Lets callers in, in the order in which they came. */
@@ -18,8 +18,8 @@ export class Gate {
   #width: number;
   #inside = 0;
   #waiting = 0;
-  #first: Waiter | undefined = undefined;
-  #last: Waiter | undefined = undefined;
+  /** Those who gave up stay in it until it is their turn, or nobody waits. */
+  readonly #line = new Fifo<Waiter>();
 
   /** @param width How many may be inside at a time. */
   constructor(width: number) {
@@ -54,15 +54,12 @@ export class Gate {
       settle: (error) => {
         waiter.settle = undefined;
         stop?.();
-        if (--this.#waiting === 0) this.#first = this.#last = undefined;
+        if (--this.#waiting === 0) this.#line.drop(this.#line.size);
         if (error === undefined) resolve();
         else reject(error.reason);
       },
-      next: undefined,
     };
-    if (this.#last === undefined) this.#first = waiter;
-    else this.#last.next = waiter;
-    this.#last = waiter;
+    this.#line.push(waiter);
     this.#waiting++;
     return promise;
   }
@@ -81,13 +78,13 @@ export class Gate {
 
   /** Rejects all waits with `reason`. */
   turnAway(reason: unknown): void {
-    for (let waiter = this.#first; waiter !== undefined; waiter = waiter.next) waiter.settle?.({ reason });
+    for (const waiter of this.#line) waiter.settle?.({ reason });
   }
 
   #admit(): void {
-    while (this.#first !== undefined && this.#inside < this.#width) {
-      const { settle, next } = this.#first;
-      this.#first = next;
+    while (this.#waiting > 0 && this.#inside < this.#width) {
+      const settle = this.#line.at(0)?.settle;
+      this.#line.drop();
       if (settle === undefined) continue;
       this.#inside++;
       settle();

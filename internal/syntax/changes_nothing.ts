@@ -9,7 +9,7 @@
  * @module
  */
 
-import { asNode, childrenOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
+import { asNode, childrenOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
 
 const setOf = (names: string): ReadonlySet<string> => new Set(names.trim().split(/\s+/));
 
@@ -160,11 +160,6 @@ class Writes {
     );
     return this.#declared.get(name)?.length ?? 0;
   }
-}
-
-/** Name of a property; empty if it is computed. */
-function nameOf(member: SyntaxNode): string {
-  return member["computed"] === true ? "" : String(asNode(member["property"])?.["name"]);
 }
 
 /** Name of a property in a literal or a pattern; empty if it is computed. */

@@ -29,6 +29,11 @@ export function nodesOf(value: unknown): readonly SyntaxNode[] {
   return value.includes(null) ? value.filter((node) => node !== null) : value;
 }
 
+/** Returns the name of the property in a member expression; empty if it is computed. */
+export function nameOf(member: SyntaxNode): string {
+  return member["computed"] === true ? "" : String(asNode(member["property"])?.["name"]);
+}
+
 /** Nodes inside a node, from the first look at them on: several analyses go through the same tree. */
 const CHILDREN = Symbol("children");
 

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { asNode, childrenOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
+import { asNode, childrenOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
 
 /** Properties of typed arrays whose values are numbers. */
 const FACTS: ReadonlySet<string> = new Set(["BYTES_PER_ELEMENT", "byteLength", "byteOffset", "length"]);
@@ -271,9 +271,4 @@ class Uses {
     const name = node?.type === "Identifier" ? String(node["name"]) : "";
     return this.#globals.has(name) ? name : "";
   }
-}
-
-/** Name of a property; empty if it is computed. */
-function nameOf(member: SyntaxNode): string {
-  return member["computed"] === true ? "" : String(asNode(member["property"])?.["name"]);
 }
