@@ -45,7 +45,9 @@ export function findDetour(m: SchedulerMachine, ts: TaskState): Detour | null {
     again === null || again.length > 0,
     "A task is to wait for inputs to be computed again, and none is",
   );
-  if (again !== null && !again.some(isInUse)) return { again };
+  // A task that seems to run may have been overtaken while it waited for an input. Only its worker knows.
+  const isOpen = ts.processingOn !== null && mayRun(ts, ts.processingOn);
+  if (again !== null && (isOpen || !again.some(isInUse))) return { again };
   if (able.length > 0) return { workers: new Set(others.length > 0 ? others : able) };
   return again === null ? { worker: first, error: errorOf(m, ts, first) } : { again };
 }
@@ -84,7 +86,7 @@ function isInUse({ whoHas, waiters }: TaskState): boolean {
   return false;
 }
 
-/** Whether a worker may have begun a task that it was given: it begins them in their order. */
+/** Whether a worker may have begun a task that it was given: it begins ready ones in their order. */
 function mayRun(ts: TaskState, { processing, longRunning, nthreads }: WorkerState): boolean {
   assert(processing.has(ts), "A task may run on a worker that does not have it");
   if (longRunning.has(ts)) return true;

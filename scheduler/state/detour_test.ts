@@ -194,6 +194,26 @@ Deno.test("A task that waits behind others, with an input that only its worker h
   assertEquals([placeOf(fixture, "x"), fixture.stateOf("y")], [B, "waiting"]);
 });
 
+Deno.test("Tasks that others overtook on their worker leave it, if only that has their input", () => {
+  const fixture = withResultOnA([B]);
+  const loosely = { workers: [A], allow_other_workers: true };
+  fixture.client(ALICE, updateGraph([["y", ["x"], "f"], ["z", ["x"], "g"]], loosely));
+  fixture.client(ALICE, updateGraph([["v"], ["w"]], { workers: [A] })); // they begin first, and don't end
+  const [a, b] = [A, B].map((address) => fixture.state.workers.get(address));
+  assert(a !== undefined && b !== undefined);
+  fixture.state.machine.reach.add(b, a, "no way", fixture.now);
+  assertEquals(wait(fixture), [`${A} recall-tasks y z`]);
+  for (const key of keys("y", "z")) {
+    const run_id = fixture.state.tasks.get(key)?.runId ?? -1;
+    fixture.worker(A, { op: "reschedule", key, run_id, stimulus_id: "recalled" });
+  }
+  assertEquals([placeOf(fixture, "x"), fixture.stateOf("y"), fixture.stateOf("z")], [
+    B,
+    "waiting",
+    "waiting",
+  ]);
+});
+
 /** B is idle, and can't fetch x. Task y, which needs it, waits on C behind others that don't end. */
 function withStuckTask(isGiven: boolean): SchedulerFixture {
   const fixture = withResultOnA([B, C], isGiven);
