@@ -1,5 +1,4 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import type { Clock } from "../internal/clock.ts";
 import { call } from "../rpc/call.ts";
 import { getDataInParts } from "../rpc/gather_from_workers.ts";
 import { serve } from "../rpc/handlers.ts";
@@ -12,37 +11,8 @@ import { connect } from "../comm/connect.ts";
 import { type ServedWorker, workerOperations } from "./operations.ts";
 import { Transfers } from "./transfers.ts";
 import { LaterStore } from "../testing/later_store.ts";
+import { ManualClock } from "../testing/manual_clock.ts";
 import { MemoryStore } from "./memory/memory_store.ts";
-
-/** A clock whose timers run out when a test says so. */
-class ManualClock implements Clock {
-  readonly timers = new Map<() => void, number>();
-
-  now(): number {
-    return 0;
-  }
-
-  time(): number {
-    return 0;
-  }
-
-  every(): () => void {
-    throw new TypeError("Nothing repeats here");
-  }
-
-  sleep(): Promise<void> {
-    return Promise.reject(new TypeError("Nobody sleeps here"));
-  }
-
-  timer(milliseconds: number, callback: () => void): () => void {
-    this.timers.set(callback, milliseconds);
-    return () => void this.timers.delete(callback);
-  }
-
-  expire(): void {
-    for (const callback of this.timers.keys()) callback();
-  }
-}
 
 const FIELDS = { keys: ["x" as Key], who: null };
 const GET = { op: "get_data", ...FIELDS } as const;

@@ -34,7 +34,6 @@ import { SCHEDULER_PATIENCE } from "../rpc/liveness.ts";
 import { Server } from "../rpc/server.ts";
 import { Credentials } from "../security/live/credentials.ts";
 import type { Security } from "../security/security.ts";
-import { runAlone } from "./alone.ts";
 import { Commands } from "./commands.ts";
 import type { ConsoleLine, ExecutionOutcome, Executor, StartExecutor, Threads } from "./executor/executor.ts";
 import { Diagnostics } from "./diagnostics.ts";
@@ -53,6 +52,7 @@ import type { Made, WorkerParts } from "./parts.ts";
 import { Performer } from "./performer.ts";
 import type { WorkerNumbers } from "./prometheus.ts";
 import { rehearse } from "./rehearsal.ts";
+import { RunThreads } from "./run_threads.ts";
 import { SchedulerStream } from "./scheduler_stream.ts";
 import { SelfReport } from "./self_report.ts";
 import { logStart } from "./start_log.ts";
@@ -111,7 +111,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #clientLinks: ClientLinks;
   readonly #transfers: Transfers;
   readonly #heartbeats: Heartbeats;
-  readonly #startThreads: StartExecutor;
+  readonly #runThreads: RunThreads;
   readonly #status = new Status((status) => this.#changeStatus(status));
   #closing: Promise<void> | undefined;
   /** Whether a client wants to know what tasks write to their console. */
@@ -141,7 +141,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#credentials = new Credentials(links.context);
     this.#clientLinks = made.clientLinks;
     this.#transfers = made.transfers;
-    this.#startThreads = made.startThreads;
+    this.#runThreads = new RunThreads(made.startThreads, platform.clock);
     this.#nanny = parts.nanny ?? null;
     this.address = made.contact;
     this.name = options.name ?? this.address;
@@ -154,7 +154,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     });
     this.#actors = new Actors({
       clock: platform.clock,
-      start: this.#startThreads,
+      start: made.startThreads,
       onOutcome: (outcome) => this.#performer.onOutcomes([outcome]),
       onLost: (key) => this.#performer.lose(key),
     });
@@ -406,7 +406,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
 
   /** See {@linkcode ServedWorker.run}. */
   run(request: Run, signal: AbortSignal): Promise<RunReply> {
-    return runAlone(request, this.#startThreads, signal);
+    return this.#runThreads.run(request, signal);
   }
 
   /** See {@linkcode ServedWorker.callActor}. */
@@ -578,7 +578,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     await this.#leave();
     this.#scope.abort();
     this.#stream.abort();
-    await Promise.all([this.#executor.close(), this.#actors.close()]);
+    await Promise.all([this.#executor.close(), this.#actors.close(), this.#runThreads.close()]);
     await this.#server.close();
     await this.#pool.close();
     await Promise.all([this.#credentials.close(), this.#clientLinks[Symbol.asyncDispose]()]);

@@ -25,7 +25,7 @@ const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] 
   ["errors", 500, "tasks that fail"],
   ["records", 250_000, "records in one result"],
   ["actor", 500, "calls of an actor, one after the other"],
-  ["run", 10, "calls of `client.run`, one after the other"],
+  ["run", 100, "calls of `client.run`, one after the other, after the first"],
   ["spill", 1200, "results of 1 MiB, most of them written to disk and read again"],
 ];
 

@@ -1,0 +1,37 @@
+/**
+ * A clock for tests of timers.
+ *
+ * @module
+ */
+
+import type { Clock } from "../internal/clock.ts";
+
+/** A clock whose timers run out when a test says so. */
+export class ManualClock implements Clock {
+  readonly timers = new Map<() => void, number>();
+
+  now(): number {
+    return 0;
+  }
+
+  time(): number {
+    return 0;
+  }
+
+  every(): () => void {
+    throw new TypeError("Nothing repeats here");
+  }
+
+  sleep(): Promise<void> {
+    return Promise.reject(new TypeError("Nobody sleeps here"));
+  }
+
+  timer(milliseconds: number, callback: () => void): () => void {
+    this.timers.set(callback, milliseconds);
+    return () => void this.timers.delete(callback);
+  }
+
+  expire(): void {
+    for (const callback of this.timers.keys()) callback();
+  }
+}

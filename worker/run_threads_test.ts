@@ -1,0 +1,69 @@
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { functionBody } from "../client/functions/function_source.ts";
+import { deserializeValue, serializeArguments } from "../protocol/values.ts";
+import { ManualClock } from "../testing/manual_clock.ts";
+import { ThreadExecutor } from "./executor/threads/thread_executor.ts";
+import { RunThreads } from "./run_threads.ts";
+
+/** Real threads, which wait for a call until a test ends that. */
+class Fixture implements AsyncDisposable {
+  readonly clock = new ManualClock();
+  readonly threads = new RunThreads(ThreadExecutor.start, this.clock);
+
+  /** Returns the result, or `"error"`. */
+  async run(fn: () => unknown, signal = new AbortController().signal): Promise<unknown> {
+    const { body } = functionBody(fn);
+    const reply = await this.threads.run({ op: "run", body, args: serializeArguments([]) }, signal);
+    return reply.status === "OK" ? deserializeValue(reply.result) : reply.status;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.threads.close();
+  }
+}
+
+/** Returns how often it was called in its thread. */
+const count = () => {
+  const thread = globalThis as { calls?: number };
+  return thread.calls = (thread.calls ?? 0) + 1;
+};
+
+const endless = () => new Promise(() => {});
+
+Deno.test("Calls of run that follow each other have one thread, until it has waited too long", async () => {
+  await using fixture = new Fixture();
+  assertEquals([await fixture.run(count), await fixture.run(count)], [1, 2]);
+  assertEquals(await fixture.run(() => Promise.reject(new RangeError("too far"))), "error");
+  assertEquals(await fixture.run(count), 3);
+  assertEquals([...fixture.clock.timers.values()], [30_000]);
+  fixture.clock.expire();
+  assertEquals(await fixture.run(count), 1);
+});
+
+Deno.test("A call of run waits for no other, and one that is given up ends its thread", async () => {
+  await using fixture = new Fixture();
+  assertEquals([await fixture.run(count), await fixture.run(count)], [1, 2]);
+  const controller = new AbortController();
+  const stuck = fixture.run(endless, controller.signal);
+  assertEquals(await Promise.all([fixture.run(count), fixture.run(count)]), [1, 1]);
+  assertEquals(fixture.clock.timers.size, 1, "one thread stays");
+  fixture.clock.expire();
+  controller.abort(new RangeError("enough"));
+  await assertRejects(() => stuck, RangeError);
+  assertEquals(fixture.clock.timers.size, 0);
+});
+
+Deno.test("A call of run that ends its thread, or breaks it, does not harm the next", async () => {
+  await using fixture = new Fixture();
+  assertEquals(await fixture.run(() => Deno.exit(1)), "error");
+  assertEquals(await fixture.run(count), 1);
+  assertEquals(await fixture.run(() => void (Array.prototype.map = () => [])), undefined);
+  assertEquals(await fixture.run(() => [1].map((x) => x + 1)), [2]);
+});
+
+Deno.test("A thread does not stay if its call of run ends after the worker", async () => {
+  await using fixture = new Fixture();
+  const late = fixture.run(count);
+  await fixture.threads.close();
+  assert(await late === 1 && fixture.clock.timers.size === 0);
+});
