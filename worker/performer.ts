@@ -17,7 +17,6 @@ import { type StoryEntry, TRANSITION } from "../internal/story.ts";
 import type { Address, Key } from "../messages/common.ts";
 import { isNative, type NativeSpec, type OpaqueSpec } from "../messages/run_spec.ts";
 import type { KeepResults } from "../messages/scheduler_worker.ts";
-import { rejoined } from "../protocol/payload.ts";
 import type { Serialized } from "../protocol/serialized.ts";
 import { plainPayload, smallFrame } from "../protocol/values.ts";
 import { encodeError, exceptionText } from "../protocol/remote_error.ts";
@@ -32,6 +31,7 @@ import { FineMetrics } from "./fine_metrics.ts";
 import type { Execute, GatherDep, Instruction, SchedulerMessage } from "./state/instruction.ts";
 import type { Stimulus } from "./state/stimulus.ts";
 import type { WorkerState } from "./state/worker_state.ts";
+import { keepable } from "./memory/keepable.ts";
 import type { Store } from "./memory/store.ts";
 import { Operands, type Values } from "./operands.ts";
 import type { TaskSpans } from "./task_spans.ts";
@@ -298,7 +298,7 @@ export class Performer {
     const sizes = new TextMap<Key, number>();
     for (const [key, value] of data) {
       sizes.set(key, value.nbytes);
-      store.set(key, rejoined(value));
+      store.set(key, keepable(value));
     }
     this.handle([{ op: "update-data", data: sizes, stimulus_id: this.stimulusId("update-data") }]);
     const taken: Record<string, number> = Object.create(null);
@@ -453,7 +453,7 @@ export class Performer {
   #keep(results: Results): Map<Key, number> {
     const kept = new TextMap<Key, number>();
     for (const [key, value] of results) {
-      this.#parts.store.set(key, rejoined(value)); // a thread needs it in one piece
+      this.#parts.store.set(key, keepable(value));
       kept.set(key, value.nbytes);
     }
     return kept;

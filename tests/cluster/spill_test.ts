@@ -1,7 +1,11 @@
 import { assert, assertEquals } from "@std/assert";
 import { Client, Config, Scheduler, Worker } from "../../mod.ts";
+import { deserializeValue } from "../../protocol/values.ts";
 import { LogWatch } from "../../testing/logs.ts";
 import { startRole } from "../../testing/processes.ts";
+import { MemoryStore } from "../../worker/memory/memory_store.ts";
+import type { Store } from "../../worker/memory/store.ts";
+import { WorkerShell } from "../../worker/shell.ts";
 
 const MB = 1e6;
 
@@ -112,4 +116,31 @@ Deno.test("a worker is refused a folder that it may not write to", async () => {
   ]);
   const { code } = await worker.ended;
   assertEquals([code !== 0, /--allow-write="\/x"/.test(worker.stderr)], [true, true], worker.stderr);
+});
+
+/** Starts a worker, and returns its store. */
+async function workerWithStore(stack: AsyncDisposableStack, scheduler: string, name: string): Promise<Store> {
+  const store = new MemoryStore();
+  stack.use(await WorkerShell.start(scheduler, { nthreads: 1, name }, { makeStore: () => store }));
+  return store;
+}
+
+Deno.test("results that a worker fetched or was given keep no memory of others, which would then stay", async () => {
+  await using stack = new AsyncDisposableStack();
+  const scheduler = stack.use(await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" }));
+  const stores = await Promise.all(["a", "b"].map((name) => workerWithStore(stack, scheduler.address, name)));
+  const client = stack.use(await Client.connect(scheduler.address));
+  const values = [10, 500, 50_000, 50_000, 200_000].map((length, i) => new Uint8Array(length).fill(i));
+  const futures = await Promise.all(values.map((value) => client.with({ workers: ["a"] }).scatter(value)));
+  const lengths = client.with({ workers: ["b"] }).submit((all: Uint8Array[]) => all.length, futures);
+  assertEquals(await lengths.result(), values.length);
+  for (const store of stores) {
+    using held = await store.take(futures.map(({ key }) => key));
+    assertEquals(held.values.map(([, value]) => deserializeValue(value)), values);
+    for (const [, { header, frames }] of held.values) {
+      for (const { buffer, length } of [...frames, header["type-serialized"] as Uint8Array]) {
+        assert(buffer.byteLength <= length + 1024, `${length} bytes keep ${buffer.byteLength}`);
+      }
+    }
+  }
 });

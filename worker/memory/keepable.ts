@@ -1,0 +1,38 @@
+/**
+ * The small frames of a message share blocks of up to 1 MiB, and so do the bytes in headers. A result that is
+ * kept would keep its block, without being counted for it. A result on disk would, too: its header stays.
+ *
+ * @module
+ */
+
+import { Slab } from "../../internal/slab.ts";
+import { BIG_FRAME_BYTES } from "../../protocol/frames.ts";
+import { rejoined } from "../../protocol/payload.ts";
+import { Serialized } from "../../protocol/serialized.ts";
+
+/** Bytes of others that a result may keep in memory. */
+const BLOCK_BYTES = 1024;
+const slab = new Slab(BLOCK_BYTES);
+
+/** Returns a result that came in a message, without a hold on the message, and in one piece for threads. */
+export function keepable(received: Serialized): Serialized { // hot: per result
+  const payload = rejoined(received);
+  const { header, frames } = payload;
+  const isOwn = Object.isFrozen(header); // a constant of this package
+  if (isOwn && !frames.some(keepsOthers)) return payload;
+  return new Serialized(isOwn ? header : copied(header), copied(frames));
+}
+
+function keepsOthers({ byteLength, buffer }: Uint8Array): boolean {
+  return byteLength < BIG_FRAME_BYTES && buffer.byteLength - byteLength > BLOCK_BYTES;
+}
+
+/** Returns frames, a header, or a part of one, with copies of the bytes that keep others. */
+function copied<T>(value: T): T {
+  if (value instanceof Uint8Array) return keepsOthers(value) ? slab.copy(value, value.length) as T : value;
+  if (Array.isArray(value)) return value.map(copied) as T;
+  if (typeof value !== "object" || value === null || Object.getPrototypeOf(value) !== Object.prototype) {
+    return value;
+  }
+  return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, copied(part)])) as T;
+}
