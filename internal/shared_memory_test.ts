@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { programCommand, runToEnd } from "../testing/processes.ts";
 import { freeDropped, freeIfIdle, noteDropped } from "./shared_memory.ts";
 
 const MIB = 2 ** 20;
@@ -30,4 +31,24 @@ Deno.test("freeIfIdle takes a thread for idle that drops little", async () => {
     noteDropped(1000);
     freeIfIdle();
   });
+});
+
+// A process of its own, as it depends on the size of the heap.
+Deno.test("makeRoom frees much garbage before it returns if work waits, unless the heap is large", async () => {
+  const program = `
+    import { onCollected } from "${import.meta.resolve("./garbage.ts")}";
+    import { makeRoom, noteDropped } from "${import.meta.resolve("./shared_memory.ts")}";
+
+    let looks = 0;
+    onCollected(() => looks++);
+    const heap = [];
+    for (const [grown, dropped, isAwaited] of [[20, 1, true], [0, 40, false], [0, 0, true], [40, 40, true]]) {
+      for (let i = 0; i < grown; i++) heap.push(new Array(2 ** 17).fill(0.5));
+      noteDropped(dropped * 2 ** 20);
+      makeRoom(isAwaited);
+      console.log(looks);
+    }
+  `;
+  const ended = await runToEnd({ command: programCommand(program) });
+  assertEquals(ended, { code: 0, stdout: "0\n0\n1\n1\n", stderr: "" });
 });

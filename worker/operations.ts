@@ -24,6 +24,7 @@ import type { Serialized } from "../protocol/serialized.ts";
 import { payloadForPython, smallFrame } from "../protocol/values.ts";
 import { DONT_REPLY, type Handlers, ReadAhead } from "../rpc/handlers.ts";
 import type { Diagnostics } from "./diagnostics.ts";
+import { TRANSFER_SHARE } from "./memory/memory_pressure.ts";
 import type { Held, Store } from "./memory/store.ts";
 import { daskRequests, type DaskWorker } from "./python/dask_requests.ts";
 import { Transfers } from "./transfers.ts";
@@ -37,8 +38,6 @@ const PONG = new TextEncoder().encode("pong");
  * which gathers all results would fill it. As `distributed.worker.transfer.message-bytes-limit`.
  */
 const READ_AT_ONCE = 50_000_000;
-/** The same as a part of the memory limit. It is small: the bytes are copied, and stay a while as garbage. */
-const READ_SHARE = 0.01;
 
 /** Maximum bytes of results in the body of a reply. They are copied in one go, and a key can be repeated. */
 const PLAIN_BYTES = 2 ** 20;
@@ -179,7 +178,7 @@ class DataServer {
     const limit = sameHost(comm.localAddress, comm.peerAddress) ? 2 * this.#transfersMax : this.#transfersMax;
     if (this.#transfers.count >= limit) return { status: "busy" };
     const unread = keys.length > 1 ? this.#store.unread?.(keys) ?? 0 : 0;
-    const most = Math.min(READ_AT_ONCE, Math.ceil(READ_SHARE * (this.#memoryLimit() || Infinity)));
+    const most = Math.min(READ_AT_ONCE, Math.ceil(TRANSFER_SHARE * (this.#memoryLimit() || Infinity)));
     if (unread > most && !isPython(comm.peerInfo)) {
       // The peer asks for each half then. Python's would not.
       await comm.write(errorReply(tooLarge("bytes", unread, most)));

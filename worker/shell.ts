@@ -149,8 +149,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#state = makeState({
       address: made.contact,
       nthreads: this.nthreads,
-      transferIncomingBytesLimit: made.memory?.transferBytes ?? Infinity,
       ...made.settings.state,
+      ...made.memory?.transferLimits(made.settings.state.transferMessageBytesLimit),
     });
     this.#actors = new Actors({
       clock: platform.clock,

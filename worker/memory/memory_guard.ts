@@ -76,6 +76,8 @@ export class MemoryGuard implements Disposable {
    * keeps what JavaScript gives back. So there is no use in waiting for them.
    */
   #stuck = 0;
+  /** Bytes at the last look, and how many more these were than at the one before. */
+  #last = { share: Infinity, growth: 0 };
   /** The sizes when the worker was last active, and the looks since. */
   #quiet = { share: 0, results: 0, looks: 0 };
 
@@ -98,12 +100,12 @@ export class MemoryGuard implements Disposable {
     const isHigh = share > limit * thresholds.pause;
     if (isHigh) this.#countIdleLook(share);
     else this.#stuck = Math.min(this.#stuck, share); // not 0, or a short dip would cost another pause
-    const relief = reliefFor(share, limit, thresholds, this.#stuck);
+    const relief = reliefFor(share, limit, thresholds, this.#stuck, this.#growthTo(share));
     if (relief.evict > 0) evict?.(relief.evict);
     const isScarce = relief.evict > 0 || relief.isPaused;
     if (!isScarce) this.#quiet.looks = 0;
     else if (this.#countScarceLook(share)) {
-      makeRoom();
+      makeRoom(relief.isPaused);
       onScarce();
     }
     const mayTrim = isScarce && this.#quiet.looks <= QUIET_LOOKS;
@@ -116,6 +118,13 @@ export class MemoryGuard implements Disposable {
       logger.warning(`${at}. Pausing worker.  ${sizes}${evict === undefined ? NO_DISK : ""}`);
     } else logger.warning(`${at}${isHigh ? NOTHING_TO_FREE : ""}. Resuming worker. ${sizes}`);
     onPause(relief.isPaused);
+  }
+
+  /** Returns the bytes by which memory has grown since the last look; 0 for a single jump. */
+  #growthTo(share: number): number {
+    const before = this.#last;
+    this.#last = { share, growth: Math.max(share - before.share, 0) };
+    return before.growth > this.#parts.limit * QUIET_GROWTH ? this.#last.growth : 0;
   }
 
   #countIdleLook(share: number): void {

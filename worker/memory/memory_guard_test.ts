@@ -54,6 +54,31 @@ Deno.test("MemoryGuard writes to disk, pauses and resumes, by the sum of the lim
   assertEquals(look(10_000), []);
 });
 
+Deno.test("MemoryGuard pauses early if memory grows so fast that a nanny would end the worker", () => {
+  /** Returns the sizes at which it pauses or resumes. */
+  const changes = (sizes: readonly number[], terminate = 0.95): number[] => {
+    const ticks = new Ticks();
+    let used = 0;
+    const seen: number[] = [];
+    using _guard = new MemoryGuard({
+      clock: ticks.clock,
+      limit: 1000,
+      thresholds: { target: 0.6, spill: 0.7, pause: 0.8, terminate },
+      intervalMs: 100,
+      used: () => used,
+      evict: () => {},
+      ...BUSY,
+      onPause: () => seen.push(used),
+    });
+    for (used of sizes) ticks.tick();
+    return seen;
+  };
+  assertEquals(changes([450, 550, 650, 750, 790]), [750, 790]);
+  assertEquals(changes([450, 550, 650, 750, 850], Infinity), [850], "no nanny");
+  assertEquals(changes([650, 700, 750, 800, 850]), [850], "slowly");
+  assertEquals(changes([400, 400, 780, 780]), [], "a single jump");
+});
+
 Deno.test("MemoryGuard resumes if there is nothing left to free, and pauses again if memory grows on", () => {
   const ticks = new Ticks();
   let [used, isBusy] = [850, true];

@@ -24,6 +24,15 @@ export interface Relief {
   readonly isPaused: boolean;
 }
 
+/**
+ * Part of the limit that is fetched in one transfer, or read from disk for one. It is small: a transfer goes
+ * on in a pause, and its bytes are copied, and stay a while as garbage.
+ */
+export const TRANSFER_SHARE = 0.01;
+
+/** Looks for which memory goes on growing if a worker pauses only at the next one. */
+const STOPPING_LOOKS = 3;
+
 /** Part of the limit by which memory may grow beyond what can't be freed, before the worker pauses again. */
 const ROOM = 0.05;
 /**
@@ -37,10 +46,20 @@ const LAST = 2;
  * Returns what to do if a process uses `used` of the `limit` bytes that it may.
  *
  * @param stuck Bytes that it went on using when there was nothing left to free; 0 if that is not known.
+ * @param growth Bytes that it is expected to grow by until the next look.
  */
-export function reliefFor(used: number, limit: number, thresholds: MemoryThresholds, stuck = 0): Relief {
+export function reliefFor(
+  used: number,
+  limit: number,
+  thresholds: MemoryThresholds,
+  stuck = 0,
+  growth = 0,
+): Relief {
   const { target, spill, pause, terminate } = thresholds;
   const wanted = limit * Math.min(target, spill);
   const most = Math.max(limit * pause, Math.min(stuck + limit * ROOM, limit * Math.min(terminate, LAST)));
-  return { evict: used > limit * spill ? Math.ceil(used - wanted) : 0, isPaused: used > most };
+  const isScarce = used > limit * spill;
+  // A pause takes effect late: tasks that have begun end, and writing to disk makes garbage.
+  const isUrgent = isScarce && pause < Infinity && used + STOPPING_LOOKS * growth > limit * terminate;
+  return { evict: isScarce ? Math.ceil(used - wanted) : 0, isPaused: used > most || isUrgent };
 }

@@ -13,7 +13,7 @@ import type { Key } from "../../messages/common.ts";
 import type { Compression } from "../../protocol/compression.ts";
 import { MemoryGuard, type MemoryGuardParts } from "./memory_guard.ts";
 import { machineMemory, parseMemoryLimit } from "./memory_limit.ts";
-import type { MemoryThresholds } from "./memory_pressure.ts";
+import { type MemoryThresholds, TRANSFER_SHARE } from "./memory_pressure.ts";
 import { MemoryStore } from "./memory_store.ts";
 import { removeLeftOvers, SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
@@ -82,9 +82,15 @@ export class WorkerMemory implements AsyncDisposable {
     });
   }
 
-  /** Maximum number of bytes on their way here. */
-  get transferBytes(): number {
-    return this.limit === 0 ? Infinity : this.limit * this.#settings.transfer;
+  /** Returns how many bytes may be on their way here: in all, and of `messageBytes` in one transfer. */
+  transferLimits(
+    messageBytes = Infinity,
+  ): { transferIncomingBytesLimit: number; transferMessageBytesLimit: number } {
+    const limit = this.limit || Infinity;
+    return {
+      transferIncomingBytesLimit: this.limit === 0 ? Infinity : limit * this.#settings.transfer,
+      transferMessageBytesLimit: Math.min(messageBytes, Math.ceil(limit * TRANSFER_SHARE)),
+    };
   }
 
   /**

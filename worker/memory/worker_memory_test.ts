@@ -93,3 +93,13 @@ Deno.test("WorkerMemory keeps a worker paused only if a nanny is about to end it
   assertEquals(await pauses(970_000, true, 0.99), [true, false], "the nanny ends it later");
   assertEquals(await pauses(970_000, false), [true, false], "there is no nanny");
 });
+
+Deno.test("WorkerMemory keeps a single transfer far below its limit", async () => {
+  const limitsWith = async (limit: number) => {
+    await using memory = await WorkerMemory.open({ ...SETTINGS, limit }, 1, systemClock);
+    return Object.values(memory.transferLimits(5e6));
+  };
+  assertEquals(await limitsWith(1e8), [1e7, 1e6]);
+  assertEquals(await limitsWith(1e9), [1e8, 5e6]);
+  assertEquals(await limitsWith(0), [Infinity, 5e6]);
+});
