@@ -32,6 +32,8 @@ const SETTER = /^set([A-Z]|$)/;
 const CHAINED = setOf("fill reverse sort");
 /** Built-in methods that can change an argument, or call another method on it. */
 const INDIRECT = setOf("apply bind call captureStackTrace encodeInto");
+/** Built-in methods that take a function, and after it an object to call that on. */
+const WITH_THIS = setOf("every filter find findIndex findLast findLastIndex flatMap forEach map some");
 /** Properties that lead to such methods, or to memory that a new typed array would share. */
 const DETOURS = setOf("__defineGetter__ __defineSetter__ __proto__ buffer constructor prototype");
 /** Built-in methods that return a new array. */
@@ -75,13 +77,13 @@ class Writes {
   isSafe(node: SyntaxNode): boolean {
     switch (node.type) {
       case "MemberExpression":
-        return !DETOURS.has(nameOf(node));
+        return !DETOURS.has(keyOf(node));
       case "CallExpression":
       case "TaggedTemplateExpression": {
         const callee = asNode(node["callee"] ?? node["tag"]);
-        // An argument may be called, too, as in `items.forEach(set.add, set)`.
-        return isNamed(callee) && this.#isSafeToCall(callee) &&
-          nodesOf(node["arguments"]).every((arg) => this.#isSafeToCall(arg));
+        const args = nodesOf(node["arguments"]); // they may be called, too
+        return isNamed(callee) && !givesThis(callee, args) &&
+          [callee, ...args].every((one) => this.#isSafeToCall(one));
       }
       case "AssignmentExpression":
       case "ForInStatement":
@@ -109,7 +111,7 @@ class Writes {
 
   #isOwnTarget(value: unknown): boolean {
     const node = asNode(value);
-    if (node?.type === "MemberExpression") return !COPIERS.has(nameOf(node)) && this.#isNew(node["object"]);
+    if (node?.type === "MemberExpression") return !COPIERS.has(keyOf(node)) && this.#isNew(node["object"]);
     if (node?.type === "ArrayPattern") return childrenOf(node).every((one) => this.#isOwnTarget(one));
     return node?.type === "Identifier" || node?.type === "VariableDeclaration";
   }
@@ -162,10 +164,21 @@ class Writes {
   }
 }
 
-/** Name of a property in a literal or a pattern; empty if it is computed. */
+/** Name of a property that is used, made or taken apart; empty if the source does not show it. */
 function keyOf(property: SyntaxNode): string {
-  const key = asNode(property["key"]);
-  return property["computed"] === true ? "" : String(key?.["name"] ?? key?.["value"] ?? "");
+  const key = asNode(property["key"] ?? property["property"]);
+  if (key?.type === "Literal") return String(key["value"]);
+  if (key?.type !== "TemplateLiteral") {
+    return property["computed"] === true ? "" : String(key?.["name"] ?? "");
+  }
+  return nodesOf(key["quasis"]).map(({ value }) => (value as { cooked: string }).cooked).join("");
+}
+
+/** Whether a call may have a function called on another object, as `items.forEach(set.add, set)` does. */
+function givesThis(callee: SyntaxNode | undefined, args: readonly SyntaxNode[]): boolean {
+  const name = callee?.type === "MemberExpression" ? nameOf(callee) : "";
+  if (name !== "from" && !WITH_THIS.has(name)) return false;
+  return args.length > (name === "from" ? 2 : 1) || args.some(({ type }) => type === "SpreadElement");
 }
 
 /** `Object.keys` and the like. */
