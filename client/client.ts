@@ -342,9 +342,9 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
 
   /**
    * Calls `fn(...args)` once on each worker of TypeScript, at once, whatever tasks run there: in a thread
-   * that runs nothing else meanwhile. Returns the results by the worker's address.
-   * `client.with({ workers }).run(…)` chooses workers. The thread waits 30 s for another call, and then ends
-   * with all that was left in it, such as timers.
+   * (or process) that runs no tasks. Returns the results by the worker's address.
+   * `client.with({ workers }).run(…)` chooses workers. The thread takes calls for 30 s. Then it ends, and so
+   * does what they left in it, such as timers and listeners.
    *
    * It is no task: it has no key, is not tried again, and can't take Futures. Use it to look at machines, or
    * to prepare them. A certificate needs the right to administer, if there are rules.

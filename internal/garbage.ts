@@ -20,7 +20,7 @@ const SHORT_REST = 4;
 /** Bytes of a heap that is looked through at once: that takes some 15 ms. */
 const SMALL = 16 * 2 ** 20;
 /** The same if all work waits for the memory. */
-const MODERATE = 3 * SMALL;
+const SMALL_WHEN_PAUSED = 3 * SMALL;
 /**
  * Size of the array, as a part of the limit of the heap. JavaScript usually begins a look at that; if it does
  * not, the size is doubled.
@@ -93,8 +93,8 @@ export function collectGarbage(haste = 1): void {
  * Frees garbage before it returns, unless that would take long. Returns whether it did. A look that lets
  * others work can take two seconds.
  */
-export function collectUnlessLong(): boolean {
-  if (getHeapStatistics().used_heap_size >= MODERATE) return false;
+export function collectIfQuick(): boolean {
+  if (getHeapStatistics().used_heap_size >= SMALL_WHEN_PAUSED) return false;
   const begun = systemClock.now();
   collectAtOnce();
   rest(begun, REST);

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { collectGarbage, collectUnlessLong, onCollected } from "./garbage.ts";
+import { collectGarbage, collectIfQuick, onCollected } from "./garbage.ts";
 
 /** Bytes of garbage for which it is worth while to look when a thread is idle: that takes some 15 ms. */
 const IDLE_BYTES = 32 * 2 ** 20;
@@ -54,10 +54,10 @@ export function freeDropped(isIdle: boolean): boolean {
  * Frees what was dropped, as memory is scarce. The more it is, the sooner after the last look: while a worker
  * with little memory rests, garbage could take all of it.
  *
- * @param isAwaited Whether no task begins until there is room.
+ * @param isPaused Whether the worker is paused until there is room.
  */
-export function makeRoom(isAwaited = false): void {
-  if (isAwaited && dropped >= IDLE_BYTES && collectUnlessLong()) return;
+export function makeRoom(isPaused = false): void {
+  if (isPaused && dropped >= IDLE_BYTES && collectIfQuick()) return;
   collectGarbage(Math.max(dropped / IDLE_BYTES, 1));
 }
 

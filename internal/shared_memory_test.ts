@@ -42,10 +42,10 @@ Deno.test("makeRoom frees much garbage before it returns if work waits, unless t
     let looks = 0;
     onCollected(() => looks++);
     const heap = [];
-    for (const [grown, dropped, isAwaited] of [[20, 1, true], [0, 40, false], [0, 0, true], [40, 40, true]]) {
+    for (const [grown, dropped, isPaused] of [[20, 1, true], [0, 40, false], [0, 0, true], [40, 40, true]]) {
       for (let i = 0; i < grown; i++) heap.push(new Array(2 ** 17).fill(0.5));
       noteDropped(dropped * 2 ** 20);
-      makeRoom(isAwaited);
+      makeRoom(isPaused);
       console.log(looks);
     }
   `;

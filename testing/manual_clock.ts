@@ -9,9 +9,11 @@ import type { Clock } from "../internal/clock.ts";
 /** A clock whose timers run out when a test says so. */
 export class ManualClock implements Clock {
   readonly timers = new Map<() => void, number>();
+  /** What `now` returns. */
+  milliseconds = 0;
 
   now(): number {
-    return 0;
+    return this.milliseconds;
   }
 
   time(): number {

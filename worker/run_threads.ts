@@ -1,7 +1,6 @@
 /**
- * Calls functions outside of all tasks (`Client.run`): each in a thread that does nothing else meanwhile, so
- * that it neither waits for tasks nor can harm the worker
- * (`docs/decisions/0107-run-keeps-its-thread.md`).
+ * Calls functions outside of all tasks (`Client.run`): in a thread that runs no tasks, so that it neither
+ * waits for them nor can harm the worker (`docs/decisions/0107-run-keeps-its-thread.md`).
  *
  * @module
  */
@@ -18,19 +17,19 @@ import type { ExecutionOutcome, Executor, StartExecutor } from "./executor/execu
 /** Name under which its `console` writes to the worker's log. */
 const KEY = "run" as Key;
 
-/** Milliseconds for which a thread waits for the next call. */
-const KEPT_MS = 30_000;
+/** Milliseconds from its start for which a thread takes calls. What they leave in it must not pile up. */
+const LIFE_MS = 30_000;
 
 /** The threads of a worker for `Client.run`. One of them stays for the next call: to start one takes long. */
 export class RunThreads {
   readonly #startExecutor: StartExecutor;
-  readonly #clock: Pick<Clock, "timer">;
+  readonly #clock: Pick<Clock, "now" | "timer">;
   /** Owns the ends of threads. */
   readonly #ends = new Scope();
   #kept: { readonly thread: RunThread; readonly cancelEnd: () => void } | undefined;
 
   /** Starts no thread yet. */
-  constructor(startExecutor: StartExecutor, clock: Pick<Clock, "timer">) {
+  constructor(startExecutor: StartExecutor, clock: Pick<Clock, "now" | "timer">) {
     this.#startExecutor = startExecutor;
     this.#clock = clock;
   }
@@ -44,7 +43,7 @@ export class RunThreads {
     if (!isBody(request.body)) {
       throw new MessageError(`Cannot handle "run": there is no function in its body`);
     }
-    const thread = this.#take() ?? await RunThread.start(this.#startExecutor);
+    const thread = this.#take() ?? await RunThread.start(this.#startExecutor, this.#clock.now());
     let isKept = false;
     try {
       const reply = await orAborted(thread.call(request), signal);
@@ -55,7 +54,7 @@ export class RunThreads {
     }
   }
 
-  /** Ends the thread that waits for a call. Those that run one end with it. */
+  /** Ends the idle thread. A busy one ends when its call does. */
   async close(): Promise<void> {
     this.#endKept();
     await this.#ends.close();
@@ -69,8 +68,9 @@ export class RunThreads {
   }
 
   #keep(thread: RunThread): boolean {
-    if (this.#kept !== undefined || this.#ends.signal.aborted) return false;
-    this.#kept = { thread, cancelEnd: this.#clock.timer(KEPT_MS, () => this.#endKept()) };
+    const left = thread.startedAt + LIFE_MS - this.#clock.now();
+    if (left <= 0 || this.#kept !== undefined || this.#ends.signal.aborted) return false;
+    this.#kept = { thread, cancelEnd: this.#clock.timer(left, () => this.#endKept()) };
     return true;
   }
 
@@ -82,19 +82,23 @@ export class RunThreads {
 
 /** An executor with one thread, for one call at a time. */
 class RunThread {
+  /** In milliseconds. */
+  readonly startedAt: number;
   readonly #executor: Executor;
   #onOutcome: (outcome: ExecutionOutcome | undefined) => void = () => {};
   /** The last function. It stays compiled, as calls that follow each other often have the same. */
   #functionHash: FunctionHash | undefined;
   #calls = 0;
 
-  private constructor(executor: Executor) {
+  private constructor(executor: Executor, startedAt: number) {
+    this.startedAt = startedAt;
     this.#executor = executor;
   }
 
-  static async start(startExecutor: StartExecutor): Promise<RunThread> {
+  static async start(startExecutor: StartExecutor, now: number): Promise<RunThread> {
     const thread: RunThread = new RunThread(
       await startExecutor({ nthreads: 1, onOutcomes: ([outcome]) => thread.#onOutcome(outcome) }),
+      now,
     );
     return thread;
   }
@@ -102,7 +106,7 @@ class RunThread {
   async call({ body, args }: Run): Promise<RunReply> {
     const { promise, resolve } = Promise.withResolvers<ExecutionOutcome | undefined>();
     this.#onOutcome = resolve;
-    const [functionHash, runId] = [this.#know(body), ++this.#calls];
+    const [functionHash, runId] = [this.#loadFunction(body), ++this.#calls];
     this.#executor.execute([{ key: KEY, runId, functionHash, args, references: [], dependencies: [] }]);
     const outcome = await promise;
     this.#onOutcome = () => {}; // or the result would be kept with the thread
@@ -111,7 +115,7 @@ class RunThread {
     throw new Error("The function was withdrawn before it ended");
   }
 
-  #know(body: Uint8Array): FunctionHash {
+  #loadFunction(body: Uint8Array): FunctionHash {
     const hash = createHash("sha256").update(body).digest("hex") as FunctionHash;
     if (hash === this.#functionHash) return hash;
     if (this.#functionHash !== undefined) this.#executor.removeFunctions([this.#functionHash]);

@@ -30,14 +30,17 @@ const count = () => {
 
 const endless = () => new Promise(() => {});
 
-Deno.test("Calls of run that follow each other have one thread, until it has waited too long", async () => {
+Deno.test("Calls of run that follow each other have one thread, until it is 30 s old", async () => {
   await using fixture = new Fixture();
   assertEquals([await fixture.run(count), await fixture.run(count)], [1, 2]);
   assertEquals(await fixture.run(() => Promise.reject(new RangeError("too far"))), "error");
+  fixture.clock.milliseconds = 20_000;
   assertEquals(await fixture.run(count), 3);
-  assertEquals([...fixture.clock.timers.values()], [30_000]);
+  assertEquals([...fixture.clock.timers.values()], [10_000]);
   fixture.clock.expire();
   assertEquals(await fixture.run(count), 1);
+  fixture.clock.milliseconds += 30_000;
+  assertEquals([await fixture.run(count), await fixture.run(count)], [2, 1], "it grew old in a call");
 });
 
 Deno.test("A call of run waits for no other, and one that is given up ends its thread", async () => {

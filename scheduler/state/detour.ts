@@ -45,9 +45,10 @@ export function findDetour(m: SchedulerMachine, ts: TaskState): Detour | null {
     again === null || again.length > 0,
     "A task is to wait for inputs to be computed again, and none is",
   );
-  // A task that seems to run may have been overtaken while it waited for an input. Only its worker knows.
-  const isOpen = ts.processingOn !== null && mayRun(ts, ts.processingOn);
-  if (again !== null && (isOpen || !again.some(isInUse))) return { again };
+  // Others may have overtaken the task while it waited for an input. Then the order on its worker does not
+  // tell what runs there, and only to ask for the task does.
+  const seemsToRun = ts.processingOn !== null && mayRun(ts, ts.processingOn);
+  if (again !== null && (seemsToRun || !again.some(isInUse))) return { again };
   if (able.length > 0) return { workers: new Set(others.length > 0 ? others : able) };
   return again === null ? { worker: first, error: errorOf(m, ts, first) } : { again };
 }

@@ -1,4 +1,6 @@
 /**
+ * Copies a received result out of its message, so that the message can be freed.
+ *
  * The small frames of a message share blocks of up to 1 MiB, and so do the bytes in headers. A result that is
  * kept would keep its block, without being counted for it. A result on disk would, too: its header stays.
  *
@@ -18,9 +20,9 @@ const slab = new Slab(BLOCK_BYTES);
 export function keepable(received: Serialized): Serialized { // hot: per result
   const payload = rejoined(received);
   const { header, frames } = payload;
-  const isOwn = Object.isFrozen(header); // a constant of this package
-  if (isOwn && !frames.some(keepsOthers)) return payload;
-  return new Serialized(isOwn ? header : copied(header), copied(frames));
+  const isConstant = Object.isFrozen(header); // not from a message
+  if (isConstant && !frames.some(keepsOthers)) return payload;
+  return new Serialized(isConstant ? header : copied(header), copied(frames));
 }
 
 function keepsOthers({ byteLength, buffer }: Uint8Array): boolean {

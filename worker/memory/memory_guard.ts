@@ -76,8 +76,8 @@ export class MemoryGuard implements Disposable {
    * keeps what JavaScript gives back. So there is no use in waiting for them.
    */
   #stuck = 0;
-  /** Bytes at the last look, and how many more these were than at the one before. */
-  #last = { share: Infinity, growth: 0 };
+  /** Bytes at the last look, and whether they had grown until then. */
+  #last = { share: Infinity, wasGrowing: false };
   /** The sizes when the worker was last active, and the looks since. */
   #quiet = { share: 0, results: 0, looks: 0 };
 
@@ -122,9 +122,12 @@ export class MemoryGuard implements Disposable {
 
   /** Returns the bytes by which memory has grown since the last look; 0 for a single jump. */
   #growthTo(share: number): number {
-    const before = this.#last;
-    this.#last = { share, growth: Math.max(share - before.share, 0) };
-    return before.growth > this.#parts.limit * QUIET_GROWTH ? this.#last.growth : 0;
+    const { share: before, wasGrowing } = this.#last;
+    const growth = Math.max(share - before, 0);
+    // A pause does not end the trend: it only interrupts it.
+    const isGrowing = growth > this.#parts.limit * QUIET_GROWTH || (wasGrowing && this.#isPaused);
+    this.#last = { share, wasGrowing: isGrowing };
+    return wasGrowing ? growth : 0;
   }
 
   #countIdleLook(share: number): void {

@@ -76,6 +76,7 @@ Deno.test("MemoryGuard pauses early if memory grows so fast that a nanny would e
   assertEquals(changes([450, 550, 650, 750, 790]), [750, 790]);
   assertEquals(changes([450, 550, 650, 750, 850], Infinity), [850], "no nanny");
   assertEquals(changes([650, 700, 750, 800, 850]), [850], "slowly");
+  assertEquals(changes([500, 600, 710, 710, 790]), [710, 710, 790], "after a pause");
   assertEquals(changes([400, 400, 780, 780]), [], "a single jump");
 });
 

@@ -30,7 +30,7 @@ export interface Relief {
  */
 export const TRANSFER_SHARE = 0.01;
 
-/** Looks for which memory goes on growing if a worker pauses only at the next one. */
+/** Number of looks for which memory keeps growing before a pause takes effect. */
 const STOPPING_LOOKS = 3;
 
 /** Part of the limit by which memory may grow beyond what can't be freed, before the worker pauses again. */

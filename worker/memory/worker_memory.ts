@@ -82,7 +82,7 @@ export class WorkerMemory implements AsyncDisposable {
     });
   }
 
-  /** Returns how many bytes may be on their way here: in all, and of `messageBytes` in one transfer. */
+  /** Returns the limits for incoming bytes: in all, and for one transfer (at most `messageBytes`). */
   transferLimits(
     messageBytes = Infinity,
   ): { transferIncomingBytesLimit: number; transferMessageBytesLimit: number } {
