@@ -71,18 +71,12 @@ export function collectGarbage(haste = 1): void {
   const heap = getHeapStatistics();
   const until = now + PATIENCE_MS;
   if (look === undefined) {
-    if (heap.used_heap_size < SMALL) {
-      collectAtOnce();
-      return rest(now, REST);
-    }
+    if (heap.used_heap_size < SMALL) return collectAtOnce();
     look = { begun: now, bytes: heap.heap_size_limit * MUCH, until };
     registry.register(witness, undefined);
     witness = {};
   } else if (look.bytes < heap.heap_size_limit) look = { begun: now, bytes: look.bytes * 2, until };
-  else {
-    collectAtOnce();
-    return rest(now, REST);
-  }
+  else return collectAtOnce();
   try {
     new ArrayBuffer(look.bytes).transfer(0);
   } catch { // there is not so much memory, and JavaScript has looked for it at once
@@ -95,18 +89,18 @@ export function collectGarbage(haste = 1): void {
  */
 export function collectIfQuick(): boolean {
   if (getHeapStatistics().used_heap_size >= SMALL_WHEN_PAUSED) return false;
-  const begun = systemClock.now();
   collectAtOnce();
-  rest(begun, REST);
   return true;
 }
 
 function collectAtOnce(): void {
+  const begun = systemClock.now();
   if (collect === undefined) {
     setFlagsFromString("--expose-gc"); // for contexts that are made from now on
     collect = runInNewContext("gc") as () => void;
   }
   collect();
+  rest(begun, REST);
 }
 
 function rest(begun: number, times: number): void {

@@ -8,6 +8,7 @@
  */
 
 import { Slab } from "../../internal/slab.ts";
+import { isRecord } from "../../messages/common.ts";
 import { BIG_FRAME_BYTES } from "../../protocol/frames.ts";
 import { rejoined } from "../../protocol/payload.ts";
 import { Serialized } from "../../protocol/serialized.ts";
@@ -33,8 +34,6 @@ function keepsOthers({ byteLength, buffer }: Uint8Array): boolean {
 function copied<T>(value: T): T {
   if (value instanceof Uint8Array) return keepsOthers(value) ? slab.copy(value, value.length) as T : value;
   if (Array.isArray(value)) return value.map(copied) as T;
-  if (typeof value !== "object" || value === null || Object.getPrototypeOf(value) !== Object.prototype) {
-    return value;
-  }
+  if (!isRecord(value)) return value;
   return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, copied(part)])) as T;
 }
