@@ -44,6 +44,8 @@ export interface ClusterOptions {
   readonly memory?: { readonly limit: string; readonly folder: string };
   /** Whether the processes can be inspected; only for this package. */
   readonly inspect?: boolean;
+  /** Module that each process loads first; only for this package. */
+  readonly preload?: URL;
   /** Folder of the package to run, with a slash at the end. Default: this checkout. */
   readonly root?: URL;
 }
@@ -121,7 +123,13 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   const root = options.root ?? new URL("../", import.meta.url);
   await using cleanup = new AsyncDisposableStack();
   const stack = cleanup.use(new AsyncDisposableStack());
-  const deno = [Deno.execPath(), "run", ...inspect ? [inspectFlag] : [], ...rolePermissions] as const;
+  const deno = [
+    Deno.execPath(),
+    "run",
+    ...inspect ? [inspectFlag] : [],
+    ...options.preload === undefined ? [] : ["--preload", options.preload.href],
+    ...rolePermissions,
+  ] as const;
   const { memory } = options;
   const workerFlags = [
     ...options.nannies === true ? ["--allow-run", "--allow-env"] : [],
