@@ -26,10 +26,16 @@ import { say } from "../tools/run.ts";
 const CLIENT = "client" as ClientId;
 const BYTES = new Uint8Array(16);
 
-const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
+const [encoder, decoder, scratch] = [new TextEncoder(), new TextDecoder(), new Uint8Array(100)];
 
-/** A key as messages bring it. One that was just put together would be copied when it is first looked up. */
-const keyOf = (name: string, i: number): Key => decoder.decode(encoder.encode(`${name}-${i}`)) as Key;
+/**
+ * A key as messages bring it. One that was just put together would be copied when it is first looked up. No
+ * buffer is made for it: to collect that would count as the scheduler's time.
+ */
+function keyOf(name: string, i: number): Key {
+  const { written } = encoder.encodeInto(`${name}-${i}`, scratch);
+  return decoder.decode(scratch.subarray(0, written)) as Key;
+}
 
 /** Tasks of one submit, in chains: each task needs the one before it in its chain. */
 function graphOf(name: string, count: number, chain: number): UpdateGraph {
