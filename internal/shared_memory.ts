@@ -10,7 +10,7 @@
 
 import { collectGarbage, collectIfQuick, onCollected } from "./garbage.ts";
 
-/** Bytes of garbage for which it is worth while to look when a thread is idle: that takes some 15 ms. */
+/** Bytes of garbage for which it is worth while to look when a thread is idle: that takes some 30 ms. */
 const IDLE_BYTES = 32 * 2 ** 20;
 /** The same between two tasks: while large results come and go, others would wait for each look. */
 const BREAK_BYTES = 128 * 2 ** 20;
@@ -38,6 +38,11 @@ export function sharedMemory(bytes: number): Uint8Array<SharedArrayBuffer> {
 export function noteDropped(bytes: number): void { // hot: per task
   dropped += bytes;
   if (dropped >= BUSY_BYTES) collectGarbage();
+}
+
+/** Returns the bytes that this thread has dropped since it looked. */
+export function droppedBytes(): number {
+  return dropped;
 }
 
 /**

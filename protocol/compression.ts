@@ -4,7 +4,7 @@
  * @module
  */
 
-import { lz4Compress, lz4Decompress } from "./lz4.ts";
+import { lz4CompressBriefly, lz4Decompress } from "./lz4.ts";
 import { SerializationError } from "./serialized.ts";
 
 /** Name of a compression; null for none. */
@@ -37,16 +37,22 @@ export function maybeCompress(frame: Uint8Array, compression: Compression): Uint
   if (compression === null) return undefined;
   const size = frame.byteLength;
   if (size < COMPRESS_MIN_BYTES || size > COMPRESS_MAX_BYTES) return undefined;
-  const sample = sampleOf(frame);
-  if (lz4Compress(sample).byteLength > RATIO_MAX * sample.byteLength) return undefined;
-  const compressed = lz4Compress(frame);
-  return compressed.byteLength <= RATIO_MAX * size ? compressed : undefined;
+  if (size > SAMPLES * SAMPLE_BYTES && shrunk(sampleOf(frame)) === undefined) return undefined;
+  return shrunk(frame)?.slice();
 }
+
+/** Returns the compressed bytes if they are few enough. They last until the next call. */
+function shrunk(bytes: Uint8Array): Uint8Array | undefined {
+  const compressed = lz4CompressBriefly(bytes);
+  return compressed.byteLength <= RATIO_MAX * bytes.byteLength ? compressed : undefined;
+}
+
+/** Used for one sample after the other: new memory would cost more than to compress it. */
+let sample: Uint8Array | undefined;
 
 /** Returns evenly spaced parts of a frame, to estimate the ratio. Dask takes random parts. */
 function sampleOf(frame: Uint8Array): Uint8Array {
-  if (frame.byteLength <= SAMPLES * SAMPLE_BYTES) return frame;
-  const sample = new Uint8Array(SAMPLES * SAMPLE_BYTES);
+  sample ??= new Uint8Array(SAMPLES * SAMPLE_BYTES);
   const step = (frame.byteLength - SAMPLE_BYTES) / (SAMPLES - 1);
   for (let i = 0; i < SAMPLES; i++) {
     const start = Math.floor(i * step);

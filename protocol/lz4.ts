@@ -28,6 +28,11 @@ let scratch = new Uint8Array(0);
 
 /** Compresses `plain`, which must be shorter than 2 GiB. */
 export function lz4Compress(plain: Uint8Array): Uint8Array<ArrayBuffer> {
+  return lz4CompressBriefly(plain).slice();
+}
+
+/** As {@linkcode lz4Compress}, into memory that the next call may use again. */
+export function lz4CompressBriefly(plain: Uint8Array): Uint8Array<ArrayBuffer> {
   const size = plain.length;
   const most = 4 + size + Math.ceil(size / RATIO_MAX) + 16;
   const out = most <= scratch.length ? scratch : new Uint8Array(most);
@@ -61,7 +66,7 @@ export function lz4Compress(plain: Uint8Array): Uint8Array<ArrayBuffer> {
     anchor = i;
   }
   at = writeSequence(out, at, plain, anchor, size, 0, 0);
-  return out.slice(0, at);
+  return out.subarray(0, at);
 }
 
 function copy(source: Uint8Array, from: number, target: Uint8Array, to: number, count: number): void {

@@ -74,6 +74,12 @@ Deno.test("maybeCompress judges a long frame by five parts of it, from its begin
   assert((maybeCompress(frame, "lz4")?.byteLength ?? size) < 2 * part);
 });
 
+Deno.test("maybeCompress returns bytes that stay as they are", () => {
+  const frames = [1, 2].map((byte) => new Uint8Array(100_000).fill(byte));
+  const packed = frames.map((frame) => maybeCompress(frame, "lz4") ?? frame);
+  assertEquals(packed.map((bytes) => lz4Decompress(bytes)), frames);
+});
+
 Deno.test("maybeCompress leaves frames of 2 GiB, which LZ4 can't say the size of", () => {
   const huge = Object.defineProperty(new Uint8Array(0), "byteLength", { value: 2 ** 31 });
   assertEquals(maybeCompress(huge, "lz4"), undefined);

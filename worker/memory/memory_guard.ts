@@ -24,6 +24,8 @@ const PATIENCE = 30;
 const SETTLING_LOOKS = 30;
 /** An idle worker collects garbage once in this many looks. At each look it would take a third of a core. */
 const QUIET_LOOKS = 100;
+/** Looks without new garbage after which no more is expected. Results go to disk in batches. */
+const GARBAGE_LOOKS = 5;
 /** Growth, as a part of the limit, that counts as no change. */
 const QUIET_GROWTH = 0.01;
 
@@ -47,6 +49,8 @@ export interface MemoryGuardParts {
   readonly intervalMs: number;
   /** Bytes that the process uses. */
   readonly used: () => number;
+  /** Bytes of results that have left memory since garbage was collected. */
+  readonly dropped: () => number;
   /** Writes results to disk; absent if there is none. */
   readonly evict: ((nbytes: number) => void) | undefined;
   /** Whether tasks run. */
@@ -80,6 +84,8 @@ export class MemoryGuard implements Disposable {
   #last = { share: Infinity, wasGrowing: false };
   /** The sizes when the worker was last active, and the looks since. */
   #quiet = { share: 0, results: 0, looks: 0 };
+  /** Bytes that were dropped at the last look, and the looks since they grew. */
+  #garbage = { bytes: 0, looks: GARBAGE_LOOKS };
 
   /** Begins to look. */
   constructor(parts: MemoryGuardParts) {
@@ -103,8 +109,9 @@ export class MemoryGuard implements Disposable {
     const relief = reliefFor(share, limit, thresholds, this.#stuck, this.#growthTo(share));
     if (relief.evict > 0) evict?.(relief.evict);
     const isScarce = relief.evict > 0 || relief.isPaused;
+    const mayWait = this.#garbageMayWait(share);
     if (!isScarce) this.#quiet.looks = 0;
-    else if (this.#countScarceLook(share)) {
+    else if (this.#countScarceLook(share) && !mayWait) {
       makeRoom(relief.isPaused);
       onScarce();
     }
@@ -128,6 +135,18 @@ export class MemoryGuard implements Disposable {
     const isGrowing = growth > this.#parts.limit * QUIET_GROWTH || (wasGrowing && this.#isPaused);
     this.#last = { share, wasGrowing: isGrowing };
     return wasGrowing ? growth : 0;
+  }
+
+  /**
+   * Whether more garbage is coming, and what there is takes less than a third of the room that is left. A
+   * collection costs the same, however much it frees.
+   */
+  #garbageMayWait(share: number): boolean {
+    const { limit, thresholds: { terminate }, dropped } = this.#parts;
+    const bytes = dropped();
+    const looks = bytes > this.#garbage.bytes ? 0 : this.#garbage.looks + 1;
+    this.#garbage = { bytes, looks };
+    return looks < GARBAGE_LOOKS && 3 * bytes < limit * Math.min(terminate, 1) - share;
   }
 
   #countIdleLook(share: number): void {

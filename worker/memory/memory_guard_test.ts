@@ -1,11 +1,26 @@
 import { assertEquals } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/clock.ts";
 import { collectGarbage, onCollected } from "../../internal/garbage.ts";
-import { MemoryGuard } from "./memory_guard.ts";
+import { MemoryGuard, type MemoryGuardParts } from "./memory_guard.ts";
 
-const NO_RESULTS = { nbytes: 0, mayLeave: false };
-const BUSY = { isBusy: () => true, results: () => NO_RESULTS, onScarce: () => {}, trim: () => {} };
-const IDLE = { ...BUSY, isBusy: () => false };
+const THRESHOLDS = { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 };
+
+/** Returns the guard of a busy worker with 1,000 bytes and without results, unless `parts` say otherwise. */
+function guardWith(parts: Pick<MemoryGuardParts, "clock" | "used"> & Partial<MemoryGuardParts>): MemoryGuard {
+  return new MemoryGuard({
+    limit: 1000,
+    thresholds: THRESHOLDS,
+    intervalMs: 100,
+    dropped: () => 0,
+    evict: () => {},
+    isBusy: () => true,
+    results: () => ({ nbytes: 0, mayLeave: false }),
+    onScarce: () => {},
+    trim: () => {},
+    onPause: () => {},
+    ...parts,
+  });
+}
 
 /** A clock that goes on when it is told to. */
 class Ticks {
@@ -28,14 +43,11 @@ Deno.test("MemoryGuard writes to disk, pauses and resumes, by the sum of the lim
   let used = 0;
   const seen: string[] = [];
   const guard = (name: string, limit: number) =>
-    new MemoryGuard({
+    guardWith({
       clock: ticks.clock,
       limit,
-      thresholds: { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 },
-      intervalMs: 100,
       used: () => used,
       evict: (nbytes) => seen.push(`${name}: ${nbytes} bytes`),
-      ...BUSY,
       onPause: (isPaused) => seen.push(`${name} ${isPaused ? "pauses" : "resumes"}`),
     });
   const look = (bytes: number): string[] => {
@@ -60,14 +72,10 @@ Deno.test("MemoryGuard pauses early if memory grows so fast that a nanny would e
     const ticks = new Ticks();
     let used = 0;
     const seen: number[] = [];
-    using _guard = new MemoryGuard({
+    using _guard = guardWith({
       clock: ticks.clock,
-      limit: 1000,
-      thresholds: { target: 0.6, spill: 0.7, pause: 0.8, terminate },
-      intervalMs: 100,
+      thresholds: { ...THRESHOLDS, terminate },
       used: () => used,
-      evict: () => {},
-      ...BUSY,
       onPause: () => seen.push(used),
     });
     for (used of sizes) ticks.tick();
@@ -84,14 +92,9 @@ Deno.test("MemoryGuard resumes if there is nothing left to free, and pauses agai
   const ticks = new Ticks();
   let [used, isBusy] = [850, true];
   const seen: boolean[] = [];
-  using _guard = new MemoryGuard({
+  using _guard = guardWith({
     clock: ticks.clock,
-    limit: 1000,
-    thresholds: { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 },
-    intervalMs: 100,
     used: () => used,
-    evict: () => {},
-    ...BUSY,
     isBusy: () => isBusy,
     onPause: (isPaused) => seen.push(isPaused),
   });
@@ -119,14 +122,10 @@ Deno.test("MemoryGuard remembers what it could not free when the process takes a
   const ticks = new Ticks();
   let used = 810;
   const seen: boolean[] = [];
-  using _guard = new MemoryGuard({
+  using _guard = guardWith({
     clock: ticks.clock,
-    limit: 1000,
-    thresholds: { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 },
-    intervalMs: 100,
     used: () => used,
-    evict: () => {},
-    ...IDLE,
+    isBusy: () => false,
     onPause: (isPaused) => seen.push(isPaused),
   });
   for (let i = 0; i < 100; i++) ticks.tick();
@@ -137,18 +136,13 @@ Deno.test("MemoryGuard remembers what it could not free when the process takes a
 Deno.test("MemoryGuard seldom has garbage collected while nothing happens", () => {
   const ticks = new Ticks();
   let [used, nbytes, isBusy, collections] = [750, 100, false, 0];
-  using _guard = new MemoryGuard({
+  using _guard = guardWith({
     clock: ticks.clock,
-    limit: 1000,
-    thresholds: { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 },
-    intervalMs: 100,
     used: () => used,
     evict: undefined,
-    ...BUSY,
     isBusy: () => isBusy,
     results: () => ({ nbytes, mayLeave: true }),
     onScarce: () => collections++,
-    onPause: () => {},
   });
   const within = (looks: number): number => {
     collections = 0;
@@ -165,17 +159,37 @@ Deno.test("MemoryGuard seldom has garbage collected while nothing happens", () =
   assertEquals(within(200), 200);
 });
 
+Deno.test("MemoryGuard lets garbage wait while more is coming, and there is room for it", () => {
+  const ticks = new Ticks();
+  let [used, dropped, collections] = [0, 0, 0];
+  using _guard = guardWith({
+    clock: ticks.clock,
+    used: () => used,
+    dropped: () => dropped,
+    onScarce: () => collections++,
+  });
+  /** Returns the looks that have garbage collected. */
+  const collecting = (bytes: number, garbage: readonly number[]): number[] =>
+    garbage.flatMap((one, look) => {
+      [used, dropped, collections] = [bytes, one, 0];
+      ticks.tick();
+      return collections > 0 ? [look] : [];
+    });
+  assertEquals(collecting(710, [0]), [0], "nobody knows what garbage there is");
+  assertEquals(collecting(710, [20, 40, 40, 60, 80]), [4]);
+  assertEquals(collecting(830, [0, 20, 40]), [2], "in a pause there is less room");
+  assertEquals(collecting(710, [0, 10, 10, 10, 10, 10, 10]), [6], "no more is coming");
+  assertEquals(collecting(950, [0, 1, 2]), [0, 1, 2]);
+});
+
 Deno.test("MemoryGuard resumes above the limit, too, if there is no nanny that would end the worker", () => {
   const ticks = new Ticks();
   const seen: boolean[] = [];
-  using _guard = new MemoryGuard({
+  using _guard = guardWith({
     clock: ticks.clock,
-    limit: 1000,
-    thresholds: { target: 0.6, spill: 0.7, pause: 0.8, terminate: Infinity },
-    intervalMs: 100,
+    thresholds: { ...THRESHOLDS, terminate: Infinity },
     used: () => 1100,
-    evict: () => {},
-    ...IDLE,
+    isBusy: () => false,
     onPause: (isPaused) => seen.push(isPaused),
   });
   for (let i = 0; i < 100; i++) ticks.tick();
@@ -187,7 +201,7 @@ Deno.test("MemoryGuard resumes when results are gone, although nothing else make
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   let results: Uint8Array[] = [];
   let looks = 0;
-  using _guard = new MemoryGuard({
+  using _guard = guardWith({
     clock: systemClock,
     limit: used() + 150e6,
     thresholds: { target: Infinity, spill: Infinity, pause: 1, terminate: Infinity },
@@ -197,7 +211,6 @@ Deno.test("MemoryGuard resumes when results are gone, although nothing else make
       return used();
     },
     evict: undefined,
-    ...BUSY,
     onPause: (isPaused) => {
       results = [];
       if (!isPaused) resolve();
@@ -224,16 +237,12 @@ Deno.test("MemoryGuard trims after a collection of garbage, but only while memor
     return rooms.splice(0);
   };
   {
-    using _guard = new MemoryGuard({
+    using _guard = guardWith({
       clock: ticks.clock,
-      limit: 1000,
-      thresholds: { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 },
-      intervalMs: 100,
       used: () => used,
       evict: undefined,
-      ...IDLE,
+      isBusy: () => false,
       trim: (room) => rooms.push(room),
-      onPause: () => {},
     });
     assertEquals(await trimsOfCollection(), []);
     used = 750;
