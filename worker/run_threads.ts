@@ -6,6 +6,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { onAbort } from "../internal/abort.ts";
 import type { Clock } from "../internal/clock.ts";
 import { orAborted } from "../internal/deadline.ts";
 import { Scope } from "../internal/scope.ts";
@@ -20,12 +21,18 @@ const KEY = "run" as Key;
 /** Milliseconds from its start for which a thread takes calls. What they leave in it must not pile up. */
 const LIFE_MS = 30_000;
 
-/** The threads of a worker for `Client.run`. One of them stays for the next call: to start one takes long. */
+/**
+ * The threads of a worker for `Client.run`. To start one takes long, and some 20 MiB. So one stays for the
+ * next call, and calls that find none take the next that is free, while threads start one after the other.
+ */
 export class RunThreads {
   readonly #startExecutor: StartExecutor;
   readonly #clock: Pick<Clock, "now" | "timer">;
-  /** Owns the ends of threads. */
-  readonly #ends = new Scope();
+  /** Owns the starts and ends of threads. */
+  readonly #scope = new Scope();
+  /** Calls without a thread, the oldest first. */
+  readonly #waiting = new Set<PromiseWithResolvers<RunThread>>();
+  #isStarting = false;
   #kept: { readonly thread: RunThread; readonly cancelEnd: () => void } | undefined;
 
   /** Starts no thread yet. */
@@ -43,21 +50,58 @@ export class RunThreads {
     if (!isBody(request.body)) {
       throw new MessageError(`Cannot handle "run": there is no function in its body`);
     }
-    const thread = this.#take() ?? await RunThread.start(this.#startExecutor, this.#clock.now());
+    const thread = this.#take() ?? await this.#nextThread(signal);
     let isKept = false;
     try {
       const reply = await orAborted(thread.call(request), signal);
-      isKept = this.#keep(thread);
+      isKept = this.#lifeLeft(thread) > 0 && this.#passOn(thread);
       return reply;
     } finally {
       if (!isKept) await thread.close();
     }
   }
 
-  /** Ends the idle thread. A busy one ends when its call does. */
+  /** Ends the idle thread, and refuses calls that have none. A busy one ends when its call does. */
   async close(): Promise<void> {
     this.#endKept();
-    await this.#ends.close();
+    await this.#scope.close();
+  }
+
+  #nextThread(signal: AbortSignal): Promise<RunThread> {
+    signal.throwIfAborted();
+    const call = Promise.withResolvers<RunThread>();
+    const stop = onAbort(signal, () => this.#waiting.delete(call) && call.reject(signal.reason));
+    this.#waiting.add(call);
+    if (!this.#isStarting && !this.#scope.add((closing) => this.#startThreads(closing))) {
+      this.#refuseWaiting();
+    }
+    return call.promise.finally(stop);
+  }
+
+  async #startThreads(closing: AbortSignal): Promise<void> {
+    this.#isStarting = true;
+    while (this.#waiting.size > 0 && !closing.aborted) {
+      try {
+        const thread = await RunThread.start(this.#startExecutor, this.#clock.now());
+        if (!this.#passOn(thread)) await thread.close();
+      } catch (error) {
+        this.#takeWaiting()?.reject(error);
+      }
+    }
+    this.#isStarting = false;
+    this.#refuseWaiting();
+  }
+
+  #takeWaiting(): PromiseWithResolvers<RunThread> | undefined {
+    const [call] = this.#waiting;
+    if (call !== undefined) this.#waiting.delete(call);
+    return call;
+  }
+
+  #refuseWaiting(): void {
+    while (this.#waiting.size > 0) {
+      this.#takeWaiting()?.reject(new Error("Cannot run the function: the worker is closing"));
+    }
   }
 
   #take(): RunThread | undefined {
@@ -67,16 +111,28 @@ export class RunThreads {
     return kept?.thread;
   }
 
+  /** Returns the milliseconds for which a thread still takes calls. */
+  #lifeLeft(thread: RunThread): number {
+    return thread.startedAt + LIFE_MS - this.#clock.now();
+  }
+
+  /** Gives a thread to a call that waits, or keeps it for the next. Returns false if it is not needed. */
+  #passOn(thread: RunThread): boolean {
+    const call = this.#takeWaiting();
+    call?.resolve(thread);
+    return call !== undefined || this.#keep(thread);
+  }
+
   #keep(thread: RunThread): boolean {
-    const left = thread.startedAt + LIFE_MS - this.#clock.now();
-    if (left <= 0 || this.#kept !== undefined || this.#ends.signal.aborted) return false;
+    const left = this.#lifeLeft(thread);
+    if (left <= 0 || this.#kept !== undefined || this.#scope.signal.aborted) return false;
     this.#kept = { thread, cancelEnd: this.#clock.timer(left, () => this.#endKept()) };
     return true;
   }
 
   #endKept(): void {
     const thread = this.#take();
-    if (thread !== undefined) this.#ends.add(() => thread.close());
+    if (thread !== undefined) this.#scope.add(() => thread.close());
   }
 }
 

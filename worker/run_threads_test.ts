@@ -8,7 +8,15 @@ import { RunThreads } from "./run_threads.ts";
 /** Real threads, which wait for a call until a test ends that. */
 class Fixture implements AsyncDisposable {
   readonly clock = new ManualClock();
-  readonly threads = new RunThreads(ThreadExecutor.start, this.clock);
+  /** Number of threads that were to be started. */
+  starts = 0;
+  /** Called before each. */
+  beforeStart: () => unknown = () => {};
+  readonly threads = new RunThreads(async (options) => {
+    this.starts++;
+    await this.beforeStart();
+    return await ThreadExecutor.start(options);
+  }, this.clock);
 
   /** Returns the result, or `"error"`. */
   async run(fn: () => unknown, signal = new AbortController().signal): Promise<unknown> {
@@ -43,17 +51,52 @@ Deno.test("Calls of run that follow each other have one thread, until it is 30 s
   assertEquals([await fixture.run(count), await fixture.run(count)], [2, 1], "it grew old in a call");
 });
 
-Deno.test("A call of run waits for no other, and one that is given up ends its thread", async () => {
+Deno.test("A call of run does not wait for an endless one, and one that is given up ends its thread", async () => {
   await using fixture = new Fixture();
   assertEquals([await fixture.run(count), await fixture.run(count)], [1, 2]);
   const controller = new AbortController();
   const stuck = fixture.run(endless, controller.signal);
-  assertEquals(await Promise.all([fixture.run(count), fixture.run(count)]), [1, 1]);
+  assertEquals(await fixture.run(count), 1);
   assertEquals(fixture.clock.timers.size, 1, "one thread stays");
   fixture.clock.expire();
   controller.abort(new RangeError("enough"));
   await assertRejects(() => stuck, RangeError);
   assertEquals(fixture.clock.timers.size, 0);
+});
+
+Deno.test("Many calls of run at once share threads, which start one after the other", async () => {
+  await using fixture = new Fixture();
+  await fixture.run(count);
+  const slowStart = Promise.withResolvers<void>();
+  fixture.beforeStart = () => slowStart.promise;
+  const controller = new AbortController();
+  const calls = Array.from({ length: 20 }, () => fixture.run(count));
+  const givenUp = fixture.run(count, controller.signal);
+  try {
+    controller.abort(new RangeError("enough"));
+    assertEquals(fixture.starts, 2);
+    await assertRejects(() => givenUp, RangeError);
+    assertEquals(await Promise.all(calls), calls.map((_, i) => 2 + i));
+  } finally {
+    slowStart.resolve();
+  }
+});
+
+Deno.test("Endless calls of run each get a thread", async () => {
+  await using fixture = new Fixture();
+  const controller = new AbortController();
+  const stuck = Promise.allSettled([1, 2, 3].map(() => fixture.run(endless, controller.signal)));
+  assertEquals([await fixture.run(count), fixture.starts], [1, 4]);
+  controller.abort();
+  await stuck;
+});
+
+Deno.test("A thread that does not start fails one call of run", async () => {
+  await using fixture = new Fixture();
+  fixture.beforeStart = () => fixture.starts === 1 && Promise.reject(new RangeError("no memory"));
+  const [first, second] = [fixture.run(count), fixture.run(count)];
+  await assertRejects(() => first, RangeError);
+  assertEquals(await second, 1);
 });
 
 Deno.test("A call of run that ends its thread, or breaks it, does not harm the next", async () => {
@@ -67,6 +110,9 @@ Deno.test("A call of run that ends its thread, or breaks it, does not harm the n
 Deno.test("A thread does not stay if its call of run ends after the worker", async () => {
   await using fixture = new Fixture();
   const late = fixture.run(count);
+  const waiting = assertRejects(() => fixture.run(count), Error, "is closing");
   await fixture.threads.close();
   assert(await late === 1 && fixture.clock.timers.size === 0);
+  await waiting;
+  await assertRejects(() => fixture.run(count), Error, "is closing");
 });
