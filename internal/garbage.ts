@@ -17,7 +17,7 @@ import { systemClock } from "./clock.ts";
 const REST = 20;
 /** The same for a look that lets others work meanwhile. */
 const SHORT_REST = 4;
-/** Bytes of a heap that is looked through at once: that takes some 30 ms. */
+/** Bytes of a heap that is looked through at once: that takes some 15 ms. */
 const SMALL = 16 * 2 ** 20;
 /** The same if all work waits for the memory. */
 const SMALL_WHEN_PAUSED = 3 * SMALL;
@@ -26,8 +26,6 @@ const SMALL_WHEN_PAUSED = 3 * SMALL;
  * not, the size is doubled.
  */
 const MUCH = 1 / 8;
-/** The same as a multiple of the heap, if that is more: JavaScript lets a heap grow so much between looks. */
-const GROWTH = 4;
 /** Milliseconds in which a look ends if it has begun. */
 const PATIENCE_MS = 2000;
 
@@ -45,14 +43,6 @@ let witness = {};
 const registry = new FinalizationRegistry(() => {
   if (look !== undefined) rest(look.begun, SHORT_REST);
 });
-
-/** Dropped by {@linkcode collectByPressure}, which so sees whether there was a look. */
-let proof = newProof();
-
-function newProof(): { target: object | undefined; readonly ref: WeakRef<object> } {
-  const target = {};
-  return { target, ref: new WeakRef(target) };
-}
 
 const listeners = new Set<() => void>();
 
@@ -82,7 +72,7 @@ export function collectGarbage(haste = 1): void {
   const until = now + PATIENCE_MS;
   if (look === undefined) {
     if (heap.used_heap_size < SMALL) return collectAtOnce();
-    look = { begun: now, bytes: Math.max(heap.heap_size_limit * MUCH, heap.used_heap_size * GROWTH), until };
+    look = { begun: now, bytes: heap.heap_size_limit * MUCH, until };
     registry.register(witness, undefined);
     witness = {};
   } else if (look.bytes < heap.heap_size_limit) look = { begun: now, bytes: look.bytes * 2, until };
@@ -105,30 +95,12 @@ export function collectIfQuick(): boolean {
 
 function collectAtOnce(): void {
   const begun = systemClock.now();
-  if (!collectByPressure()) (collect ??= exposedGc())();
-  rest(begun, REST);
-}
-
-function exposedGc(): () => void {
-  setFlagsFromString("--expose-gc"); // for contexts that are made from now on
-  return runInNewContext("gc") as () => void;
-}
-
-/**
- * Has JavaScript begin a look for one large array, and end it for the next ones. Returns whether it did. That
- * takes half as long as Deno's `gc`, which looks twice, and moves what is left.
- */
-function collectByPressure(): boolean {
-  proof.target = undefined;
-  const bytes = getHeapStatistics().heap_size_limit * MUCH;
-  try {
-    const arrays = [new ArrayBuffer(bytes), new ArrayBuffer(bytes), new ArrayBuffer(bytes)];
-    for (let i = 0; i < arrays.length; i++) arrays[i]?.transfer(0);
-  } catch { // there is not so much memory, and JavaScript has looked for it at once
+  if (collect === undefined) {
+    setFlagsFromString("--expose-gc"); // for contexts that are made from now on
+    collect = runInNewContext("gc") as () => void;
   }
-  const hasLooked = proof.ref.deref() === undefined;
-  proof = newProof();
-  return hasLooked;
+  collect();
+  rest(begun, REST);
 }
 
 function rest(begun: number, times: number): void {

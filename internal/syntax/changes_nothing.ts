@@ -105,6 +105,7 @@ class Writes {
   }
 
   #isSafeToCall(node: SyntaxNode | undefined): boolean {
+    if (node?.type === "ChainExpression") return this.#isSafeToCall(asNode(node["expression"]));
     if (node?.type !== "MemberExpression") return true;
     return !INDIRECT.has(nameOf(node)) && (!isChanger(nameOf(node)) || this.#isNew(node["object"]));
   }
@@ -177,8 +178,9 @@ function keyOf(property: SyntaxNode): string {
 /** Whether a call may have a function called on another object, as `items.forEach(set.add, set)` does. */
 function givesThis(callee: SyntaxNode | undefined, args: readonly SyntaxNode[]): boolean {
   const name = callee?.type === "MemberExpression" ? nameOf(callee) : "";
-  if (name !== "from" && !WITH_THIS.has(name)) return false;
-  return args.length > (name === "from" ? 2 : 1) || args.some(({ type }) => type === "SpreadElement");
+  const isFrom = name === "from" || name === "fromAsync";
+  if (!isFrom && !WITH_THIS.has(name)) return false;
+  return args.length > (isFrom ? 2 : 1) || args.some(({ type }) => type === "SpreadElement");
 }
 
 /** `Object.keys` and the like. */

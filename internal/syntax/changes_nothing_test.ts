@@ -43,6 +43,8 @@ Deno.test("changesNothing is false for whatever may change an argument", () => {
       "const { push } = t; k.map(push, t)",
       "k.some(...t)",
       "Array.from(k, t[k], t)",
+      "Array.fromAsync(k, t[k], t)",
+      "const a = [7]; a.each = a.forEach; a.each(t?.push, t)",
       "const a = new Uint8Array(t['buffer']); a[0] = 9",
       "t[`buffer`].transfer()",
       "const { ['buffer']: b } = t; b.transfer()",
