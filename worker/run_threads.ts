@@ -21,9 +21,12 @@ const KEY = "run" as Key;
 /** Milliseconds from its start for which a thread takes calls. What they leave in it must not pile up. */
 const LIFE_MS = 30_000;
 
+/** Which of the calls that wait gets a thread. */
+type Turn = "oldest" | "latest";
+
 /**
- * The threads of a worker for `Client.run`. To start one takes long, and some 20 MiB. So one stays for the
- * next call, and calls that find none take the next that is free, while threads start one after the other.
+ * The threads of a worker for `Client.run`. Starting one is slow and costs some 20 MiB, so one idle thread is
+ * kept. If none is idle, calls wait, and new threads start one at a time until no call is left.
  */
 export class RunThreads {
   readonly #startExecutor: StartExecutor;
@@ -50,11 +53,11 @@ export class RunThreads {
     if (!isBody(request.body)) {
       throw new MessageError(`Cannot handle "run": there is no function in its body`);
     }
-    const thread = this.#take() ?? await this.#nextThread(signal);
+    const thread = this.#takeKept() ?? await this.#nextThread(signal);
     let isKept = false;
     try {
       const reply = await orAborted(thread.call(request), signal);
-      isKept = this.#lifeLeft(thread) > 0 && this.#passOn(thread);
+      isKept = this.#lifeLeft(thread) > 0 && this.#passOn(thread, "oldest");
       return reply;
     } finally {
       if (!isKept) await thread.close();
@@ -83,28 +86,29 @@ export class RunThreads {
     while (this.#waiting.size > 0 && !closing.aborted) {
       try {
         const thread = await RunThread.start(this.#startExecutor, this.#clock.now());
-        if (!this.#passOn(thread)) await thread.close();
+        // To the latest, which so need not wait for a start for each slow call before it.
+        if (!this.#passOn(thread, "latest")) await thread.close();
       } catch (error) {
-        this.#takeWaiting()?.reject(error);
+        this.#takeWaiting("oldest")?.reject(error);
       }
     }
     this.#isStarting = false;
     this.#refuseWaiting();
   }
 
-  #takeWaiting(): PromiseWithResolvers<RunThread> | undefined {
-    const [call] = this.#waiting;
+  #takeWaiting(which: Turn): PromiseWithResolvers<RunThread> | undefined {
+    const [call] = which === "oldest" ? this.#waiting : [...this.#waiting].slice(-1);
     if (call !== undefined) this.#waiting.delete(call);
     return call;
   }
 
   #refuseWaiting(): void {
     while (this.#waiting.size > 0) {
-      this.#takeWaiting()?.reject(new Error("Cannot run the function: the worker is closing"));
+      this.#takeWaiting("oldest")?.reject(new Error("Cannot run the function: the worker is closing"));
     }
   }
 
-  #take(): RunThread | undefined {
+  #takeKept(): RunThread | undefined {
     const kept = this.#kept;
     this.#kept = undefined;
     kept?.cancelEnd();
@@ -117,8 +121,8 @@ export class RunThreads {
   }
 
   /** Gives a thread to a call that waits, or keeps it for the next. Returns false if it is not needed. */
-  #passOn(thread: RunThread): boolean {
-    const call = this.#takeWaiting();
+  #passOn(thread: RunThread, which: Turn): boolean {
+    const call = this.#takeWaiting(which);
     call?.resolve(thread);
     return call !== undefined || this.#keep(thread);
   }
@@ -131,7 +135,7 @@ export class RunThreads {
   }
 
   #endKept(): void {
-    const thread = this.#take();
+    const thread = this.#takeKept();
     if (thread !== undefined) this.#scope.add(() => thread.close());
   }
 }

@@ -82,11 +82,16 @@ Deno.test("Many calls of run at once share threads, which start one after the ot
   }
 });
 
-Deno.test("Endless calls of run each get a thread", async () => {
+Deno.test("A call of run behind endless ones gets the first new thread, and they get the next", async () => {
   await using fixture = new Fixture();
   const controller = new AbortController();
+  const { promise: thirdStart, resolve } = Promise.withResolvers<void>();
+  const answered = Promise.withResolvers<void>();
+  fixture.beforeStart = () => fixture.starts === 3 ? resolve() : fixture.starts === 2 && answered.promise;
   const stuck = Promise.allSettled([1, 2, 3].map(() => fixture.run(endless, controller.signal)));
-  assertEquals([await fixture.run(count), fixture.starts], [1, 4]);
+  assertEquals(await fixture.run(count), 1);
+  answered.resolve();
+  await thirdStart;
   controller.abort();
   await stuck;
 });
@@ -109,8 +114,8 @@ Deno.test("A call of run that ends its thread, or breaks it, does not harm the n
 
 Deno.test("A thread does not stay if its call of run ends after the worker", async () => {
   await using fixture = new Fixture();
-  const late = fixture.run(count);
   const waiting = assertRejects(() => fixture.run(count), Error, "is closing");
+  const late = fixture.run(count);
   await fixture.threads.close();
   assert(await late === 1 && fixture.clock.timers.size === 0);
   await waiting;
