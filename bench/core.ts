@@ -29,8 +29,8 @@ const BYTES = new Uint8Array(16);
 const [encoder, decoder, scratch] = [new TextEncoder(), new TextDecoder(), new Uint8Array(100)];
 
 /**
- * A key as messages bring it. One that was just put together would be copied when it is first looked up. No
- * buffer is made for it: to collect that would count as the scheduler's time.
+ * A key as messages bring it. One that was just put together would be copied when it is first looked up. One
+ * buffer serves for all, so that collecting buffers does not count as the scheduler's time.
  */
 function keyOf(name: string, i: number): Key {
   const { written } = encoder.encodeInto(`${name}-${i}`, scratch);

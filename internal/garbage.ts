@@ -17,7 +17,7 @@ import { systemClock } from "./clock.ts";
 const REST = 20;
 /** The same for a look that lets others work meanwhile. */
 const SHORT_REST = 4;
-/** Bytes of a heap that is looked through at once: that takes some 15 ms. */
+/** Bytes of a heap that is looked through at once: Deno then collects twice, in some 50 ms. */
 const SMALL = 16 * 2 ** 20;
 /** The same if all work waits for the memory. */
 const SMALL_WHEN_PAUSED = 3 * SMALL;
@@ -26,6 +26,8 @@ const SMALL_WHEN_PAUSED = 3 * SMALL;
  * not, the size is doubled.
  */
 const MUCH = 1 / 8;
+/** The array is at least this many times the used heap: V8 lets a heap grow that much between two looks. */
+const GROWTH = 4;
 /** Milliseconds in which a look ends if it has begun. */
 const PATIENCE_MS = 2000;
 
@@ -72,7 +74,7 @@ export function collectGarbage(haste = 1): void {
   const until = now + PATIENCE_MS;
   if (look === undefined) {
     if (heap.used_heap_size < SMALL) return collectAtOnce();
-    look = { begun: now, bytes: heap.heap_size_limit * MUCH, until };
+    look = { begun: now, bytes: Math.max(heap.heap_size_limit * MUCH, heap.used_heap_size * GROWTH), until };
     registry.register(witness, undefined);
     witness = {};
   } else if (look.bytes < heap.heap_size_limit) look = { begun: now, bytes: look.bytes * 2, until };

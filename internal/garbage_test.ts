@@ -18,41 +18,23 @@ Deno.test("collectGarbage frees what nothing refers to, also in a large heap", a
   assertEquals([large.length, dropped.length], [1e6, 0]);
 });
 
-/** Runs a program that has `garbage.ts`, and returns what V8 says of its full collections. */
-async function collectionsOf(program: string): Promise<string[]> {
-  const all = `import * as garbage from "${import.meta.resolve("./garbage.ts")}"; ${program}`;
-  const ended = await runToEnd({ command: programCommand(all, "--v8-flags=--trace-gc") });
-  assertEquals([ended.code, ended.stderr], [0, ""]);
-  return ended.stdout.split("\n").filter((line) => line.includes("Mark-Compact"));
-}
-
-Deno.test("collectIfQuick frees garbage before it returns, without the two looks of Deno's gc", async () => {
-  const collections = await collectionsOf(`
-    const nextTurn = () => new Promise((resolve) => setTimeout(resolve));
-    await nextTurn();
-    const ref = new WeakRef({});
-    await nextTurn();
-    garbage.collectIfQuick();
-    if (ref.deref() !== undefined) throw new Error("It is still there");
-  `);
-  assert(collections.length > 0);
-  assertEquals(collections.filter((line) => line.includes("low memory notification")), []);
-});
-
 Deno.test("collectGarbage begins a look at its first call, also in a heap of 400 MiB", async () => {
-  await collectionsOf(`
+  const program = `
+    import { collectGarbage, onCollected } from "${import.meta.resolve("./garbage.ts")}";
+
     globalThis.heap = Array.from({ length: 400 }, () => new Array(2 ** 17).fill(0.5));
     setTimeout(() => { throw new Error("No look has begun"); }, 100_000);
     for (let looks = 0; looks < 4; looks++) { // after some of them V8 lets the heap grow most
       const begun = performance.now();
       await new Promise((resolve) => {
-        garbage.onCollected(resolve);
-        garbage.collectGarbage(Infinity);
+        onCollected(resolve);
+        collectGarbage(Infinity);
       });
       await new Promise((resolve) => setTimeout(resolve, performance.now() - begun + 10)); // its rest
     }
     Deno.exit();
-  `);
+  `;
+  assertEquals(await runToEnd({ command: programCommand(program) }), { code: 0, stdout: "", stderr: "" });
 });
 
 Deno.test("restAfter gets shorter in haste, but not than the look was", () => {

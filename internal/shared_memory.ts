@@ -10,7 +10,7 @@
 
 import { collectGarbage, collectIfQuick, onCollected } from "./garbage.ts";
 
-/** Bytes of garbage for which it is worth while to look when a thread is idle: that takes some 30 ms. */
+/** Bytes of garbage for which it is worth while to look when a thread is idle: that takes some 20 ms. */
 const IDLE_BYTES = 32 * 2 ** 20;
 /** The same between two tasks: while large results come and go, others would wait for each look. */
 const BREAK_BYTES = 128 * 2 ** 20;
@@ -40,7 +40,7 @@ export function noteDropped(bytes: number): void { // hot: per task
   if (dropped >= BUSY_BYTES) collectGarbage();
 }
 
-/** Returns the bytes that this thread has dropped since it looked. */
+/** Returns the bytes that this thread has dropped since its last collection of garbage. */
 export function droppedBytes(): number {
   return dropped;
 }

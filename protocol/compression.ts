@@ -4,7 +4,7 @@
  * @module
  */
 
-import { lz4CompressBriefly, lz4Decompress } from "./lz4.ts";
+import { lz4CompressToScratch, lz4Decompress } from "./lz4.ts";
 import { SerializationError } from "./serialized.ts";
 
 /** Name of a compression; null for none. */
@@ -41,13 +41,13 @@ export function maybeCompress(frame: Uint8Array, compression: Compression): Uint
   return shrunk(frame)?.slice();
 }
 
-/** Returns the compressed bytes if they are few enough. They last until the next call. */
+/** Returns the compressed bytes if they are few enough. The next call may overwrite them. */
 function shrunk(bytes: Uint8Array): Uint8Array | undefined {
-  const compressed = lz4CompressBriefly(bytes);
+  const compressed = lz4CompressToScratch(bytes);
   return compressed.byteLength <= RATIO_MAX * bytes.byteLength ? compressed : undefined;
 }
 
-/** Used for one sample after the other: new memory would cost more than to compress it. */
+/** Reused for every sample: allocating it costs more than compressing it. */
 let sample: Uint8Array | undefined;
 
 /** Returns evenly spaced parts of a frame, to estimate the ratio. Dask takes random parts. */

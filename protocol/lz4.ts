@@ -28,11 +28,11 @@ let scratch = new Uint8Array(0);
 
 /** Compresses `plain`, which must be shorter than 2 GiB. */
 export function lz4Compress(plain: Uint8Array): Uint8Array<ArrayBuffer> {
-  return lz4CompressBriefly(plain).slice();
+  return lz4CompressToScratch(plain).slice();
 }
 
 /** As {@linkcode lz4Compress}, into memory that the next call may use again. */
-export function lz4CompressBriefly(plain: Uint8Array): Uint8Array<ArrayBuffer> {
+export function lz4CompressToScratch(plain: Uint8Array): Uint8Array<ArrayBuffer> {
   const size = plain.length;
   const most = 4 + size + Math.ceil(size / RATIO_MAX) + 16;
   const out = most <= scratch.length ? scratch : new Uint8Array(most);

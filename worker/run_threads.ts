@@ -86,7 +86,7 @@ export class RunThreads {
     while (this.#waiting.size > 0 && !closing.aborted) {
       try {
         const thread = await RunThread.start(this.#startExecutor, this.#clock.now());
-        // To the latest, which so need not wait for a start for each slow call before it.
+        // Else a short call would wait for one start per slow call before it.
         if (!this.#passOn(thread, "latest")) await thread.close();
       } catch (error) {
         this.#takeWaiting("oldest")?.reject(error);

@@ -46,12 +46,15 @@ export async function trace(certificates: Certificates, tasks: number): Promise<
 
 async function main(): Promise<void> {
   const { text, on } = toolFlags(Deno.args, {
-    clusters: { type: "string", value: "N", help: "Clusters, one after the other [5]" },
-    tasks: { type: "string", value: "N", help: "Tasks of each [10000]" },
-    write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+    clusters: { type: "string", value: "N", help: "Number of clusters, which run one after the other [5]" },
+    tasks: { type: "string", value: "N", help: "Tasks per cluster, 1000 to 50000 [10000]" },
+    write: {
+      type: "boolean",
+      help: "Write the table to docs/performance.md; --no-write only prints it [on]",
+    },
   });
   const clusters = wholeNumber("clusters", text["clusters"] ?? "5", 1, 100);
-  const tasks = wholeNumber("tasks", text["tasks"] ?? "10000", COUNTED, 50_000);
+  const tasks = wholeNumber("tasks", text["tasks"] ?? "10000", 2 * COUNTED, 50_000);
 
   await using certificates = await makeCertificates();
   const [first, last]: [number[][], number[][]] = [[], []];
@@ -68,7 +71,7 @@ async function main(): Promise<void> {
   const lost = 2 * COUNTED * clusters - first.length - last.length;
   const result = `${await machine()}; ${today()}. Clusters: ${clusters}, with ${
     tasks.toLocaleString("en")
-  } tasks each. Tasks that could not be followed: ${lost}.\n\n${table}`;
+  } tasks each. Of the first and last ${COUNTED}, ${lost} could not be followed.\n\n${table}`;
   say(result);
   if (on["write"] !== false) {
     await replaceSection(PAGE, "trace", result);

@@ -7,7 +7,6 @@
 import { getLogger } from "../../config/logging.ts";
 import type { Clock } from "../../internal/clock.ts";
 import { onCollected } from "../../internal/garbage.ts";
-import { makeRoom } from "../../internal/shared_memory.ts";
 import { bytesText } from "../../internal/units.ts";
 import { type MemoryThresholds, reliefFor } from "./memory_pressure.ts";
 
@@ -24,8 +23,10 @@ const PATIENCE = 30;
 const SETTLING_LOOKS = 30;
 /** An idle worker collects garbage once in this many looks. At each look it would take a third of a core. */
 const QUIET_LOOKS = 100;
-/** Looks without new garbage after which no more is expected. Results go to disk in batches. */
-const GARBAGE_LOOKS = 5;
+/** Maximum number of looks for which a collection of garbage is put off. */
+const MAX_DELAY_LOOKS = 10;
+/** It is not put off if garbage takes this part of the room that is left until the worker's end. */
+const GARBAGE_SHARE = 1 / 3;
 /** Growth, as a part of the limit, that counts as no change. */
 const QUIET_GROWTH = 0.01;
 
@@ -51,6 +52,8 @@ export interface MemoryGuardParts {
   readonly used: () => number;
   /** Bytes of results that have left memory since garbage was collected. */
   readonly dropped: () => number;
+  /** Has the garbage of this thread collected. */
+  readonly collect: (isPaused: boolean) => void;
   /** Writes results to disk; absent if there is none. */
   readonly evict: ((nbytes: number) => void) | undefined;
   /** Whether tasks run. */
@@ -84,8 +87,8 @@ export class MemoryGuard implements Disposable {
   #last = { share: Infinity, wasGrowing: false };
   /** The sizes when the worker was last active, and the looks since. */
   #quiet = { share: 0, results: 0, looks: 0 };
-  /** Bytes that were dropped at the last look, and the looks since they grew. */
-  #garbage = { bytes: 0, looks: GARBAGE_LOOKS };
+  /** Looks since it last had garbage collected. */
+  #looksSinceCollection = Infinity;
 
   /** Begins to look. */
   constructor(parts: MemoryGuardParts) {
@@ -109,10 +112,10 @@ export class MemoryGuard implements Disposable {
     const relief = reliefFor(share, limit, thresholds, this.#stuck, this.#growthTo(share));
     if (relief.evict > 0) evict?.(relief.evict);
     const isScarce = relief.evict > 0 || relief.isPaused;
-    const mayWait = this.#garbageMayWait(share);
+    this.#looksSinceCollection++;
     if (!isScarce) this.#quiet.looks = 0;
-    else if (this.#countScarceLook(share) && !mayWait) {
-      makeRoom(relief.isPaused);
+    else if (this.#countScarceLook(share)) {
+      if (relief.evict === 0 || !this.#mayDelayCollection(share)) this.#collect(relief.isPaused);
       onScarce();
     }
     const mayTrim = isScarce && this.#quiet.looks <= QUIET_LOOKS;
@@ -138,15 +141,19 @@ export class MemoryGuard implements Disposable {
   }
 
   /**
-   * Whether more garbage is coming, and what there is takes less than a third of the room that is left. A
-   * collection costs the same, however much it frees.
+   * Whether garbage can wait for that of further results that go to disk. A collection costs the same,
+   * however much it frees (`docs/decisions/0109-fewer-collections.md`).
    */
-  #garbageMayWait(share: number): boolean {
-    const { limit, thresholds: { terminate }, dropped } = this.#parts;
-    const bytes = dropped();
-    const looks = bytes > this.#garbage.bytes ? 0 : this.#garbage.looks + 1;
-    this.#garbage = { bytes, looks };
-    return looks < GARBAGE_LOOKS && 3 * bytes < limit * Math.min(terminate, 1) - share;
+  #mayDelayCollection(share: number): boolean {
+    const { limit, thresholds, evict, results, dropped } = this.#parts;
+    if (evict === undefined || !results().mayLeave) return false;
+    const room = limit * Math.min(thresholds.terminate, 1) - share;
+    return this.#looksSinceCollection < MAX_DELAY_LOOKS && dropped() < room * GARBAGE_SHARE;
+  }
+
+  #collect(isPaused: boolean): void {
+    this.#looksSinceCollection = 0;
+    this.#parts.collect(isPaused);
   }
 
   #countIdleLook(share: number): void {

@@ -1,6 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/clock.ts";
 import { collectGarbage, onCollected } from "../../internal/garbage.ts";
+import { makeRoom } from "../../internal/shared_memory.ts";
 import { MemoryGuard, type MemoryGuardParts } from "./memory_guard.ts";
 
 const THRESHOLDS = { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 };
@@ -12,6 +13,7 @@ function guardWith(parts: Pick<MemoryGuardParts, "clock" | "used"> & Partial<Mem
     thresholds: THRESHOLDS,
     intervalMs: 100,
     dropped: () => 0,
+    collect: makeRoom,
     evict: () => {},
     isBusy: () => true,
     results: () => ({ nbytes: 0, mayLeave: false }),
@@ -159,27 +161,31 @@ Deno.test("MemoryGuard seldom has garbage collected while nothing happens", () =
   assertEquals(within(200), 200);
 });
 
-Deno.test("MemoryGuard lets garbage wait while more is coming, and there is room for it", () => {
-  const ticks = new Ticks();
-  let [used, dropped, collections] = [0, 0, 0];
-  using _guard = guardWith({
-    clock: ticks.clock,
-    used: () => used,
-    dropped: () => dropped,
-    onScarce: () => collections++,
-  });
-  /** Returns the looks that have garbage collected. */
-  const collecting = (bytes: number, garbage: readonly number[]): number[] =>
-    garbage.flatMap((one, look) => {
-      [used, dropped, collections] = [bytes, one, 0];
-      ticks.tick();
-      return collections > 0 ? [look] : [];
+Deno.test("MemoryGuard lets garbage wait while results go to disk, if there is room, and not for long", () => {
+  /** Returns the looks that have garbage collected, if so many bytes are dropped at each. */
+  const collecting = (used: number, garbage: readonly number[], parts: Partial<MemoryGuardParts> = {}) => {
+    const ticks = new Ticks();
+    const looks: number[] = [];
+    let [look, elsewhere] = [0, 0];
+    using _guard = guardWith({
+      clock: ticks.clock,
+      used: () => used,
+      dropped: () => garbage[look] ?? 0,
+      results: () => ({ nbytes: 100, mayLeave: true }),
+      collect: () => looks.push(look),
+      onScarce: () => elsewhere++,
+      ...parts,
     });
-  assertEquals(collecting(710, [0]), [0], "nobody knows what garbage there is");
-  assertEquals(collecting(710, [20, 40, 40, 60, 80]), [4]);
-  assertEquals(collecting(830, [0, 20, 40]), [2], "in a pause there is less room");
-  assertEquals(collecting(710, [0, 10, 10, 10, 10, 10, 10]), [6], "no more is coming");
+    for (; look < garbage.length; look++) ticks.tick();
+    assertEquals(elsewhere, garbage.length, "nobody knows what garbage other threads have");
+    return looks;
+  };
+  assertEquals(collecting(710, [0, 20, 40, 60, 80]), [0, 4]);
+  assertEquals(collecting(830, [0, 20, 40]), [0, 2], "in a pause there is less room");
   assertEquals(collecting(950, [0, 1, 2]), [0, 1, 2]);
+  assertEquals(collecting(710, Array.from({ length: 25 }, (_, i) => i)), [0, 10, 20], "a trickle");
+  assertEquals(collecting(710, [0, 1, 2], { evict: undefined }), [0, 1, 2]);
+  assertEquals(collecting(710, [0, 1, 2], { results: () => ({ nbytes: 9, mayLeave: false }) }), [0, 1, 2]);
 });
 
 Deno.test("MemoryGuard resumes above the limit, too, if there is no nanny that would end the worker", () => {

@@ -8,7 +8,7 @@ import { getLogger } from "../../config/logging.ts";
 import type { Clock } from "../../internal/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { Scope } from "../../internal/scope.ts";
-import { droppedBytes } from "../../internal/shared_memory.ts";
+import { droppedBytes, makeRoom } from "../../internal/shared_memory.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Compression } from "../../protocol/compression.ts";
@@ -139,6 +139,7 @@ export class WorkerMemory implements AsyncDisposable {
       intervalMs: this.#settings.intervalMs,
       ...does,
       dropped: droppedBytes,
+      collect: makeRoom,
       trim: (room) => this.#trimmer.trim(room),
       results: () => {
         const nbytes = store.nbytes.memory;
