@@ -26,12 +26,7 @@ const SCRATCH_MAX = 2 ** 21;
 const table = new Int32Array(1 << HASH_BITS);
 let scratch = new Uint8Array(0);
 
-/** Compresses `plain`, which must be shorter than 2 GiB. */
-export function lz4Compress(plain: Uint8Array): Uint8Array<ArrayBuffer> {
-  return lz4CompressToScratch(plain).slice();
-}
-
-/** As {@linkcode lz4Compress}, into memory that the next call may use again. */
+/** Compresses `plain`, which must be shorter than 2 GiB. The next call may overwrite the result. */
 export function lz4CompressToScratch(plain: Uint8Array): Uint8Array<ArrayBuffer> {
   const size = plain.length;
   const most = 4 + size + Math.ceil(size / RATIO_MAX) + 16;
@@ -117,7 +112,7 @@ function writeLength(out: Uint8Array, start: number, value: number): number {
 }
 
 /**
- * Decompresses the output of {@linkcode lz4Compress}, or of Python's `lz4.block.compress`.
+ * Decompresses the output of {@linkcode lz4CompressToScratch}, or of Python's `lz4.block.compress`.
  *
  * @param most Maximum bytes of the result.
  * @throws {SerializationError} If `packed` is damaged, or the result is too large.

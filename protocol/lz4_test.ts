@@ -1,10 +1,12 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
-import { lz4Compress, lz4Decompress, lz4DecompressInto } from "./lz4.ts";
+import { lz4CompressToScratch, lz4Decompress, lz4DecompressInto } from "./lz4.ts";
 import { maybeCompress } from "./compression.ts";
 import { SerializationError } from "./serialized.ts";
 
 const seed = 20260805;
+
+const lz4Compress = (plain: Uint8Array) => lz4CompressToScratch(plain).slice();
 
 Deno.test("lz4Decompress undoes lz4Compress for any bytes", () => {
   const part = fc.oneof(

@@ -5,7 +5,7 @@
  */
 
 import { encodeFrames, FrameReader } from "./frames.ts";
-import { lz4Compress, lz4Decompress } from "./lz4.ts";
+import { lz4CompressToScratch, lz4Decompress } from "./lz4.ts";
 import { decodeMessage, encodeMessage } from "./message.ts";
 import { decodeError, encodeError } from "./remote_error.ts";
 import { deserializeArguments, deserializeValue, serializeArguments, serializeValue } from "./values.ts";
@@ -67,9 +67,9 @@ Deno.bench("encodeError and decodeError", () => {
 });
 
 const structured = new Uint8Array(new Float64Array(125_000).map((_, i) => i % 1000).buffer);
-const compressed = lz4Compress(structured);
+const compressed = lz4CompressToScratch(structured).slice();
 Deno.bench("lz4Compress, 1 MB of structured doubles", () => {
-  lz4Compress(structured);
+  lz4CompressToScratch(structured).slice();
 });
 Deno.bench("lz4Decompress, 1 MB of structured doubles", () => {
   lz4Decompress(compressed);
