@@ -6,6 +6,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { getLogger } from "../config/logging.ts";
 import { onAbort } from "../internal/abort.ts";
 import type { Clock } from "../internal/clock.ts";
 import { orAborted } from "../internal/deadline.ts";
@@ -15,18 +16,26 @@ import type { Run, RunReply } from "../messages/worker_operations.ts";
 import { decodeMsgpack } from "../protocol/msgpack.ts";
 import type { ExecutionOutcome, Executor, StartExecutor } from "./executor/executor.ts";
 
+const logger = getLogger("distributed.worker");
+
 /** Name under which its `console` writes to the worker's log. */
 const KEY = "run" as Key;
 
 /** Milliseconds from its start for which a thread takes calls. What they leave in it must not pile up. */
 const LIFE_MS = 30_000;
 
+/** Bytes of the worker's memory limit for each thread, which takes about a tenth of that. */
+const BYTES_PER_THREAD = 200 * 2 ** 20;
+/** Bounds for the number of threads, whatever the memory limit is. */
+const [THREADS_MIN, THREADS_MAX] = [4, 64];
+
 /** Which of the calls that wait gets a thread. */
 type Turn = "oldest" | "latest";
 
 /**
  * The threads of a worker for `Client.run`. Starting one is slow and costs some 20 MiB, so one idle thread is
- * kept. If none is idle, calls wait, and new threads start one at a time until no call is left.
+ * kept. If none is idle, calls wait, and new threads start one at a time until no call is left, or the
+ * worker has as many as its memory allows.
  */
 export class RunThreads {
   readonly #startExecutor: StartExecutor;
@@ -35,13 +44,24 @@ export class RunThreads {
   readonly #scope = new Scope();
   /** Calls without a thread, the oldest first. */
   readonly #waiting = new Set<PromiseWithResolvers<RunThread>>();
+  readonly #maxThreads: number;
+  /** Number of threads that have started, and not ended. */
+  #threads = 0;
   #isStarting = false;
+  /** Whether the log has said that calls wait, since the last time that none did. */
+  #hasWarned = false;
   #kept: { readonly thread: RunThread; readonly cancelEnd: () => void } | undefined;
 
-  /** Starts no thread yet. */
-  constructor(startExecutor: StartExecutor, clock: Pick<Clock, "now" | "timer">) {
+  /**
+   * Starts no thread yet.
+   *
+   * @param memoryLimit Bytes that the worker may use; 0 for no limit.
+   */
+  constructor(startExecutor: StartExecutor, clock: Pick<Clock, "now" | "timer">, memoryLimit = 0) {
     this.#startExecutor = startExecutor;
     this.#clock = clock;
+    const fitting = Math.floor((memoryLimit || Infinity) / BYTES_PER_THREAD);
+    this.#maxThreads = Math.min(Math.max(fitting, THREADS_MIN), THREADS_MAX);
   }
 
   /**
@@ -60,7 +80,7 @@ export class RunThreads {
       isKept = this.#lifeLeft(thread) > 0 && this.#passOn(thread, "oldest");
       return reply;
     } finally {
-      if (!isKept) await thread.close();
+      if (!isKept) await this.#end(thread);
     }
   }
 
@@ -68,32 +88,56 @@ export class RunThreads {
   async close(): Promise<void> {
     this.#endKept();
     await this.#scope.close();
+    this.#refuseWaiting();
   }
 
   #nextThread(signal: AbortSignal): Promise<RunThread> {
     signal.throwIfAborted();
     const call = Promise.withResolvers<RunThread>();
     const stop = onAbort(signal, () => this.#waiting.delete(call) && call.reject(signal.reason));
+    if (this.#waiting.size === 0) this.#hasWarned = false;
     this.#waiting.add(call);
-    if (!this.#isStarting && !this.#scope.add((closing) => this.#startThreads(closing))) {
-      this.#refuseWaiting();
-    }
+    this.#serveWaiting();
     return call.promise.finally(stop);
+  }
+
+  #serveWaiting(): void {
+    if (this.#isStarting || this.#waiting.size === 0) return;
+    if (!this.#scope.add((closing) => this.#startThreads(closing))) this.#refuseWaiting();
   }
 
   async #startThreads(closing: AbortSignal): Promise<void> {
     this.#isStarting = true;
-    while (this.#waiting.size > 0 && !closing.aborted) {
+    while (this.#waiting.size > 0 && this.#threads < this.#maxThreads && !closing.aborted) {
       try {
         const thread = await RunThread.start(this.#startExecutor, this.#clock.now());
-        // Else a short call would wait for one start per slow call before it.
-        if (!this.#passOn(thread, "latest")) await thread.close();
+        // A short call must not wait for one start per slow call before it, nor an old one for ever.
+        const turn = ++this.#threads < this.#maxThreads ? "latest" : "oldest";
+        if (!this.#passOn(thread, turn)) await this.#end(thread);
       } catch (error) {
         this.#takeWaiting("oldest")?.reject(error);
       }
     }
     this.#isStarting = false;
-    this.#refuseWaiting();
+    if (!closing.aborted && this.#waiting.size > 0) this.#warn();
+  }
+
+  #warn(): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    logger.warning(
+      `${this.#threads} calls of client.run have not ended, and this worker has no more threads for them. ` +
+        "Further calls wait until one ends. Use tasks for work that takes long",
+    );
+  }
+
+  async #end(thread: RunThread): Promise<void> {
+    try {
+      await thread.close();
+    } finally {
+      this.#threads--;
+      this.#serveWaiting();
+    }
   }
 
   #takeWaiting(which: Turn): PromiseWithResolvers<RunThread> | undefined {
@@ -136,7 +180,7 @@ export class RunThreads {
 
   #endKept(): void {
     const thread = this.#takeKept();
-    if (thread !== undefined) this.#scope.add(() => thread.close());
+    if (thread !== undefined) this.#scope.add(() => this.#end(thread));
   }
 }
 

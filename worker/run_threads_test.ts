@@ -1,7 +1,9 @@
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { functionBody } from "../client/functions/function_source.ts";
 import { deserializeValue, serializeArguments } from "../protocol/values.ts";
+import { tapLog } from "../testing/logs.ts";
 import { ManualClock } from "../testing/manual_clock.ts";
+import type { StartExecutor } from "./executor/executor.ts";
 import { ThreadExecutor } from "./executor/threads/thread_executor.ts";
 import { RunThreads } from "./run_threads.ts";
 
@@ -12,11 +14,16 @@ class Fixture implements AsyncDisposable {
   starts = 0;
   /** Called before each. */
   beforeStart: () => unknown = () => {};
-  readonly threads = new RunThreads(async (options) => {
-    this.starts++;
-    await this.beforeStart();
-    return await ThreadExecutor.start(options);
-  }, this.clock);
+  readonly threads: RunThreads;
+
+  constructor(memoryLimit = 0) {
+    const start: StartExecutor = async (options) => {
+      this.starts++;
+      await this.beforeStart();
+      return await ThreadExecutor.start(options);
+    };
+    this.threads = new RunThreads(start, this.clock, memoryLimit);
+  }
 
   /** Returns the result, or `"error"`. */
   async run(fn: () => unknown, signal = new AbortController().signal): Promise<unknown> {
@@ -94,6 +101,31 @@ Deno.test("A call of run behind endless ones gets the first new thread, and they
   await thirdStart;
   controller.abort();
   await stuck;
+});
+
+Deno.test("A small worker has four threads for run: further calls wait in order, and its log says why", async () => {
+  await using fixture = new Fixture(500 * 2 ** 20);
+  const warned = Promise.withResolvers<string>();
+  using _ = tapLog((line) => line.includes("client.run") && warned.resolve(line));
+  const [first, others] = [new AbortController(), new AbortController()];
+  const stuck = [assertRejects(() => fixture.run(endless, first.signal))];
+  for (let i = 0; i < 3; i++) stuck.push(assertRejects(() => fixture.run(endless, others.signal)));
+  const lastStart = Promise.withResolvers<void>();
+  fixture.beforeStart = () => fixture.starts === 4 && lastStart.resolve();
+  await lastStart.promise;
+  const calls = [fixture.run(count), fixture.run(count)];
+  assertStringIncludes(await warned.promise, "4 calls of client.run have not ended");
+  assertEquals(fixture.starts, 4);
+
+  first.abort();
+  assertEquals([await Promise.all(calls), fixture.starts], [[1, 2], 5]);
+  const lastTwo = [1, 2].map(() => fixture.run(endless, others.signal));
+  stuck.push(assertRejects(() => lastTwo[0] as Promise<unknown>));
+  const refused = assertRejects(() => lastTwo[1] as Promise<unknown>, Error, "is closing");
+  await fixture.threads.close();
+  await refused;
+  others.abort();
+  await Promise.all(stuck);
 });
 
 Deno.test("A thread that does not start fails one call of run", async () => {

@@ -141,7 +141,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#credentials = new Credentials(links.context);
     this.#clientLinks = made.clientLinks;
     this.#transfers = made.transfers;
-    this.#runThreads = new RunThreads(made.startThreads, platform.clock);
+    this.#runThreads = new RunThreads(made.startThreads, platform.clock, made.memory?.limit);
     this.#nanny = parts.nanny ?? null;
     this.address = made.contact;
     this.name = options.name ?? this.address;
