@@ -89,7 +89,7 @@ export class SchedulerLink {
     const intervalMs = this.#pool.liveness.beatMs(this.comm);
     if (intervalMs === Infinity) return;
     const task = { scheduler: this.address, client, secret, intervalMs, security };
-    this.#pulse = new Pulse(task, this.comm, this.#pool, this.#clock);
+    this.#pulse = new Pulse(task, this.#pool, this.#clock);
   }
 
   /**

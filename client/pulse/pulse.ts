@@ -5,7 +5,6 @@
  * @module
  */
 
-import type { Comm } from "../../comm/comm.ts";
 import { getLogger } from "../../config/logging.ts";
 import type { Clock } from "../../internal/clock.ts";
 import { mayLoadPackage } from "../../internal/package_files.ts";
@@ -16,15 +15,8 @@ import type { PulseTask } from "./thread.ts";
 
 const logger = getLogger("distributed.client");
 
-/** Milliseconds before which the thread is not started: short programs need none. */
-const EARLIEST_MS = 1000;
-/** Its start stops the program for some 30 ms. So that waits until the link was idle for this long. */
-const IDLE_MS = 200;
-/** Milliseconds after which the thread is started though the link is busy. */
-const LATEST_MS = 10_000;
-
-/** Counters of the client's link to its scheduler. */
-type Traffic = Pick<Comm, "sentBytes" | "receivedBytes">;
+/** Milliseconds after which the thread is started: short programs need none, and it takes a while to load. */
+const START_AFTER_MS = 1000;
 
 /**
  * The thread of one client. Where it can't run, the scheduler is promised nothing, and never takes a busy
@@ -35,20 +27,11 @@ export class Pulse {
   readonly #pool: Pick<ConnectionPool, "call">;
   #stop: () => void;
 
-  /** Starts the thread in a while, if possible when `link` is idle. */
-  constructor(task: PulseTask, link: Traffic, pool: Pick<ConnectionPool, "call">, clock: Clock) {
+  /** Starts the thread in a while. */
+  constructor(task: PulseTask, pool: Pick<ConnectionPool, "call">, clock: Clock) {
     this.#task = task;
     this.#pool = pool;
-    const latest = clock.now() + LATEST_MS;
-    const bytes = () => (link.sentBytes ?? 0) + (link.receivedBytes ?? 0);
-    const startIfIdle = () => {
-      const before = bytes();
-      this.#stop = clock.timer(IDLE_MS, () => {
-        if (bytes() === before || clock.now() >= latest) this.#start();
-        else startIfIdle();
-      });
-    };
-    this.#stop = clock.timer(EARLIEST_MS - IDLE_MS, startIfIdle);
+    this.#stop = clock.timer(START_AFTER_MS, () => this.#start());
   }
 
   /** Ends the thread, or keeps it from starting. Idempotent. */
