@@ -345,7 +345,8 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    * process) that runs none. Returns the results by the worker's address. `client.with({ workers }).run(…)`
    * chooses workers. The thread takes calls for 30 s. Then it ends, and so does what they left in it, such as
    * timers and listeners. Calls that overlap wait until a thread is free, or a new one has started. A
-   * worker has one such thread per 200 MiB of its memory limit, at least 4 and at most 64.
+   * worker has one such thread per 200 MiB of its memory limit, at least 4 and at most 64. If all are taken,
+   * and no call ends for 30 s, those that wait fail.
    *
    * It is no task: it has no key, is not tried again, and can't take Futures. Use it to look at machines, or
    * to prepare them. A certificate needs the right to administer, if there are rules.

@@ -6,7 +6,6 @@
  */
 
 import { createHash } from "node:crypto";
-import { getLogger } from "../config/logging.ts";
 import { onAbort } from "../internal/abort.ts";
 import type { Clock } from "../internal/clock.ts";
 import { orAborted } from "../internal/deadline.ts";
@@ -15,8 +14,6 @@ import { type FunctionHash, isRecord, type Key, MessageError } from "../messages
 import type { Run, RunReply } from "../messages/worker_operations.ts";
 import { decodeMsgpack } from "../protocol/msgpack.ts";
 import type { ExecutionOutcome, Executor, StartExecutor } from "./executor/executor.ts";
-
-const logger = getLogger("distributed.worker");
 
 /** Name under which its `console` writes to the worker's log. */
 const KEY = "run" as Key;
@@ -28,6 +25,8 @@ const LIFE_MS = 30_000;
 const BYTES_PER_THREAD = 200 * 2 ** 20;
 /** Bounds for the number of threads, whatever the memory limit is. */
 const [THREADS_MIN, THREADS_MAX] = [4, 64];
+/** Milliseconds for which calls wait while all threads are taken and no call ends. */
+const PATIENCE_MS = 30_000;
 
 /** Which of the calls that wait gets a thread. */
 type Turn = "oldest" | "latest";
@@ -48,8 +47,8 @@ export class RunThreads {
   /** Number of threads that have started, and not ended. */
   #threads = 0;
   #isStarting = false;
-  /** Whether the log has said that calls wait, since the last time that none did. */
-  #hasWarned = false;
+  /** Ends the timer after which the calls that wait are refused. */
+  #cancelRefusal: (() => void) | undefined;
   #kept: { readonly thread: RunThread; readonly cancelEnd: () => void } | undefined;
 
   /**
@@ -80,7 +79,8 @@ export class RunThreads {
       isKept = this.#lifeLeft(thread) > 0 && this.#passOn(thread, "oldest");
       return reply;
     } finally {
-      if (!isKept) await this.#end(thread);
+      if (isKept) this.#waitAnew();
+      else await this.#end(thread);
     }
   }
 
@@ -88,22 +88,39 @@ export class RunThreads {
   async close(): Promise<void> {
     this.#endKept();
     await this.#scope.close();
-    this.#refuseWaiting();
+    this.#waitAnew();
   }
 
   #nextThread(signal: AbortSignal): Promise<RunThread> {
     signal.throwIfAborted();
     const call = Promise.withResolvers<RunThread>();
     const stop = onAbort(signal, () => this.#waiting.delete(call) && call.reject(signal.reason));
-    if (this.#waiting.size === 0) this.#hasWarned = false;
     this.#waiting.add(call);
     this.#serveWaiting();
     return call.promise.finally(stop);
   }
 
+  /** Starts threads for the calls that wait. If there may be no more, it limits their wait. */
   #serveWaiting(): void {
     if (this.#isStarting || this.#waiting.size === 0) return;
-    if (!this.#scope.add((closing) => this.#startThreads(closing))) this.#refuseWaiting();
+    if (this.#scope.signal.aborted) return this.#refuseWaiting("the worker is closing");
+    if (this.#threads < this.#maxThreads) this.#scope.add((closing) => this.#startThreads(closing));
+    else this.#cancelRefusal ??= this.#clock.timer(PATIENCE_MS, () => this.#losePatience());
+  }
+
+  /** Like `#serveWaiting`, but the time of the wait begins again. */
+  #waitAnew(): void {
+    this.#cancelRefusal?.();
+    this.#cancelRefusal = undefined;
+    this.#serveWaiting();
+  }
+
+  #losePatience(): void {
+    this.#refuseWaiting(
+      `this worker's ${this.#threads} threads for client.run are taken, and no call has ended for ` +
+        `${PATIENCE_MS / 1000} s. End those calls, and use tasks for work that takes long`,
+    );
+    this.#waitAnew();
   }
 
   async #startThreads(closing: AbortSignal): Promise<void> {
@@ -119,16 +136,7 @@ export class RunThreads {
       }
     }
     this.#isStarting = false;
-    if (!closing.aborted && this.#waiting.size > 0) this.#warn();
-  }
-
-  #warn(): void {
-    if (this.#hasWarned) return;
-    this.#hasWarned = true;
-    logger.warning(
-      `${this.#threads} calls of client.run have not ended, and this worker has no more threads for them. ` +
-        "Further calls wait until one ends. Use tasks for work that takes long",
-    );
+    this.#serveWaiting();
   }
 
   async #end(thread: RunThread): Promise<void> {
@@ -136,7 +144,7 @@ export class RunThreads {
       await thread.close();
     } finally {
       this.#threads--;
-      this.#serveWaiting();
+      this.#waitAnew();
     }
   }
 
@@ -146,9 +154,9 @@ export class RunThreads {
     return call;
   }
 
-  #refuseWaiting(): void {
+  #refuseWaiting(reason: string): void {
     while (this.#waiting.size > 0) {
-      this.#takeWaiting("oldest")?.reject(new Error("Cannot run the function: the worker is closing"));
+      this.#takeWaiting("oldest")?.reject(new Error(`Cannot run the function: ${reason}`));
     }
   }
 

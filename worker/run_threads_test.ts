@@ -1,7 +1,6 @@
-import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
 import { functionBody } from "../client/functions/function_source.ts";
 import { deserializeValue, serializeArguments } from "../protocol/values.ts";
-import { tapLog } from "../testing/logs.ts";
 import { ManualClock } from "../testing/manual_clock.ts";
 import type { StartExecutor } from "./executor/executor.ts";
 import { ThreadExecutor } from "./executor/threads/thread_executor.ts";
@@ -30,6 +29,16 @@ class Fixture implements AsyncDisposable {
     const { body } = functionBody(fn);
     const reply = await this.threads.run({ op: "run", body, args: serializeArguments([]) }, signal);
     return reply.status === "OK" ? deserializeValue(reply.result) : reply.status;
+  }
+
+  /** Returns when calls wait and no more threads may start. */
+  async untilFull(): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const { clock } = this;
+    const timer = clock.timer.bind(clock);
+    clock.timer = (milliseconds, callback) => (resolve(), timer(milliseconds, callback));
+    await promise;
+    clock.timer = timer;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -103,29 +112,48 @@ Deno.test("A call of run behind endless ones gets the first new thread, and they
   await stuck;
 });
 
-Deno.test("A small worker has four threads for run: further calls wait in order, and its log says why", async () => {
-  await using fixture = new Fixture(500 * 2 ** 20);
-  const warned = Promise.withResolvers<string>();
-  using _ = tapLog((line) => line.includes("client.run") && warned.resolve(line));
-  const [first, others] = [new AbortController(), new AbortController()];
-  const stuck = [assertRejects(() => fixture.run(endless, first.signal))];
-  for (let i = 0; i < 3; i++) stuck.push(assertRejects(() => fixture.run(endless, others.signal)));
+/** Takes the four threads of a small worker with calls that end by the signals. Returns their ends. */
+async function takeAll(
+  fixture: Fixture,
+  first: AbortSignal,
+  others: AbortSignal,
+): Promise<Promise<unknown>[]> {
   const lastStart = Promise.withResolvers<void>();
   fixture.beforeStart = () => fixture.starts === 4 && lastStart.resolve();
+  const ends = [first, others, others, others].map((one) => assertRejects(() => fixture.run(endless, one)));
   await lastStart.promise;
-  const calls = [fixture.run(count), fixture.run(count)];
-  assertStringIncludes(await warned.promise, "4 calls of client.run have not ended");
-  assertEquals(fixture.starts, 4);
+  return ends;
+}
 
+Deno.test("A small worker has four threads for run, and further calls wait for one of them", async () => {
+  await using fixture = new Fixture(500 * 2 ** 20);
+  const [first, others] = [new AbortController(), new AbortController()];
+  const ends = await takeAll(fixture, first.signal, others.signal);
+  const calls = [fixture.run(count), fixture.run(count)];
+  await fixture.untilFull();
+  assertEquals(fixture.starts, 4);
   first.abort();
   assertEquals([await Promise.all(calls), fixture.starts], [[1, 2], 5]);
-  const lastTwo = [1, 2].map(() => fixture.run(endless, others.signal));
-  stuck.push(assertRejects(() => lastTwo[0] as Promise<unknown>));
-  const refused = assertRejects(() => lastTwo[1] as Promise<unknown>, Error, "is closing");
-  await fixture.threads.close();
-  await refused;
+  assertEquals(fixture.clock.timers.size, 1, "only that of the idle thread");
   others.abort();
-  await Promise.all(stuck);
+  await Promise.all(ends);
+});
+
+Deno.test("A call of run that finds no thread is refused after 30 s, or when its worker closes", async () => {
+  await using fixture = new Fixture(500 * 2 ** 20);
+  const controller = new AbortController();
+  const ends = await takeAll(fixture, controller.signal, controller.signal);
+  const tooLate = assertRejects(() => fixture.run(count), Error, "4 threads for client.run are taken");
+  await fixture.untilFull();
+  assertEquals([...fixture.clock.timers.values()], [30_000]);
+  fixture.clock.expire();
+  await tooLate;
+  const closed = assertRejects(() => fixture.run(count), Error, "is closing");
+  await fixture.threads.close();
+  await closed;
+  assertEquals(fixture.clock.timers.size, 0);
+  controller.abort();
+  await Promise.all(ends);
 });
 
 Deno.test("A thread that does not start fails one call of run", async () => {
