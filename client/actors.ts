@@ -16,8 +16,9 @@ import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
 import { decodeError } from "../protocol/remote_error.ts";
 import { Serialized } from "../protocol/serialized.ts";
 import { deserializeValue, serializeArguments } from "../protocol/values.ts";
+import { CancelledError } from "./futures/errors.ts";
 import { taskError } from "./futures/task_error.ts";
-import { type Future, keyOfFuture, stateOf } from "./futures/future.ts";
+import { type Future, isReleased, keyOfFuture, stateOf } from "./futures/future.ts";
 import type { Session } from "./session.ts";
 import { extractFutures } from "./submit/arguments.ts";
 import { isolated } from "./submit/isolate.ts";
@@ -182,7 +183,8 @@ export class RemoteActor {
         const worker = await this.place();
         await this.#send(worker, this.#takeWaiting());
       } catch (cause) {
-        this.#waiting.shift()?.reject(cause); // the next one may find it made again
+        const reason = isReleased(this.#future) ? this.#disposed() : cause;
+        this.#waiting.shift()?.reject(reason); // the next one may find it made again
       }
     }
     this.#isSending = false;
@@ -288,9 +290,14 @@ export class RemoteActor {
     }
   }
 
-  #lost(worker: Address, method: string, cause?: Error): ActorLostError {
+  #lost(worker: Address, method: string, cause?: Error): Error {
+    if (isReleased(this.#future)) return this.#disposed();
     this.#isLost = true;
     return new ActorLostError(this.key, worker, method, cause && { cause });
+  }
+
+  #disposed(): CancelledError {
+    return new CancelledError(this.key, "the program disposed of this actor; await its calls before that");
   }
 
   /** Dask's own scheduler does not say where a result is until it is asked. */

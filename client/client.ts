@@ -342,14 +342,17 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
 
   /**
    * Calls `fn(...args)` once on each worker of TypeScript, without waiting for its tasks: in a thread (or
-   * process) that runs none. Returns the results by the worker's address. `client.with({ workers }).run(…)`
-   * chooses workers. The thread takes calls for 30 s. Then it ends, and so does what they left in it, such as
-   * timers and listeners. Calls that overlap wait until a thread is free, or a new one has started. A
-   * worker has one such thread per 200 MiB of its memory limit, at least 4 and at most 64. If all are taken,
-   * and no call ends for 30 s, those that wait fail.
+   * process) that runs none. Returns the results by the worker's address. The thread takes calls for 30 s.
+   * Then it ends, and so does what they left in it, such as timers and listeners.
    *
-   * It is no task: it has no key, is not tried again, and can't take Futures. Use it to look at machines, or
-   * to prepare them. A certificate needs the right to administer, if there are rules.
+   * Calls that overlap wait until a thread is free, or a new one has started. A worker starts at most one
+   * per 200 MiB of its memory limit: never more than 64, and 4 with a small limit. If all are taken, and no
+   * call ends for 30 s, those that wait fail.
+   *
+   * It is no task: it has no key, is not tried again, and can't take Futures. Of the options of
+   * {@linkcode Client.with}, `workers` chooses where it runs, and `timeout` and `signal` end the whole call.
+   * Use it to look at machines, or to prepare them. A certificate needs the right to administer, if there
+   * are rules.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";
@@ -359,6 +362,8 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    * console.log(new Set(Object.values(found))); // Set(1) { true }
    * ```
    *
+   * @throws {TypeError} If the options have `permissions` or `resources`.
+   * @throws {TimeoutError} If it has not ended everywhere after `timeout`.
    * @throws {RunError} If it failed on a worker. The error has the results of the others.
    * @throws {DistributedError} If there are only workers of Python, or Dask's own scheduler has none of
    * TypeScript; its code is `"NO_WORKER"`.

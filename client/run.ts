@@ -4,7 +4,8 @@
  * @module
  */
 
-import { DistributedError } from "../internal/errors.ts";
+import type { Deadline } from "../internal/deadline.ts";
+import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { FUNCTION } from "../internal/kinds.ts";
 import { checkArgument } from "../internal/options.ts";
 import { type Address, isRecord, type Key } from "../messages/common.ts";
@@ -16,7 +17,9 @@ import { functionBody } from "./functions/function_source.ts";
 import { taskError } from "./futures/task_error.ts";
 import type { Session } from "./session.ts";
 import { lackOfWorkers, workersOfTypescript } from "./running_workers.ts";
+import { extractFutures } from "./submit/arguments.ts";
 import { isolated } from "./submit/isolate.ts";
+import type { TaskOptions } from "./submit/task_options.ts";
 
 /**
  * A function failed on at least one of the workers on which {@linkcode Client.run} called it.
@@ -57,40 +60,42 @@ export class RunError extends DistributedError {
   }
 }
 
-/** Where a function runs. */
-export interface RunPlaces {
-  /** Addresses, names or hosts of workers. Default: all of TypeScript. */
-  readonly workers?: readonly string[] | undefined;
-  /** Gives up. */
-  readonly signal?: AbortSignal | undefined;
-}
+/** Options of tasks that promise something which a call outside of all tasks would not keep. */
+const REFUSED = ["permissions", "resources"] as const;
 
 /** Calls a function on workers; see `Client.run`. */
 export async function runOnWorkers(
   session: Session,
   fn: (...args: never[]) => unknown,
   args: readonly unknown[],
-  { workers, signal }: RunPlaces,
+  options: TaskOptions,
 ): Promise<Record<Address, unknown>> {
   checkArgument("Client.run", "fn", fn, FUNCTION);
+  for (const option of REFUSED) {
+    if (options[option] === undefined) continue;
+    throw wrongArgument(`Client.run can't have the option "${option}", which is for tasks: use submit`);
+  }
   session.checkOpen();
   const { name, body } = functionBody(fn);
+  extractFutures(args, () => "run takes values: await its result() first");
   const msg = { op: "run", body, args: isolated(serializeArguments(args)) };
-  const options = signal && { signal };
+  const what = `"${name}" on workers`;
+  using deadline = session.deadline(options, what);
+  const { workers } = options;
   const refuse = (why: string) => new DistributedError("NO_WORKER", `Cannot run "${name}": ${why}`);
-  let chosen = workers === undefined ? null : await workersNamed(session, workers, signal);
+  let chosen = workers === undefined ? null : await workersNamed(session, workers, deadline);
   if (session.isPython) {
     // Dask's own scheduler would ask Python's workers, too.
-    const able = await workersOfTypescript(session, options);
+    const able = await workersOfTypescript(session, deadline);
     if (able.length === 0) throw refuse(lackOfWorkers(session.schedulerAddress));
     chosen ??= able;
   }
   const request = { msg, workers: chosen, hosts: null, nanny: false, on_error: "return" } as const;
   const { broadcast, identity } = SCHEDULER_OPERATIONS;
-  const ask = () => session.ask(broadcast, request, options, `"${name}" on workers`);
+  const ask = () => session.ask(broadcast, request, deadline, what);
   let answers = await ask();
   if (chosen === null && isEmpty(answers)) {
-    const { workers: all } = await session.ask(identity, { n_workers: 1 }, options, "identity");
+    const { workers: all } = await session.ask(identity, { n_workers: 1 }, deadline, "identity");
     // They are Python's, unless one has joined just now.
     if (!isEmpty(all) && isEmpty(answers = await ask())) {
       throw refuse(lackOfWorkers(session.schedulerAddress));
@@ -118,10 +123,10 @@ function isEmpty(record: object): boolean {
 async function workersNamed(
   session: Session,
   places: readonly string[],
-  signal: AbortSignal | undefined,
+  deadline: Deadline,
 ): Promise<string[]> {
   const { identity } = SCHEDULER_OPERATIONS;
-  const { workers } = await session.ask(identity, { n_workers: -1 }, signal && { signal }, "identity");
+  const { workers } = await session.ask(identity, { n_workers: -1 }, deadline, "identity");
   const found = places.map((place) => {
     const own = Object.entries(workers).filter(([address, { name, host }]) => {
       return [address, name, host].includes(place);

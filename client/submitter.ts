@@ -233,11 +233,12 @@ export class SessionSubmitter implements Submitter {
     fn: (...args: P) => R,
     ...args: P
   ): Promise<Record<Address, Awaited<R>>> {
-    const { workers, signal } = this.#options;
-    const results = await runOnWorkers(this.#session, fn as (...args: never[]) => unknown, args, {
-      workers,
-      signal,
-    });
+    const results = await runOnWorkers(
+      this.#session,
+      fn as (...args: never[]) => unknown,
+      args,
+      this.#options,
+    );
     return results as Record<Address, Awaited<R>>;
   }
 

@@ -128,7 +128,7 @@ Deno.test("An actor's answer does not wait for the next call, nor do many calls 
     return { add: () => ++count, never: () => new Promise<void>(() => {}) };
   });
   const calls = Array.from({ length: 2500 }, () => counter.add());
-  const never = assertRejects(() => counter.never());
+  const never = assertRejects(() => counter.never(), CancelledError, "disposed of this actor");
   assertEquals(await Promise.all(calls), Array.from(calls, (_, i) => i + 1));
   counter[Symbol.dispose]();
   await never;
@@ -139,5 +139,13 @@ Deno.test("An actor that was released takes no calls", async () => {
   const counter = await cluster.client.actor(Counter);
   assertEquals(await counter.add(1), 1);
   counter[Symbol.dispose]();
-  await assertRejects(() => counter.add(1), CancelledError);
+  await assertRejects(() => counter.add(1), CancelledError, "disposed of this actor");
+});
+
+Deno.test("Programs that name the same key share an actor", async () => {
+  await using cluster = await startCluster({ nWorkers: 2 });
+  const other = await cluster.connect();
+  using first = await cluster.client.with({ key: "counter" }).actor(Counter);
+  using second = await other.with({ key: "counter" }).actor(Counter);
+  assertEquals([await first.add(1), await second.add(2)], [1, 3]);
 });

@@ -1,7 +1,7 @@
 /** What is done on workers outside of tasks, and what is asked of them. */
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { fireAndForget, RunError } from "../../mod.ts";
+import { fireAndForget, RunError, TimeoutError } from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
 const exists = (path: string) => {
@@ -52,6 +52,17 @@ Deno.test("run calls a function on each worker, whatever runs there, and tells w
   await Deno.writeTextFile(`${folder}/a`, "");
   await client.gather(busy);
   await Deno.remove(folder, { recursive: true });
+});
+
+Deno.test("run gives up after its timeout, and refuses what it can't promise", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  const endless = () => new Promise(() => {});
+  await assertRejects(() => client.with({ timeout: 50 }).run(endless), TimeoutError, "after 50 ms");
+  assertEquals(Object.values(await client.with({ timeout: "10m" }).run(() => 1)), [1]);
+  await assertRejects(() => client.with({ permissions: "none" }).run(() => 1), TypeError, '"permissions"');
+  await assertRejects(() => client.with({ resources: { GPU: 1 } }).run(() => 1), TypeError, '"resources"');
+  await assertRejects(() => client.run((x) => x, client.submit(() => 1)), TypeError, "await its result()");
 });
 
 Deno.test("fireAndForget has a task run to its end after its Future is gone", async () => {
