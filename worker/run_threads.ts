@@ -21,12 +21,18 @@ const KEY = "run" as Key;
 /** Milliseconds from its start for which a thread takes calls. What they leave in it must not pile up. */
 const LIFE_MS = 30_000;
 
-/** Bytes of the worker's memory limit for each thread, which takes about a tenth of that. */
+/** A worker may start one thread for so many bytes of its memory limit. A thread takes about 20 MiB. */
 const BYTES_PER_THREAD = 200 * 2 ** 20;
 /** Bounds for the number of threads, whatever the memory limit is. */
 const [THREADS_MIN, THREADS_MAX] = [4, 64];
 /** Milliseconds for which calls wait while all threads are taken and no call ends. */
 const PATIENCE_MS = 30_000;
+
+/** Returns how many threads a worker may have for `Client.run`. `memoryLimit` is in bytes; 0 is none. */
+export function maxRunThreads(memoryLimit: number): number {
+  const fitting = Math.floor((memoryLimit || Infinity) / BYTES_PER_THREAD);
+  return Math.min(Math.max(fitting, THREADS_MIN), THREADS_MAX);
+}
 
 /** Which of the calls that wait gets a thread. */
 type Turn = "oldest" | "latest";
@@ -59,8 +65,7 @@ export class RunThreads {
   constructor(startExecutor: StartExecutor, clock: Pick<Clock, "now" | "timer">, memoryLimit = 0) {
     this.#startExecutor = startExecutor;
     this.#clock = clock;
-    const fitting = Math.floor((memoryLimit || Infinity) / BYTES_PER_THREAD);
-    this.#maxThreads = Math.min(Math.max(fitting, THREADS_MIN), THREADS_MAX);
+    this.#maxThreads = maxRunThreads(memoryLimit);
   }
 
   /**
@@ -79,8 +84,9 @@ export class RunThreads {
       isKept = this.#lifeLeft(thread) > 0 && this.#passOn(thread, "oldest");
       return reply;
     } finally {
-      if (isKept) this.#waitAnew();
-      else await this.#end(thread);
+      this.#stopRefusalTimer();
+      this.#serveWaiting();
+      if (!isKept) await this.#end(thread);
     }
   }
 
@@ -88,13 +94,13 @@ export class RunThreads {
   async close(): Promise<void> {
     this.#endKept();
     await this.#scope.close();
-    this.#waitAnew();
+    this.#serveWaiting();
   }
 
   #nextThread(signal: AbortSignal): Promise<RunThread> {
     signal.throwIfAborted();
     const call = Promise.withResolvers<RunThread>();
-    const stop = onAbort(signal, () => this.#waiting.delete(call) && call.reject(signal.reason));
+    const stop = onAbort(signal, () => this.#removeWaiting(call) && call.reject(signal.reason));
     this.#waiting.add(call);
     this.#serveWaiting();
     return call.promise.finally(stop);
@@ -108,19 +114,16 @@ export class RunThreads {
     else this.#cancelRefusal ??= this.#clock.timer(PATIENCE_MS, () => this.#losePatience());
   }
 
-  /** Like `#serveWaiting`, but the time of the wait begins again. */
-  #waitAnew(): void {
+  #stopRefusalTimer(): void {
     this.#cancelRefusal?.();
     this.#cancelRefusal = undefined;
-    this.#serveWaiting();
   }
 
   #losePatience(): void {
     this.#refuseWaiting(
       `this worker's ${this.#threads} threads for client.run are taken, and no call has ended for ` +
-        `${PATIENCE_MS / 1000} s. End those calls, and use tasks for work that takes long`,
+        `${PATIENCE_MS / 1000} s. Give such calls a timeout, and use tasks for work that takes long`,
     );
-    this.#waitAnew();
   }
 
   async #startThreads(closing: AbortSignal): Promise<void> {
@@ -128,7 +131,8 @@ export class RunThreads {
     while (this.#waiting.size > 0 && this.#threads < this.#maxThreads && !closing.aborted) {
       try {
         const thread = await RunThread.start(this.#startExecutor, this.#clock.now());
-        // A short call must not wait for one start per slow call before it, nor an old one for ever.
+        // The latest call comes first, or a short one would wait for one start per slow call before it.
+        // But the last thread goes to the oldest, or new calls could keep it waiting for ever.
         const turn = ++this.#threads < this.#maxThreads ? "latest" : "oldest";
         if (!this.#passOn(thread, turn)) await this.#end(thread);
       } catch (error) {
@@ -144,14 +148,22 @@ export class RunThreads {
       await thread.close();
     } finally {
       this.#threads--;
-      this.#waitAnew();
+      this.#stopRefusalTimer();
+      this.#serveWaiting();
     }
   }
 
   #takeWaiting(which: Turn): PromiseWithResolvers<RunThread> | undefined {
     const [call] = which === "oldest" ? this.#waiting : [...this.#waiting].slice(-1);
-    if (call !== undefined) this.#waiting.delete(call);
+    if (call !== undefined) this.#removeWaiting(call);
     return call;
+  }
+
+  /** Returns whether the call was waiting. */
+  #removeWaiting(call: PromiseWithResolvers<RunThread>): boolean {
+    const wasWaiting = this.#waiting.delete(call);
+    if (this.#waiting.size === 0) this.#stopRefusalTimer();
+    return wasWaiting;
   }
 
   #refuseWaiting(reason: string): void {

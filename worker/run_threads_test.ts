@@ -4,7 +4,7 @@ import { deserializeValue, serializeArguments } from "../protocol/values.ts";
 import { ManualClock } from "../testing/manual_clock.ts";
 import type { StartExecutor } from "./executor/executor.ts";
 import { ThreadExecutor } from "./executor/threads/thread_executor.ts";
-import { RunThreads } from "./run_threads.ts";
+import { maxRunThreads, RunThreads } from "./run_threads.ts";
 
 /** Real threads, which wait for a call until a test ends that. */
 class Fixture implements AsyncDisposable {
@@ -14,12 +14,17 @@ class Fixture implements AsyncDisposable {
   /** Called before each. */
   beforeStart: () => unknown = () => {};
   readonly threads: RunThreads;
+  #ends = 0;
+  #onEnd: (ends: number) => void = () => {};
 
   constructor(memoryLimit = 0) {
     const start: StartExecutor = async (options) => {
       this.starts++;
       await this.beforeStart();
-      return await ThreadExecutor.start(options);
+      const executor = await ThreadExecutor.start(options);
+      const close = executor.close.bind(executor);
+      executor.close = () => close().finally(() => this.#onEnd(++this.#ends));
+      return executor;
     };
     this.threads = new RunThreads(start, this.clock, memoryLimit);
   }
@@ -31,14 +36,19 @@ class Fixture implements AsyncDisposable {
     return reply.status === "OK" ? deserializeValue(reply.result) : reply.status;
   }
 
-  /** Returns when calls wait and no more threads may start. */
-  async untilFull(): Promise<void> {
+  /** Returns when the next timer is set. While all threads are busy, that is the one of calls that wait. */
+  async untilTimer(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     const { clock } = this;
     const timer = clock.timer.bind(clock);
     clock.timer = (milliseconds, callback) => (resolve(), timer(milliseconds, callback));
     await promise;
     clock.timer = timer;
+  }
+
+  /** Returns when so many threads have ended. */
+  untilEnded(wanted: number): Promise<void> {
+    return new Promise((resolve) => (this.#onEnd = (ends) => ends >= wanted && resolve())(this.#ends));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -130,7 +140,7 @@ Deno.test("A small worker has four threads for run, and further calls wait for o
   const [first, others] = [new AbortController(), new AbortController()];
   const ends = await takeAll(fixture, first.signal, others.signal);
   const calls = [fixture.run(count), fixture.run(count)];
-  await fixture.untilFull();
+  await fixture.untilTimer();
   assertEquals(fixture.starts, 4);
   first.abort();
   assertEquals([await Promise.all(calls), fixture.starts], [[1, 2], 5]);
@@ -143,17 +153,45 @@ Deno.test("A call of run that finds no thread is refused after 30 s, or when its
   await using fixture = new Fixture(500 * 2 ** 20);
   const controller = new AbortController();
   const ends = await takeAll(fixture, controller.signal, controller.signal);
-  const tooLate = assertRejects(() => fixture.run(count), Error, "4 threads for client.run are taken");
-  await fixture.untilFull();
-  assertEquals([...fixture.clock.timers.values()], [30_000]);
-  fixture.clock.expire();
-  await tooLate;
+  const impatient = new AbortController();
+  const givenUp = assertRejects(() => fixture.run(count, impatient.signal));
+  await fixture.untilTimer();
+  impatient.abort();
+  await givenUp;
+  assertEquals(fixture.clock.timers.size, 0, "the next call has its own time");
+  for (const _ of ["once", "again"]) {
+    const tooLate = [1, 2].map(() =>
+      assertRejects(() => fixture.run(count), Error, "4 threads for client.run")
+    );
+    assertEquals([...fixture.clock.timers.values()], [30_000]);
+    fixture.clock.expire();
+    await Promise.all(tooLate);
+  }
   const closed = assertRejects(() => fixture.run(count), Error, "is closing");
   await fixture.threads.close();
   await closed;
   assertEquals(fixture.clock.timers.size, 0);
   controller.abort();
   await Promise.all(ends);
+});
+
+Deno.test("Threads for run that grew old, or were not needed, leave room for others", async () => {
+  await using fixture = new Fixture(500 * 2 ** 20);
+  for (let round = 0; round < 5; round++) {
+    await fixture.run(count);
+    const slowStart = Promise.withResolvers<void>();
+    fixture.beforeStart = () => slowStart.promise;
+    await Promise.all([fixture.run(count), fixture.run(count)]); // by one thread, while a second starts
+    slowStart.resolve();
+    await fixture.untilEnded(2 * round + 1);
+    fixture.clock.expire();
+    await fixture.untilEnded(2 * round + 2);
+  }
+});
+
+Deno.test("The number of threads for run follows the memory limit", () => {
+  const limits = [100, 999, 1000, 4000, 100_000, 0];
+  assertEquals(limits.map((mib) => maxRunThreads(mib * 2 ** 20)), [4, 4, 5, 20, 64, 64]);
 });
 
 Deno.test("A thread that does not start fails one call of run", async () => {
