@@ -126,11 +126,16 @@ export abstract class Coordinator extends ClusterView {
    * @param maxSize Maximum number of items; `put` waits while the queue is full. 0: no limit. The first
    * program that opens the queue decides.
    */
-  async queue<T extends PlainValue | Future<unknown>>(name: string, maxSize = 0): Promise<Queue<T>> {
+  async queue<T extends PlainValue | Future<unknown>>(
+    name: string,
+    maxSize = 0,
+    options?: WaitOptions,
+  ): Promise<Queue<T>> {
+    checkOptions("Client.queue", options, WAIT_OPTIONS);
     checkArgument("Client.queue", "name", name, NAME);
     checkArgument("Client.queue", "maxSize", maxSize, WORKER_COUNT);
     const request = { name: name as Key, maxsize: maxSize };
-    await this.#host.ask(SCHEDULER_OPERATIONS.queue_create, request, undefined, "queue_create");
+    await this.#host.ask(SCHEDULER_OPERATIONS.queue_create, request, options, "queue_create");
     return new Queue<T>(this.#host, name);
   }
 }

@@ -19,7 +19,7 @@ import type { Session } from "./session.ts";
 import { lackOfWorkers, workersOfTypescript } from "./running_workers.ts";
 import { extractFutures } from "./submit/arguments.ts";
 import { isolated } from "./submit/isolate.ts";
-import type { TaskOptions } from "./submit/task_options.ts";
+import { annotationsOf, type TaskOptions } from "./submit/task_options.ts";
 
 /**
  * A function failed on at least one of the workers on which {@linkcode Client.run} called it.
@@ -72,7 +72,7 @@ export async function runOnWorkers(
 ): Promise<Record<Address, unknown>> {
   checkArgument("Client.run", "fn", fn, FUNCTION);
   for (const option of REFUSED) {
-    if (options[option] === undefined) continue;
+    if (annotationsOf(options)[option] === undefined) continue;
     throw wrongArgument(`Client.run can't have the option "${option}", which is for tasks: use submit`);
   }
   session.checkOpen();

@@ -13,7 +13,6 @@ import { gather, GATHER_OPTIONS, type GatherOptions } from "./fetch/gather.ts";
 import { SCATTER_OPTIONS, type Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
 import { makerOf, markPythonCall } from "./functions/function_source.ts";
 import { pythonFunction } from "./functions/python_function.ts";
-import type { WaitOptions } from "../internal/wait_options.ts";
 import type { Future } from "./futures/future.ts";
 import { runOnWorkers } from "./run.ts";
 import type { Session } from "./session.ts";
@@ -23,7 +22,7 @@ import type { MapStreamOptions, ResultStream } from "./submit/result_stream.ts";
 import { pathText, replaceFutures, replaceHandles } from "./submit/structure.ts";
 import { TaskSubmitter } from "./submit/submit.ts";
 import { timesOf } from "./submit/retry_policy.ts";
-import { checkTaskOptions, type TaskOptions } from "./submit/task_options.ts";
+import { checkTaskOptions, mergeOptions, type TaskOptions, withSignal } from "./submit/task_options.ts";
 import { KEY_PREFIX } from "./submit/token.ts";
 import type {
   ArgsOf,
@@ -133,12 +132,12 @@ export class SessionSubmitter implements Submitter {
     this.#session = session;
     this.#scatterer = scatterer;
     this.#tasks = new TaskSubmitter(session, options);
-    this.#options = { ...options };
+    this.#options = mergeOptions({}, options);
   }
 
   with(options: TaskOptions = {}): Submitter {
     checkTaskOptions(options);
-    return new SessionSubmitter(this.#session, this.#scatterer, { ...this.#options, ...options });
+    return new SessionSubmitter(this.#session, this.#scatterer, mergeOptions(this.#options, options));
   }
 
   submit<A extends unknown[], F extends (...args: ArgsOf<A>) => unknown>(
@@ -274,7 +273,7 @@ export class SessionSubmitter implements Submitter {
     options?: O & GatherOptions,
   ): Promise<Gathered<T, O>> {
     checkOptions("Client.gather", options, GATHER_OPTIONS);
-    using deadline = this.#session.deadline(this.#withSignal(options ?? {}), "gather");
+    using deadline = this.#session.deadline(withSignal(options ?? {}, this.#options.signal), "gather");
     return await gather(value, options ?? {}, deadline) as Gathered<T, O>;
   }
 
@@ -286,18 +285,7 @@ export class SessionSubmitter implements Submitter {
       ...workers !== undefined && !allowOtherWorkers && { workers },
       ...pure !== undefined && { hash: pure },
     };
-    return await this.#scatterer.scatter(value, { ...defaults, ...this.#withSignal(options) }, key) as Future<
-      T
-    >;
-  }
-
-  /** Adds the submitter's signal to the options of a wait. */
-  #withSignal<Options extends WaitOptions>(options: Options): Options {
-    const { signal } = this.#options;
-    if (signal === undefined) return options;
-    return {
-      ...options,
-      signal: options.signal === undefined ? signal : AbortSignal.any([signal, options.signal]),
-    };
+    const all = { ...defaults, ...withSignal(options, this.#options.signal) };
+    return await this.#scatterer.scatter(value, all, key) as Future<T>;
   }
 }

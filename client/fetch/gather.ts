@@ -54,7 +54,15 @@ export async function gather(
 async function listed(value: unknown, signal: AbortSignal | undefined): Promise<unknown> {
   if (value instanceof Iterator) return [...value];
   if (typeof value !== "object" || value === null || !(Symbol.asyncIterator in value)) return value;
-  return await orAborted(Array.fromAsync(value as AsyncIterable<unknown>), signal);
+  signal?.throwIfAborted();
+  const iterator = (value as AsyncIterable<unknown>)[Symbol.asyncIterator]();
+  try {
+    return await orAborted(Array.fromAsync({ [Symbol.asyncIterator]: () => iterator }), signal);
+  } catch (error) {
+    // Else it would be read on. Its end is not awaited, as a source that is waited for may never go on.
+    Promise.try(() => iterator.return?.()).catch(() => {});
+    throw error;
+  }
 }
 
 /** Waits until all tasks have ended, each by its own client. */

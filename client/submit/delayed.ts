@@ -12,7 +12,7 @@ import type { WaitOptions } from "../../internal/wait_options.ts";
 import { functionBody } from "../functions/function_source.ts";
 import type { Future } from "../futures/future.ts";
 import { currentClient } from "./current.ts";
-import { checkTaskOptions, type TaskOptions } from "./task_options.ts";
+import { checkTaskOptions, mergeOptions, type TaskOptions } from "./task_options.ts";
 import type { IsTuple, WholeValue } from "./types.ts";
 
 /** `T`, or a task or Future that gives it, or `T` with such things instead of nested values. */
@@ -142,7 +142,7 @@ export function delayed<P extends readonly unknown[], R>(
   checkArgument("delayed", "fn", fn, FUNCTION);
   checkTaskOptions(options, "delayed");
   const { name } = functionBody(fn as (...args: never[]) => unknown);
-  const own = { ...options }; // one object for all calls, so that they share a message
+  const own = mergeOptions({}, options); // one object for all calls, so that they share a message
   return (...args) =>
     newDelayed(name, { fn: fn as (...args: never[]) => unknown, args, options: own, token: undefined });
 }

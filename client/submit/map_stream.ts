@@ -4,6 +4,7 @@
  * @module
  */
 
+import { onAbort } from "../../internal/abort.ts";
 import type { Future } from "../futures/future.ts";
 
 /** Number of tasks that are submitted ahead of the loop over their Futures. */
@@ -18,11 +19,21 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
   #end: { readonly error?: unknown } | undefined = undefined;
   #change: PromiseWithResolvers<void> = Promise.withResolvers();
 
-  /** Begins at once. */
-  constructor(rows: AsyncGenerator<unknown[], undefined>, submit: (row: readonly unknown[]) => Future<T>) {
+  /**
+   * Begins at once.
+   *
+   * @param signal Ends it with its reason, also while it waits for arguments.
+   */
+  constructor(
+    rows: AsyncGenerator<unknown[], undefined>,
+    submit: (row: readonly unknown[]) => Future<T>,
+    signal: AbortSignal | undefined,
+  ) {
     this.#rows = rows;
     this.#submit = submit;
-    void this.#run();
+    const abort = () => this.#finish({ error: signal?.reason });
+    if (signal?.aborted === true) abort();
+    else void this.#run().finally(signal && onAbort(signal, abort));
   }
 
   async next(): Promise<IteratorResult<Future<T>, undefined>> {
@@ -63,10 +74,14 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
         this.#changed();
         while (this.#ready.length >= AHEAD) await this.#change.promise;
       }
-      this.#end ??= {};
+      this.#finish({});
     } catch (error) {
-      this.#end ??= { error };
+      this.#finish({ error });
     }
+  }
+
+  #finish(end: { readonly error?: unknown }): void {
+    this.#end ??= end;
     this.#changed();
   }
 

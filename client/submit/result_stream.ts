@@ -127,6 +127,7 @@ export class Results<E, T> implements ResultStream<T> {
           break;
         }
         await orAborted(this.#change.promise, signal);
+        signal?.throwIfAborted(); // the abort itself is a change, which ends the wait first
       }
       return { done: true, value: undefined };
     } catch (error) {

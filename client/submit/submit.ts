@@ -37,7 +37,7 @@ import { checkTaskSize } from "./size.ts";
 import type { SubmitSpans } from "./submit_spans.ts";
 import type { KeyState } from "../state/key_state.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
-import { annotationsOf, checkTaskOptions, type TaskOptions } from "./task_options.ts";
+import { annotationsOf, checkTaskOptions, type TaskOptions, withSignal } from "./task_options.ts";
 import { KEY_PREFIX, keyOf, randomToken, taskToken } from "./token.ts";
 import { checkIterables, zip, zipAsync } from "./zip.ts";
 
@@ -127,6 +127,8 @@ export class TaskSubmitter {
   #warnsOfImpurity: boolean;
   #hasOptions: boolean;
   #annotations: GraphAnnotations;
+  /** For the tokens of pure tasks; empty if none were given. */
+  #permissionsText: string;
   #cancellation: Cancellation | undefined;
   #refusal: Refusal;
 
@@ -142,6 +144,7 @@ export class TaskSubmitter {
     this.#isPure = options.pure ?? true;
     this.#warnsOfImpurity = options.pure === undefined && options.key === undefined;
     this.#annotations = { ...annotationsOf(options), ...isActor && { actor: true } };
+    this.#permissionsText = JSON.stringify(this.#annotations.permissions) ?? "";
     this.#hasOptions = Object.keys(this.#annotations).length > 0;
     this.#cancellation = options.signal && new Cancellation(host, options.signal);
   }
@@ -175,6 +178,11 @@ export class TaskSubmitter {
           "the function look at the time itself",
       );
     }
+    if (this.#annotations.permissions !== undefined) {
+      throw wrongArgument(
+        'Client.with can\'t give "permissions" to a Python function: it may do all that its worker may',
+      );
+    }
     let count = 0;
     const { args, references, futures } = extractFutures(given, this.#refusal, () => resultAt(count++));
     const call = pickleCall(fn, args);
@@ -194,7 +202,7 @@ export class TaskSubmitter {
     if (checkIterables("Client.map", iterables)) {
       const rows = zipAsync(iterables as readonly (Iterable<unknown> | AsyncIterable<unknown>)[]);
       const prepare = this.#elementsOf(body);
-      return new MapStream(rows, (args) => this.#send(body, prepare(args), true));
+      return new MapStream(rows, (args) => this.#send(body, prepare(args), true), this.#cancellation?.signal);
     }
     // All rows are made before the first is sent: if one can't be, no task runs.
     return zip(iterables as readonly Iterable<unknown>[])
@@ -211,7 +219,8 @@ export class TaskSubmitter {
     const body = functionBody(fn, this.#host.later);
     const prepare = this.#elementsOf(body);
     const submit = (element: unknown) => this.#send(body, prepare([element]), true);
-    return new Results(source as Iterable<unknown> | AsyncIterable<unknown>, submit, { ...options });
+    const all = withSignal({ ...options }, this.#cancellation?.signal);
+    return new Results(source as Iterable<unknown> | AsyncIterable<unknown>, submit, all);
   }
 
   #checkOpen(): void { // hot: per task
@@ -258,7 +267,7 @@ export class TaskSubmitter {
     const key = this.#key !== undefined && !isMapped ? keyOf(this.#key) : keyOf(
       name,
       this.#isPure
-        ? taskToken(fn.hash, packed, references)
+        ? taskToken(fn.hash, packed, references, this.#permissionsText)
         : impureToken ?? randomToken(this.#host.platform.ids),
     );
     checkTaskSize(key, fn.body.byteLength, packed, references, this.#host.limits);

@@ -19,7 +19,8 @@ import { SPAN, type TaskSpan } from "./span.ts";
  * client already needs keeps its own.
  *
  * `scatter` uses `key`, `pure` (as its `hash`), `signal`, and `workers` unless other workers are allowed.
- * `gather` uses `signal`.
+ * `gather` uses `signal`. `run` uses `workers`, `timeout` and `signal`. For `actor` they apply to the task
+ * that makes it; only `permissions` count for its calls, too.
  */
 export interface TaskOptions {
   /**
@@ -63,7 +64,8 @@ export interface TaskOptions {
   /**
    * What the tasks may do, as Deno's permissions: `"none"`, a text such as `"read=/data,net=example.com"`, or
    * an object such as `{ read: ["/data"] }`. A task that asks for more than its worker allows fails, and so
-   * does one whose worker has no processes for tasks. Default: what the worker allows.
+   * does one whose worker has no processes for tasks. Pure tasks with other permissions have other keys.
+   * Functions of Python refuse it. Default: what the worker allows.
    */
   permissions?: TaskPermissions;
   /**
@@ -109,6 +111,28 @@ export function checkTaskOptions(options: TaskOptions, what = "Client.with"): vo
   if (options.allowOtherWorkers === true && options.workers === undefined) {
     throw wrongArgument(`"allowOtherWorkers" of ${what} needs "workers" beside it`);
   }
+}
+
+/**
+ * Returns `options`, with those of `own` in their place. One that is undefined replaces nothing. Lists and
+ * records are copied, as the program may change them later.
+ */
+export function mergeOptions(options: TaskOptions, own: TaskOptions): TaskOptions {
+  const given = Object.entries(own).filter(([, value]) => value !== undefined);
+  const copied = given.map(([name, value]) => [name, COPIED.includes(name) ? structuredClone(value) : value]);
+  return { ...options, ...Object.fromEntries(copied) };
+}
+
+const COPIED: readonly string[] = ["workers", "resources", "permissions", "annotations"];
+
+/** Returns the options of a call that ends by a submitter's signal, too. */
+export function withSignal<Options extends { readonly signal?: AbortSignal }>(
+  options: Options,
+  signal: AbortSignal | undefined,
+): Options {
+  if (signal === undefined) return options;
+  const either = options.signal === undefined ? signal : AbortSignal.any([signal, options.signal]);
+  return { ...options, signal: either };
 }
 
 /**

@@ -22,19 +22,24 @@ import { shortHash } from "../functions/short_hash.ts";
 /** Number of hexadecimal digits of a token, as in Dask. */
 const TOKEN_LENGTH = 32;
 
-/** Token of a pure task. */
+/**
+ * Token of a pure task.
+ *
+ * @param permissions Text of the permissions that it was given, if any. With others it is another task.
+ */
 export function taskToken(
   fn: FunctionHash,
   args: Uint8Array | Serialized,
   references: readonly Reference[],
+  permissions = "",
 ): string { // hot: per task
-  const places = references.length === 0 ? "" : JSON.stringify(references);
-  const short = args instanceof Uint8Array ? shortHash(fn, args, places) : undefined;
+  const rest = references.length === 0 ? permissions : JSON.stringify(references) + permissions;
+  const short = args instanceof Uint8Array ? shortHash(fn, args, rest) : undefined;
   if (short !== undefined) return short;
   const hash = createHash("sha256").update(fn);
   if (args instanceof Uint8Array) hash.update(args);
   else addFrames(hash, args);
-  return hash.update(places).digest("hex").slice(0, TOKEN_LENGTH);
+  return hash.update(rest).digest("hex").slice(0, TOKEN_LENGTH);
 }
 
 /** Token of a scattered value. */

@@ -118,6 +118,13 @@ Deno.test("SchedulerState tells a client once whose restrictions have no effect,
   assertEquals(told({ workers: ["a", "b"] }, { workers: ["b", "a"], priority: 1 }), []);
   assertEquals(told({ resources: { a: 1, b: 2 } }, { resources: { b: 2, a: 1 } }), []);
   assertEquals(told({ workers: [], resources: {}, allow_other_workers: true }, {}), []);
+  for (const first of [{}, { permissions: { read: true as const } }]) {
+    assertMatch(
+      told(first, { permissions: {} }).join(),
+      /^bob event Task "x" is known with other permissions/,
+    );
+  }
+  assertEquals(told({ permissions: {} }, { permissions: {} }), []);
 });
 
 Deno.test("SchedulerState tells a client whose retries have no effect on a task that has not ended", () => {

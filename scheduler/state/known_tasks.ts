@@ -67,7 +67,14 @@ function warn(m: SchedulerMachine, cs: ClientState, key: Key, text: string): voi
   m.outbox.tellClient(cs, { op: "event", topic: "warn", event: [m.now, `Task "${keyText(key)}" ${text}`] });
 }
 
-function ignored(ts: TaskState, { retries = 0 }: GraphAnnotations, place: AskedPlace): string | undefined {
+function ignored(ts: TaskState, asked: GraphAnnotations, place: AskedPlace): string | undefined {
+  const { retries = 0, permissions } = asked;
+  if (
+    permissions !== undefined && JSON.stringify(permissions) !== JSON.stringify(ts.annotations["permissions"])
+  ) {
+    return "is known with other permissions, which count as long as somebody needs that task, also for the " +
+      "calls of an actor: use another key";
+  }
   const hasOtherRetries = retries > 0 && retries !== ts.annotations["retries"] && ts.state !== State.MEMORY;
   if (hasOtherRetries && ts.state === State.ERRED) {
     return "has failed before, and other retries don't change that: run it again by retry(), or use " +

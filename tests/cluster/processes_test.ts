@@ -1,5 +1,5 @@
-import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { type Client, DistributedError, LocalCluster } from "../../mod.ts";
+import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
+import { type Client, DistributedError, LocalCluster, type Submitter } from "../../mod.ts";
 import { waitForFile } from "../../testing/executor_harness.ts";
 import { untilEnded } from "../../testing/processes.ts";
 
@@ -43,6 +43,21 @@ Deno.test("Client.with gives tasks fewer permissions, where they run in processe
   const { message } = await assertRejects(() => read(client, "none"), Error);
   assertMatch(message, /this worker runs tasks in threads.* --executor processes/);
   await Deno.remove(path);
+});
+
+Deno.test("The permissions of Client.with are not lost on the way", async () => {
+  await using cluster = await LocalCluster.start({ nWorkers: 0, protocol: "inproc" });
+  await using client = await cluster.connectClient();
+  const permissions = { read: ["/data"] };
+  const careful = client.with({ permissions });
+  const keyBy = (submitter: Submitter) => submitter.submit((x: number) => x, 1).key;
+  const key = keyBy(careful);
+  assertEquals(keyBy(client.with({ permissions: "read=/data" })), key);
+  assertEquals(new Set([key, keyBy(client), keyBy(client.with({ permissions: "none" }))]).size, 3);
+  permissions.read.push("/etc");
+  assertEquals(keyBy(careful.with({ priority: 1 })), key, "a later change does not count");
+  assertEquals(keyBy(careful.with({ permissions: undefined as never })), key, "nor does undefined");
+  assertThrows(() => careful.python("os:getcwd")(), TypeError, '"permissions" to a Python function');
 });
 
 Deno.test("LocalCluster.start refuses permissions of tasks in threads", async () => {
