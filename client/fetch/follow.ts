@@ -65,7 +65,7 @@ export async function* follow(
       );
       let message = await orAborted(Promise.race([comm.read(), gone]), signal).finally(() => given.abort());
       for (; message !== undefined; message = await orAborted(comm.read(), signal)) {
-        const report = parseReport(message);
+        const report = checked(host, parseReport(message));
         yield report;
         if (report.status !== "running") return undefined;
       }
@@ -80,11 +80,17 @@ export async function* follow(
     }
   }
   for (;;) {
-    const report = ownReport(states);
+    const report = checked(host, ownReport(states));
     yield report;
     if (report.status !== "running") return undefined;
     await clock.sleep(intervalMs, signal);
   }
+}
+
+/** Throws in place of a report of failure if the client has ended: that cancels its tasks. */
+function checked(host: FollowHost, report: ProgressReport): ProgressReport {
+  if (report.status === "error") host.checkOpen();
+  return report;
 }
 
 /** Resolves when all tasks have ended, and the client no longer wants one of them. */

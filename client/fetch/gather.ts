@@ -10,6 +10,7 @@ import type { Kinds } from "../../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { TaskError } from "../futures/errors.ts";
 import { type Future, type FutureOwner, noteWaitedFor, ownerOf, stateOf } from "../futures/future.ts";
+import { Source } from "../submit/source.ts";
 import { replaceFutures } from "../submit/structure.ts";
 
 /** Options of {@linkcode Client.gather}. */
@@ -36,7 +37,11 @@ export async function gather(
   const skipped = new Set<unknown>();
   if (errors === "skip") {
     await waitForAll(futures, deadline);
-    for (const future of futures) if (future.status !== "finished") skipped.add(future);
+    for (const future of futures) {
+      if (future.status === "finished") continue;
+      ownerOf(future).checkOpen(); // the end of a client cancels its tasks, but is no failure of theirs
+      skipped.add(future);
+    }
     noteWaitedFor(futures);
     if (Array.isArray(given)) given = given.filter((item) => !skipped.has(item));
   }
@@ -54,13 +59,17 @@ export async function gather(
 async function listed(value: unknown, signal: AbortSignal | undefined): Promise<unknown> {
   if (value instanceof Iterator) return [...value];
   if (typeof value !== "object" || value === null || !(Symbol.asyncIterator in value)) return value;
-  signal?.throwIfAborted();
-  const iterator = (value as AsyncIterable<unknown>)[Symbol.asyncIterator]();
+  const source = new Source(value as AsyncIterable<unknown>);
+  const items: unknown[] = [];
   try {
-    return await orAborted(Array.fromAsync({ [Symbol.asyncIterator]: () => iterator }), signal);
+    for (;;) {
+      signal?.throwIfAborted();
+      const step = await orAborted(Promise.resolve(source.next()), signal);
+      if (step.done === true) return items;
+      items.push(step.value);
+    }
   } catch (error) {
-    // Else it would be read on. Its end is not awaited, as a source that is waited for may never go on.
-    Promise.try(() => iterator.return?.()).catch(() => {});
+    source.stop(error).catch(() => {}); // the caller gets the first error
     throw error;
   }
 }

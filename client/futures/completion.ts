@@ -128,14 +128,15 @@ async function* yieldEnded<T>(
 ): AsyncGenerator<Future<T>, undefined> {
   using watched = ends;
   while (watched.left > 0) {
-    let future = watched.take();
-    while (future === undefined) {
-      const timeout = Math.max(until - clock.now(), 0);
-      using deadline = new Deadline({ signal, timeout }, () => gaveUp(watched.left, undefined), clock);
-      await watched.next(deadline.signal);
-      future = watched.take();
+    signal?.throwIfAborted();
+    const future = watched.take();
+    if (future !== undefined) {
+      yield future;
+      continue;
     }
-    yield future;
+    const timeout = Math.max(until - clock.now(), 0);
+    using deadline = new Deadline({ signal, timeout }, () => gaveUp(watched.left, undefined), clock);
+    await watched.next(deadline.signal);
   }
   return undefined;
 }
@@ -193,7 +194,10 @@ class Ends<T> implements Disposable {
     await orAborted(this.#change.promise, signal);
   }
 
+  /** Waits for none of them any longer. */
   [Symbol.dispose](): void {
+    this.#total = this.#taken;
+    this.#change?.resolve();
     for (const [future, watcher] of this.#watchers) {
       ownerOf(future).unwatch(stateOf(future), watcher);
     }

@@ -48,6 +48,8 @@ export interface FutureOwner {
   retry(states: readonly KeyState[], options: WaitOptions | undefined): Promise<void>;
   /** The error of a task that failed or was cancelled. */
   errorOf(state: KeyState): Error;
+  /** @throws {SchedulerClosed} If the session has ended. */
+  checkOpen(): void;
   /** Drops a Future. */
   drop(state: KeyState): void;
   /** Has the scheduler run tasks to their end, even if no client wants their results. */

@@ -14,6 +14,7 @@ const OWNER: FutureOwner = {
   cancel: () => Promise.resolve(),
   retry: () => Promise.resolve(),
   errorOf: () => new Error("unused"),
+  checkOpen: () => {},
   drop: () => {},
   runToEnd: () => {},
   watch: () => {},

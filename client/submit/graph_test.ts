@@ -28,6 +28,10 @@ class Host implements SubmitHost {
     return new Want(new KeyRecord(key, 0), 0, 0, undefined);
   }
 
+  own(): () => void {
+    return () => {};
+  }
+
   desire(key: Key): KeyState {
     return new Want(new KeyRecord(key, 0), 0, 0, undefined);
   }

@@ -6,45 +6,55 @@
 
 import { onAbort } from "../../internal/abort.ts";
 import type { Future } from "../futures/future.ts";
+import { Change, Source, type StreamHost } from "./source.ts";
 
 /** Number of tasks that are submitted ahead of the loop over their Futures. */
 const AHEAD = 1000;
 
+/** Why no more tasks will come; `error` is thrown behind the last one. */
+interface End {
+  readonly error?: unknown;
+}
+
 /** Futures of tasks, in the order of their arguments. */
 export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined> {
-  readonly #rows: AsyncGenerator<unknown[], undefined>;
+  readonly #host: StreamHost;
+  readonly #sources: readonly Source<unknown>[];
   readonly #submit: (row: readonly unknown[]) => Future<T>;
+  readonly #change = new Change();
   #ready: Future<T>[] = [];
-  /** Set when no more tasks will come; `error` is thrown behind the last one. */
-  #end: { readonly error?: unknown } | undefined = undefined;
-  #change: PromiseWithResolvers<void> = Promise.withResolvers();
+  #end: End | undefined = undefined;
+  #stopListening: (() => void) | undefined;
 
   /**
-   * Begins at once.
+   * Begins at once. Each task gets one element of each iterable, until the shortest ends.
    *
    * @param signal Ends it with its reason, also while it waits for arguments.
    */
   constructor(
-    rows: AsyncGenerator<unknown[], undefined>,
+    host: StreamHost,
+    iterables: readonly (Iterable<unknown> | AsyncIterable<unknown>)[],
     submit: (row: readonly unknown[]) => Future<T>,
     signal: AbortSignal | undefined,
   ) {
-    this.#rows = rows;
+    this.#host = host;
+    this.#sources = iterables.map((iterable) => new Source(iterable));
     this.#submit = submit;
-    const abort = () => this.#finish({ error: signal?.reason });
+    const abort = () => this.#fail(signal?.reason);
     if (signal?.aborted === true) abort();
-    else void this.#run().finally(signal && onAbort(signal, abort));
+    else this.#stopListening = signal && onAbort(signal, abort);
+    void this.#run();
   }
 
   async next(): Promise<IteratorResult<Future<T>, undefined>> {
     for (;;) {
       const value = this.#ready.shift();
       if (value !== undefined) {
-        this.#changed();
+        this.#change.tell();
         return { done: false, value };
       }
       if (this.#end !== undefined) break;
-      await this.#change.promise;
+      await this.#change.orEndOf(this.#host).catch((error) => this.#fail(error));
     }
     const end = this.#end;
     this.#end = {};
@@ -54,10 +64,9 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
 
   /** Stops reading arguments, and releases the Futures that the program did not take. */
   async return(): Promise<IteratorResult<Future<T>, undefined>> {
-    this.#end = {};
     for (const future of this.#ready.splice(0)) future.release();
-    this.#changed();
-    await this.#rows.return(undefined);
+    this.#finish(this.#end = {});
+    await this.#stopSources(undefined);
     return { done: true, value: undefined };
   }
 
@@ -68,25 +77,35 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
   /** Never rejects. */
   async #run(): Promise<void> {
     try {
-      for await (const row of this.#rows) {
-        if (this.#end !== undefined) return;
-        this.#ready.push(this.#submit(row));
-        this.#changed();
-        while (this.#ready.length >= AHEAD) await this.#change.promise;
+      while (this.#end === undefined) {
+        if (this.#ready.length >= AHEAD) {
+          await this.#change.next;
+          continue;
+        }
+        const steps = await Promise.all(this.#sources.map((source) => source.next()));
+        if (this.#end !== undefined || steps.some((step) => step.done === true)) break;
+        this.#ready.push(this.#submit(steps.map((step) => step.value)));
+        this.#change.tell();
       }
+      await this.#stopSources(undefined);
       this.#finish({});
     } catch (error) {
-      this.#finish({ error });
+      this.#fail(error);
     }
   }
 
-  #finish(end: { readonly error?: unknown }): void {
-    this.#end ??= end;
-    this.#changed();
+  #fail(error: unknown): void {
+    this.#finish({ error });
+    this.#stopSources(error).catch(() => {}); // the loop gets the first error
   }
 
-  #changed(): void {
-    this.#change.resolve();
-    this.#change = Promise.withResolvers();
+  #finish(end: End): void {
+    this.#end ??= end;
+    this.#stopListening?.();
+    this.#change.tell();
+  }
+
+  async #stopSources(reason: unknown): Promise<void> {
+    await Promise.all(this.#sources.map((source) => source.stop(reason)));
   }
 }

@@ -9,7 +9,7 @@ import { orAborted } from "../../internal/deadline.ts";
 import { BOOLEAN, SIGNAL, whole } from "../../internal/kinds.ts";
 import type { Kinds } from "../../internal/options.ts";
 import { type Future, ownerOf, stateOf } from "../futures/future.ts";
-import { iteratorOf } from "./zip.ts";
+import { Change, Source, type StreamHost } from "./source.ts";
 
 /** Elements under way, if no other number is asked for. */
 const CONCURRENCY = 100;
@@ -42,13 +42,6 @@ export const MAP_STREAM_OPTIONS: Kinds<MapStreamOptions> = {
 /** Results of `Client.mapStream`. Leaving the loop over them, or disposing of them, ends the work. */
 export interface ResultStream<T> extends AsyncIterableIterator<T, undefined>, AsyncDisposable {}
 
-/** Where elements come from. */
-interface Source<E> {
-  next(): IteratorResult<E, unknown> | Promise<IteratorResult<E, unknown>>;
-  /** No more elements are wanted. */
-  stop(reason: unknown): unknown;
-}
-
 /** A task whose result was not read. */
 interface Unread<T> {
   readonly future: Future<T>;
@@ -58,6 +51,7 @@ interface Unread<T> {
 
 /** The implementation of {@linkcode ResultStream}. */
 export class Results<E, T> implements ResultStream<T> {
+  readonly #host: StreamHost;
   readonly #source: Source<E>;
   readonly #submit: (element: E) => Future<T>;
   readonly #options: MapStreamOptions;
@@ -71,18 +65,19 @@ export class Results<E, T> implements ResultStream<T> {
   #reason: { readonly error: unknown } | undefined;
   /** Whether nothing more is read. */
   #isOver = false;
-  #isReading = false;
-  #change: PromiseWithResolvers<void> = Promise.withResolvers();
+  readonly #change = new Change();
   /** The last call of `next`: they take turns. */
   #last: Promise<unknown> | undefined;
 
   /** Begins with the first call of `next`. */
   constructor(
+    host: StreamHost,
     source: Iterable<E> | AsyncIterable<E>,
     submit: (element: E) => Future<T>,
     options: MapStreamOptions,
   ) {
-    this.#source = sourceOf(source);
+    this.#host = host;
+    this.#source = new Source(source);
     this.#submit = submit;
     this.#options = options;
   }
@@ -126,8 +121,8 @@ export class Results<E, T> implements ResultStream<T> {
           await this.#stop(undefined);
           break;
         }
-        await orAborted(this.#change.promise, signal);
-        signal?.throwIfAborted(); // the abort itself is a change, which ends the wait first
+        await this.#change.orEndOf(this.#host);
+        signal?.throwIfAborted(); // an abort is a change, too
       }
       return { done: true, value: undefined };
     } catch (error) {
@@ -145,7 +140,7 @@ export class Results<E, T> implements ResultStream<T> {
     this.#unread.delete(first);
     first.future.release();
     this.#fetch();
-    this.#changed();
+    this.#change.tell();
     return value;
   }
 
@@ -164,13 +159,11 @@ export class Results<E, T> implements ResultStream<T> {
     try {
       while (!this.#isOver) {
         if (this.#unread.size >= concurrency) {
-          await this.#change.promise;
+          await this.#change.next;
           continue;
         }
         const given = this.#source.next();
-        this.#isReading = true;
         const step = given instanceof Promise ? await given : given; // elements of an array go together
-        this.#isReading = false;
         if (this.#isOver) return;
         if (step.done === true) break;
         this.#add(this.#submit(step.value));
@@ -179,7 +172,7 @@ export class Results<E, T> implements ResultStream<T> {
     } catch (error) {
       this.#end = { error };
     }
-    this.#changed();
+    this.#change.tell();
   }
 
   #add(future: Future<T>): void {
@@ -188,7 +181,7 @@ export class Results<E, T> implements ResultStream<T> {
     const isNext = () => {
       if (!this.#unread.has(one)) return;
       this.#next.push(one);
-      this.#changed();
+      this.#change.tell();
     };
     if (this.#options.ordered !== false || future.done()) isNext();
     else ownerOf(future).watch(stateOf(future), isNext);
@@ -197,7 +190,7 @@ export class Results<E, T> implements ResultStream<T> {
   readonly #onAbort = (): void => {
     const error: unknown = this.#options.signal?.reason;
     this.#reason = { error };
-    void this.#stop(error);
+    this.#stop(error).catch(() => {}); // the loop gets the reason, not what the source throws as it stops
   };
 
   /** Ends everything. Idempotent. */
@@ -208,28 +201,7 @@ export class Results<E, T> implements ResultStream<T> {
     for (const { future } of this.#unread) future.release();
     this.#unread.clear();
     this.#next.length = 0;
-    this.#changed();
-    if (this.#end !== undefined) return;
-    const stopping = Promise.try(() => this.#source.stop(reason));
-    // A source that is being waited for may never go on.
-    if (this.#isReading) stopping.catch(() => {});
-    else await stopping;
+    this.#change.tell();
+    if (this.#end === undefined) await this.#source.stop(reason);
   }
-
-  #changed(): void {
-    this.#change.resolve();
-    this.#change = Promise.withResolvers();
-  }
-}
-
-function sourceOf<E>(source: Iterable<E> | AsyncIterable<E>): Source<E> {
-  if (source instanceof ReadableStream) {
-    const reader = source.getReader() as ReadableStreamDefaultReader<E>;
-    return {
-      next: async () => await reader.read() as IteratorResult<E, unknown>,
-      stop: (reason) => reader.cancel(reason), // ends a read that waits, too
-    };
-  }
-  const iterator = iteratorOf(source);
-  return { next: () => iterator.next(), stop: () => iterator.return?.() };
 }

@@ -34,12 +34,13 @@ import { MapStream } from "./map_stream.ts";
 import { pickleCall, pickleOf, pythonTask, resultAt } from "./python_task.ts";
 import { MAP_STREAM_OPTIONS, type MapStreamOptions, Results, type ResultStream } from "./result_stream.ts";
 import { checkTaskSize } from "./size.ts";
+import type { StreamHost } from "./source.ts";
 import type { SubmitSpans } from "./submit_spans.ts";
 import type { KeyState } from "../state/key_state.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { annotationsOf, checkTaskOptions, type TaskOptions, withSignal } from "./task_options.ts";
 import { KEY_PREFIX, keyOf, randomToken, taskToken } from "./token.ts";
-import { checkIterables, zip, zipAsync } from "./zip.ts";
+import { checkIterables, zip } from "./zip.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -79,7 +80,7 @@ export interface LinkedArguments {
 }
 
 /** What a submitter needs from its client. */
-export interface SubmitHost {
+export interface SubmitHost extends StreamHost {
   /** Source of random keys. */
   readonly platform: Pick<Platform, "ids">;
   /** Scheduler that gets the tasks. */
@@ -98,8 +99,6 @@ export interface SubmitHost {
   get(key: Key): KeyState | undefined;
   /** Calls a function when tasks that were just submitted are on their way, or the session ends. */
   readonly later: Later;
-  /** @throws {SchedulerClosed} If the session has ended. */
-  checkOpen(): void;
   /** Registers a Future of a task that takes the results of `inputs`. */
   submit(
     fn: FunctionBody,
@@ -200,9 +199,10 @@ export class TaskSubmitter {
     if (this.#key !== undefined) checkArgument("Client.map", "key", this.#key, KEY_PREFIX);
     const body = functionBody(fn, this.#host.later);
     if (checkIterables("Client.map", iterables)) {
-      const rows = zipAsync(iterables as readonly (Iterable<unknown> | AsyncIterable<unknown>)[]);
+      const sources = iterables as readonly (Iterable<unknown> | AsyncIterable<unknown>)[];
       const prepare = this.#elementsOf(body);
-      return new MapStream(rows, (args) => this.#send(body, prepare(args), true), this.#cancellation?.signal);
+      const submit = (args: readonly unknown[]) => this.#send(body, prepare(args), true);
+      return new MapStream(this.#host, sources, submit, this.#cancellation?.signal);
     }
     // All rows are made before the first is sent: if one can't be, no task runs.
     return zip(iterables as readonly Iterable<unknown>[])
@@ -220,7 +220,7 @@ export class TaskSubmitter {
     const prepare = this.#elementsOf(body);
     const submit = (element: unknown) => this.#send(body, prepare([element]), true);
     const all = withSignal({ ...options }, this.#cancellation?.signal);
-    return new Results(source as Iterable<unknown> | AsyncIterable<unknown>, submit, all);
+    return new Results(this.#host, source as Iterable<unknown> | AsyncIterable<unknown>, submit, all);
   }
 
   #checkOpen(): void { // hot: per task

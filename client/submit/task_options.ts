@@ -119,11 +119,16 @@ export function checkTaskOptions(options: TaskOptions, what = "Client.with"): vo
  */
 export function mergeOptions(options: TaskOptions, own: TaskOptions): TaskOptions {
   const given = Object.entries(own).filter(([, value]) => value !== undefined);
-  const copied = given.map(([name, value]) => [name, COPIED.includes(name) ? structuredClone(value) : value]);
+  const copied = given.map(([name, value]) => [name, COPIED.includes(name) ? copyOf(value) : value]);
   return { ...options, ...Object.fromEntries(copied) };
 }
 
 const COPIED: readonly string[] = ["workers", "resources", "permissions", "annotations"];
+
+/** Copies plain data. Unlike `structuredClone` it takes proxies, too. */
+function copyOf(data: unknown): unknown {
+  return JSON.parse(JSON.stringify(data));
+}
 
 /** Returns the options of a call that ends by a submitter's signal, too. */
 export function withSignal<Options extends { readonly signal?: AbortSignal }>(

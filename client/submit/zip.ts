@@ -54,25 +54,3 @@ export function zip(iterables: readonly Iterable<unknown>[]): unknown[][] {
     for (const iterator of open) iterator.return?.();
   }
 }
-
-/** Returns an iterator, asynchronous if there is such a one. */
-export function iteratorOf<E>(iterable: Iterable<E> | AsyncIterable<E>): Iterator<E> | AsyncIterator<E> {
-  const isAsync = typeof iterable === "object" && Symbol.asyncIterator in iterable; // a text is no object
-  return isAsync ? iterable[Symbol.asyncIterator]() : (iterable as Iterable<E>)[Symbol.iterator]();
-}
-
-/** Yields rows as they arrive. Some of the iterables can be synchronous. */
-export async function* zipAsync(
-  iterables: readonly (Iterable<unknown> | AsyncIterable<unknown>)[],
-): AsyncGenerator<unknown[], undefined> {
-  const iterators = iterables.map(iteratorOf);
-  try {
-    for (;;) {
-      const steps = await Promise.all(iterators.map((iterator) => iterator.next()));
-      if (steps.some((step) => step.done === true)) return undefined;
-      yield steps.map((step) => step.value);
-    }
-  } finally {
-    await Promise.all(iterators.map((iterator) => iterator.return?.()));
-  }
-}

@@ -90,50 +90,6 @@ Deno.test("Client.mapStream ends with the error of a task, of the source, or of 
   });
 });
 
-/** A source that gives one element, and then nothing. */
-const stalling = () => new ReadableStream<number>({ start: (controller) => controller.enqueue(1) });
-
-Deno.test("A signal ends a map that waits for its source with an error, not as if it was complete", async () => {
-  const maps: ((client: Client, signal: AbortSignal) => AsyncIterator<unknown>)[] = [
-    (client, signal) => client.mapStream(double, stalling(), { signal }),
-    (client, signal) => client.with({ signal }).mapStream(double, stalling()),
-    (client, signal) => client.with({ signal }).map(double, stalling()),
-  ];
-  await using cluster = await LocalCluster.start({ nWorkers: 1, protocol: "inproc" });
-  await using client = await cluster.connectClient();
-  for (const map of maps) {
-    const controller = new AbortController();
-    const results = map(client, controller.signal);
-    await results.next();
-    const waiting = results.next();
-    await client.nthreads(); // it waits by now
-    controller.abort(new URIError("enough"));
-    await assertRejects(() => waiting, URIError, "enough");
-    assertEquals((await results.next()).done, true);
-  }
-});
-
-Deno.test("A gather that gives up stops reading its stream", async () => {
-  await using cluster = await LocalCluster.start({ nWorkers: 0, protocol: "inproc" });
-  await using client = await cluster.connectClient();
-  const controller = new AbortController();
-  const left = Promise.withResolvers<void>();
-  async function* source(): AsyncGenerator<number> {
-    try {
-      for (;;) {
-        await client.nthreads();
-        controller.abort(new URIError("enough"));
-        yield 1;
-      }
-    } finally {
-      left.resolve();
-    }
-  }
-  const futures = client.map(double, source());
-  await assertRejects(() => client.gather(futures, { signal: controller.signal }), URIError);
-  await left.promise;
-});
-
 Deno.test("Client.mapStream refuses what it can't work with at once", async () => {
   await withClient(async (client) => {
     assertThrows(() => client.mapStream(double, 5 as unknown as number[]), TypeError, "takes iterables");

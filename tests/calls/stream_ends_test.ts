@@ -1,0 +1,116 @@
+/** What waits for a source that never goes on ends when the program, its signal or its client says so. */
+
+import { assertEquals, assertRejects } from "@std/assert";
+import { asCompleted, type Client, LocalCluster, progressOf, SchedulerClosed } from "../../mod.ts";
+
+const double = (x: number) => 2 * x;
+
+async function withClient(nWorkers: number, use: (client: Client) => Promise<void>): Promise<void> {
+  await using cluster = await LocalCluster.start({ nWorkers, protocol: "inproc" });
+  await using client = await cluster.connectClient();
+  await use(client);
+}
+
+/** Returns a stream that gives one element and then nothing, and what resolves when it is cancelled. */
+function stalling(): { stream: ReadableStream<number>; cancelled: Promise<unknown> } {
+  const { promise: cancelled, resolve: cancel } = Promise.withResolvers<unknown>();
+  return { stream: new ReadableStream({ start: (controller) => controller.enqueue(1), cancel }), cancelled };
+}
+
+Deno.test("A signal ends a map that waits for its source with an error, not as if it was complete", async () => {
+  await withClient(1, async (client) => {
+    const maps: ((source: ReadableStream<number>, signal: AbortSignal) => AsyncIterator<unknown>)[] = [
+      (source, signal) => client.mapStream(double, source, { signal }),
+      (source, signal) => client.with({ signal }).mapStream(double, source),
+      (source, signal) => client.with({ signal }).map(double, source),
+    ];
+    for (const map of maps) {
+      const [controller, { stream, cancelled }] = [new AbortController(), stalling()];
+      const results = map(stream, controller.signal);
+      await results.next();
+      const waiting = results.next();
+      await client.nthreads(); // it waits by now
+      controller.abort(new URIError("enough"));
+      await assertRejects(() => waiting, URIError, "enough");
+      assertEquals((await results.next()).done, true);
+      await cancelled;
+    }
+  });
+});
+
+Deno.test("A loop over a map can be left while its source is waited for", async () => {
+  await withClient(0, async (client) => {
+    const { stream, cancelled } = stalling();
+    for await (const _ of client.map(double, stream)) break;
+    await cancelled;
+    async function* stuck(): AsyncGenerator<number> {
+      yield 1;
+      await new Promise(() => {});
+    }
+    for await (const _ of client.map(double, stuck())) break;
+  });
+});
+
+Deno.test("A source that fails as a signal stops it does not end the program", async () => {
+  await withClient(1, async (client) => {
+    const controller = new AbortController();
+    const source: Iterable<number> = {
+      [Symbol.iterator]: () => ({ next: () => ({ value: 1 }), return: () => JSON.parse("{") }),
+    };
+    const results = client.mapStream(double, source, { signal: controller.signal, concurrency: 1 });
+    await results.next();
+    await client.nthreads();
+    controller.abort(new URIError("enough"));
+    await assertRejects(() => results.next(), URIError);
+  });
+});
+
+Deno.test("A gather that gives up stops its stream", async () => {
+  await withClient(0, async (client) => {
+    const wraps = [
+      (source: ReadableStream<number>) => source,
+      (source: ReadableStream<number>) => client.map(double, source),
+    ];
+    for (const wrap of wraps) {
+      const [controller, { stream, cancelled }] = [new AbortController(), stalling()];
+      const gathering = client.gather(wrap(stream), { signal: controller.signal });
+      await client.nthreads();
+      controller.abort(new URIError("enough"));
+      await assertRejects(() => gathering, URIError);
+      await cancelled;
+    }
+  });
+});
+
+Deno.test("asCompleted ends when it is left in a wait, and when its signal is aborted", async () => {
+  await withClient(0, async (client) => {
+    const futures = client.map(double, [1, 2]);
+    const left = asCompleted(futures);
+    const waiting = left.next();
+    await left.return?.();
+    assertEquals((await waiting).done, true);
+
+    await client.cancel(futures);
+    const controller = new AbortController();
+    const aborted = asCompleted(futures, { signal: controller.signal });
+    await aborted.next();
+    controller.abort(new URIError("enough"));
+    await assertRejects(() => aborted.next(), URIError);
+  });
+});
+
+Deno.test("A client that closes fails what waits, and nothing ends as if it was complete", async () => {
+  await withClient(0, async (client) => {
+    const futures = client.map(double, [5]);
+    const waits: Promise<unknown>[] = [
+      Array.fromAsync(client.map(double, new ReadableStream<number>())),
+      Array.fromAsync(client.mapStream(double, new ReadableStream<number>())),
+      client.gather(futures, { errors: "skip" }),
+      Array.fromAsync(progressOf(futures)),
+    ];
+    const failures = waits.map((wait) => assertRejects(() => wait, SchedulerClosed));
+    await client.nthreads();
+    await client.close();
+    await Promise.all(failures);
+  });
+});
