@@ -59,11 +59,12 @@ export async function gather(
 async function listed(value: unknown, signal: AbortSignal | undefined): Promise<unknown> {
   if (value instanceof Iterator) return [...value];
   if (typeof value !== "object" || value === null || !(Symbol.asyncIterator in value)) return value;
+  signal?.throwIfAborted();
   const source = new Source(value as AsyncIterable<unknown>);
   const items: unknown[] = [];
   try {
     for (;;) {
-      signal?.throwIfAborted();
+      signal?.throwIfAborted(); // before the read, which would else have nobody to hear it fail
       const step = await orAborted(Promise.resolve(source.next()), signal);
       if (step.done === true) return items;
       items.push(step.value);

@@ -150,6 +150,7 @@ class Ends<T> implements Disposable {
   #change: PromiseWithResolvers<void> | undefined;
   #watchers = new Map<Future<T>, () => void>();
   #total = 0;
+  #isDisposed = false;
 
   constructor(futures: readonly Future<T>[]) {
     this.add(futures);
@@ -162,6 +163,7 @@ class Ends<T> implements Disposable {
 
   /** Waits for more Futures, which can be among the others already. */
   add(futures: readonly Future<T>[]): void {
+    if (this.#isDisposed) return;
     this.#total += futures.length;
     const pending = new Map<Future<T>, number>();
     for (const future of futures) {
@@ -196,6 +198,7 @@ class Ends<T> implements Disposable {
 
   /** Waits for none of them any longer. */
   [Symbol.dispose](): void {
+    this.#isDisposed = true;
     this.#total = this.#taken;
     this.#change?.resolve();
     for (const [future, watcher] of this.#watchers) {

@@ -11,6 +11,8 @@ import { Change, Source, type StreamHost } from "./source.ts";
 /** Number of tasks that are submitted ahead of the loop over their Futures. */
 const AHEAD = 1000;
 
+type Iterables = readonly (Iterable<unknown> | AsyncIterable<unknown>)[];
+
 /** Why no more tasks will come; `error` is thrown behind the last one. */
 interface End {
   readonly error?: unknown;
@@ -19,7 +21,7 @@ interface End {
 /** Futures of tasks, in the order of their arguments. */
 export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined> {
   readonly #host: StreamHost;
-  readonly #sources: readonly Source<unknown>[];
+  readonly #sources: Source<unknown>[] = [];
   readonly #submit: (row: readonly unknown[]) => Future<T>;
   readonly #change = new Change();
   #ready: Future<T>[] = [];
@@ -33,17 +35,13 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
    */
   constructor(
     host: StreamHost,
-    iterables: readonly (Iterable<unknown> | AsyncIterable<unknown>)[],
+    iterables: Iterables,
     submit: (row: readonly unknown[]) => Future<T>,
     signal: AbortSignal | undefined,
   ) {
     this.#host = host;
-    this.#sources = iterables.map((iterable) => new Source(iterable));
     this.#submit = submit;
-    const abort = () => this.#fail(signal?.reason);
-    if (signal?.aborted === true) abort();
-    else this.#stopListening = signal && onAbort(signal, abort);
-    void this.#run();
+    void this.#run(iterables, signal);
   }
 
   async next(): Promise<IteratorResult<Future<T>, undefined>> {
@@ -75,8 +73,11 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
   }
 
   /** Never rejects. */
-  async #run(): Promise<void> {
+  async #run(iterables: Iterables, signal: AbortSignal | undefined): Promise<void> {
     try {
+      signal?.throwIfAborted();
+      this.#stopListening = signal && onAbort(signal, () => this.#fail(signal.reason));
+      for (const iterable of iterables) this.#sources.push(new Source(iterable));
       while (this.#end === undefined) {
         if (this.#ready.length >= AHEAD) {
           await this.#change.next;
@@ -90,13 +91,15 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
       await this.#stopSources(undefined);
       this.#finish({});
     } catch (error) {
-      this.#fail(error);
+      await this.#stopSources(error).catch(() => {}); // the loop gets the first error
+      this.#finish({ error });
     }
   }
 
+  /** Ends at once, without waiting for the sources. */
   #fail(error: unknown): void {
     this.#finish({ error });
-    this.#stopSources(error).catch(() => {}); // the loop gets the first error
+    for (const source of this.#sources) source.stop(error).catch(() => {});
   }
 
   #finish(end: End): void {
@@ -106,6 +109,6 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
   }
 
   async #stopSources(reason: unknown): Promise<void> {
-    await Promise.all(this.#sources.map((source) => source.stop(reason)));
+    await Promise.all(this.#sources.map((source) => source.stop(reason, this.#host.platform.clock)));
   }
 }

@@ -4,69 +4,84 @@
  * @module
  */
 
+import type { Clock } from "../../internal/clock.ts";
+
+/** Milliseconds for which a source that is being read gets to clean up. It may never go on. */
+const GRACE_MS = 1000;
+
 type Step<E> = IteratorResult<E, unknown>;
+
+/** What iterators and streams have in common. */
+interface Reader<E> {
+  next(): Step<E> | Promise<Step<E>>;
+  stop(reason: unknown): unknown;
+}
 
 /** Reads an iterable, and can stop that at any time. */
 export class Source<E> {
-  readonly #iterator: { next(): Step<E> | Promise<Step<E>>; stop(reason: unknown): unknown };
+  readonly #reader: Reader<E>;
   #isReading = false;
-  /** Whether it has ended, has failed, or was stopped. */
-  #isOver = false;
+  #isStopped = false;
 
   /** Prefers the asynchronous iterator, if there are both. */
   constructor(iterable: Iterable<E> | AsyncIterable<E>) {
-    if (iterable instanceof ReadableStream) {
-      const reader = iterable.getReader() as ReadableStreamDefaultReader<E>;
-      this.#iterator = {
-        next: () => reader.read() as Promise<Step<E>>,
-        stop: (reason) => reader.cancel(reason), // unlike its iterator, this ends a read that waits
-      };
-      return;
-    }
-    const isAsync = typeof iterable === "object" && Symbol.asyncIterator in iterable; // a text is no object
-    const iterator = isAsync
-      ? iterable[Symbol.asyncIterator]()
-      : (iterable as Iterable<E>)[Symbol.iterator]();
-    this.#iterator = { next: () => iterator.next(), stop: () => iterator.return?.() };
+    this.#reader = isPlainStream(iterable) ? streamReader(iterable) : iteratorReader(iterable);
   }
 
   /** Returns the next element; without a promise if the iterable is synchronous. */
   next(): Step<E> | Promise<Step<E>> {
-    if (this.#isOver) return { done: true, value: undefined };
-    const step = this.#iterator.next();
-    return step instanceof Promise ? this.#awaited(step) : this.#noted(step);
-  }
-
-  /** Tells the iterable that no more elements are wanted. Idempotent. */
-  async stop(reason?: unknown): Promise<void> {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    const stopping = Promise.try(() => this.#iterator.stop(reason));
-    // One that is being waited for may never go on.
-    if (this.#isReading) stopping.catch(() => {});
-    else await stopping;
-  }
-
-  async #awaited(step: Promise<Step<E>>): Promise<Step<E>> {
+    const step = this.#reader.next();
+    if (!(step instanceof Promise)) return step;
     this.#isReading = true;
-    try {
-      return this.#noted(await step);
-    } catch (error) {
-      this.#isOver = true;
-      throw error;
-    } finally {
-      this.#isReading = false;
-    }
+    return step.finally(() => this.#isReading = false);
   }
 
-  #noted(step: Step<E>): Step<E> {
-    if (step.done === true) this.#isOver = true;
-    return step;
+  /**
+   * Tells the iterable that no more elements are wanted, and waits until it has cleaned up. Idempotent.
+   *
+   * @param clock Limits the wait if a read has not ended. Without it there is no wait then.
+   */
+  async stop(reason: unknown, clock?: Clock): Promise<void> {
+    if (this.#isStopped) return;
+    this.#isStopped = true;
+    const stopping = Promise.try(() => this.#reader.stop(reason));
+    if (!this.#isReading) return void await stopping;
+    if (clock === undefined) return void stopping.catch(() => {});
+    const late = Promise.withResolvers<void>();
+    await Promise.race([stopping, late.promise]).finally(clock.timer(GRACE_MS, late.resolve));
   }
+}
+
+function isPlainStream<E>(iterable: Iterable<E> | AsyncIterable<E>): iterable is ReadableStream<E> {
+  return iterable instanceof ReadableStream &&
+    iterable[Symbol.asyncIterator] === ReadableStream.prototype[Symbol.asyncIterator];
+}
+
+/** Unlike the iterator of a stream, its reader can end a read that waits. */
+function streamReader<E>(stream: ReadableStream<E>): Reader<E> {
+  const reader = stream.getReader();
+  let hasEnded = false;
+  return {
+    async next(): Promise<Step<E>> {
+      const step = await reader.read();
+      hasEnded = step.done;
+      if (hasEnded) reader.releaseLock();
+      return step as Step<E>;
+    },
+    stop: (reason) => hasEnded || reader.cancel(reason).finally(() => reader.releaseLock()),
+  };
+}
+
+function iteratorReader<E>(iterable: Iterable<E> | AsyncIterable<E>): Reader<E> {
+  const isAsync = typeof iterable === "object" && Symbol.asyncIterator in iterable; // a text is no object
+  const iterator = isAsync ? iterable[Symbol.asyncIterator]() : (iterable as Iterable<E>)[Symbol.iterator]();
+  return { next: () => iterator.next(), stop: () => iterator.return?.() };
 }
 
 /** What a loop over results needs from its client. */
 export interface StreamHost {
+  /** Time. */
+  readonly platform: { readonly clock: Clock };
   /** @throws {SchedulerClosed} If the session has ended. */
   checkOpen(): void;
   /** Disposes of something when the session ends, unless the returned function is called before. */

@@ -81,8 +81,8 @@ export interface LinkedArguments {
 
 /** What a submitter needs from its client. */
 export interface SubmitHost extends StreamHost {
-  /** Source of random keys. */
-  readonly platform: Pick<Platform, "ids">;
+  /** Time, and the source of random keys. */
+  readonly platform: Pick<Platform, "clock" | "ids">;
   /** Scheduler that gets the tasks. */
   readonly schedulerAddress: Address;
   /** Whether payloads must be copied, because the cluster is in this program. */

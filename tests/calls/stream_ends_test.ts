@@ -3,6 +3,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { asCompleted, type Client, LocalCluster, progressOf, SchedulerClosed } from "../../mod.ts";
 
+type Numbers = ReadableStream<number>;
+
 const double = (x: number) => 2 * x;
 
 async function withClient(nWorkers: number, use: (client: Client) => Promise<void>): Promise<void> {
@@ -19,7 +21,7 @@ function stalling(): { stream: ReadableStream<number>; cancelled: Promise<unknow
 
 Deno.test("A signal ends a map that waits for its source with an error, not as if it was complete", async () => {
   await withClient(1, async (client) => {
-    const maps: ((source: ReadableStream<number>, signal: AbortSignal) => AsyncIterator<unknown>)[] = [
+    const maps: ((source: Numbers, signal: AbortSignal) => AsyncIterator<unknown>)[] = [
       (source, signal) => client.mapStream(double, source, { signal }),
       (source, signal) => client.with({ signal }).mapStream(double, source),
       (source, signal) => client.with({ signal }).map(double, source),
@@ -51,6 +53,29 @@ Deno.test("A loop over a map can be left while its source is waited for", async 
   });
 });
 
+Deno.test("A map lets a source clean up before the loop ends, and leaves no stream locked", async () => {
+  await withClient(1, async (client) => {
+    async function* slow(): AsyncGenerator<number> {
+      try {
+        for (;;) yield await Promise.resolve(1);
+      } finally {
+        await Promise.reject(new URIError("no clean-up"));
+      }
+    }
+    const futures = client.map(double, slow());
+    await futures.next();
+    await assertRejects(async () => await futures.return?.(), URIError);
+
+    const streams = [[1], [1, 2], [1], [1]].map((items) => ReadableStream.from(items));
+    const [whole, longer, gathered, untouched] = streams as [Numbers, Numbers, Numbers, Numbers];
+    assertEquals(await client.gather(client.map((x, y) => x + y, whole, longer)), [2]);
+    assertEquals(await client.gather(gathered), [1]);
+    await assertRejects(() => client.gather(untouched, { signal: AbortSignal.abort() }));
+    assertEquals(streams.map(({ locked }) => locked), [false, false, false, false]);
+    assertEquals(await Array.fromAsync(untouched), [1]);
+  });
+});
+
 Deno.test("A source that fails as a signal stops it does not end the program", async () => {
   await withClient(1, async (client) => {
     const controller = new AbortController();
@@ -68,8 +93,8 @@ Deno.test("A source that fails as a signal stops it does not end the program", a
 Deno.test("A gather that gives up stops its stream", async () => {
   await withClient(0, async (client) => {
     const wraps = [
-      (source: ReadableStream<number>) => source,
-      (source: ReadableStream<number>) => client.map(double, source),
+      (source: Numbers) => source,
+      (source: Numbers) => client.map(double, source),
     ];
     for (const wrap of wraps) {
       const [controller, { stream, cancelled }] = [new AbortController(), stalling()];
@@ -87,7 +112,9 @@ Deno.test("asCompleted ends when it is left in a wait, and when its signal is ab
     const futures = client.map(double, [1, 2]);
     const left = asCompleted(futures);
     const waiting = left.next();
-    await left.return?.();
+    const leaving = left.return?.();
+    left.add(futures);
+    await leaving;
     assertEquals((await waiting).done, true);
 
     await client.cancel(futures);
