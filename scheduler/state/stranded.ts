@@ -144,10 +144,16 @@ export function reasonOf(m: SchedulerMachine, ts: TaskState): string {
   if (pool === null || pool.workers.length === 0) return missing(pool?.runtime);
   const only = restrictions === null || looseRestrictions ? [] : restrictions.slice(0, 5);
   const names = only.map(keyText).join(", ");
-  if (areElsewhere(m, pool, only)) return `none of the workers ${names} runs ${LANGUAGE[pool.runtime]}`;
+  const lack = (one: string, many: string) => {
+    return only.length === 1 ? `the worker ${names} ${one}` : `none of the workers ${names} ${many}`;
+  };
+  const language = LANGUAGE[pool.runtime];
+  if (areElsewhere(m, pool, only)) return lack(`does not run ${language}`, `runs ${language}`);
   const needed = resources === null ? "" : JSON.stringify(resources);
-  if (names !== "" && needed !== "") return `none of the workers ${names} has the resources ${needed}`;
-  if (names !== "") return `none of the workers ${names} takes tasks`;
+  if (names !== "" && needed !== "") {
+    return lack(`is not there with the resources ${needed}`, `has the resources ${needed}`);
+  }
+  if (names !== "") return lack("is not there, or takes no tasks", "takes tasks");
   return needed !== "" ? `no worker has the resources ${needed}` : "no worker takes tasks";
 }
 

@@ -98,7 +98,7 @@ Deno.test("The reason names workers of the other language, for which a task was 
   fixture.state.addWorker({ ...python, runtime: "python" }, fixture.now++);
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"]], { workers: ["bob"] }));
-  assertEquals(fixture.waiting[0]?.reason, "none of the workers bob runs TypeScript");
+  assertEquals(fixture.waiting[0]?.reason, "the worker bob does not run TypeScript");
 });
 
 Deno.test("A client is told again if its tasks wait for another reason, and of one graph as of one", () => {
