@@ -6,7 +6,7 @@
  */
 
 import { CommClosed, CommTimeoutError } from "../comm/errors.ts";
-import { DistributedError } from "../internal/errors.ts";
+import { DistributedError, messageOf } from "../internal/errors.ts";
 import { showAs } from "../internal/inspect.ts";
 import type { ActorReplies, ActorReply } from "../messages/actors.ts";
 import type { Address, Key } from "../messages/common.ts";
@@ -15,6 +15,7 @@ import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
 import { decodeError } from "../protocol/remote_error.ts";
 import { Serialized } from "../protocol/serialized.ts";
+import { adviseAgainstSending } from "../protocol/unsendable.ts";
 import { deserializeValue, serializeArguments } from "../protocol/values.ts";
 import { CancelledError } from "./futures/errors.ts";
 import { taskError } from "./futures/task_error.ts";
@@ -45,7 +46,7 @@ export type ActorMaker<P extends readonly unknown[], T extends object> =
 
 /**
  * The methods of an object that lives on a worker. Each returns a promise. It is made by
- * {@linkcode Client.actor}.
+ * {@linkcode Client.actor}. A method `toJSON` is left out: `JSON.stringify` shows the key of an actor.
  *
  * ```ts
  * import { type Actor, Client } from "jsr:@dask/distributed";
@@ -63,13 +64,14 @@ export type ActorMaker<P extends readonly unknown[], T extends object> =
  */
 export type Actor<T> =
   & {
-    readonly [M in keyof T as T[M] extends (...args: never[]) => unknown ? M : never]: T[M] extends
-      (...args: infer A) => infer R ? (...args: A) => Promise<Awaited<R>> : never;
+    readonly [M in keyof T as T[M] extends (...args: never[]) => unknown ? Exclude<M, "toJSON"> : never]:
+      T[M] extends (...args: infer A) => infer R ? (...args: A) => Promise<Awaited<R>> : never;
   }
   & Disposable;
 
 /**
- * An actor is gone: its worker was lost, or its thread ended. Its state is gone with it.
+ * An actor is gone: its worker was lost, or its thread ended. Its state is gone with it. If a call saw why,
+ * that is the `cause`.
  *
  * ```ts
  * import { ActorLostError, Client } from "jsr:@dask/distributed";
@@ -90,7 +92,8 @@ export class ActorLostError extends DistributedError {
   constructor(key: Key, worker: Address | undefined, begun?: string, options?: ErrorOptions) {
     const call = begun === undefined ? "" : `. Whether it had begun "${begun}" is not known`;
     const place = worker === undefined ? "" : ` on ${worker}`;
-    super("ACTOR_LOST", `Actor "${key}"${place} is lost, and its state with it${call}`, options);
+    const why = options?.cause === undefined ? "" : ` (${messageOf(options.cause)})`;
+    super("ACTOR_LOST", `Actor "${key}"${place} is lost, and its state with it${why}${call}`, options);
     this.key = key;
     this.worker = worker;
   }
@@ -109,7 +112,12 @@ export async function actorOf<T>(
     future.release();
     throw error;
   }
-  const methods = new Map<string | symbol, unknown>([[Symbol.dispose, () => actor.release()]]);
+  const methods = new Map<string | symbol, unknown>([
+    [Symbol.dispose, () => actor.release()],
+    // JavaScript calls these by itself, and nobody would await such a call of the actor.
+    [Symbol.toPrimitive, () => `Actor "${actor.key}"`],
+    ["toJSON", () => ({ key: actor.key })],
+  ]);
   // The target holds the actor, so that it is released when the program has lost both.
   return new Proxy(actor as unknown as Actor<T> & object, {
     get: (target, name) => {
@@ -147,6 +155,8 @@ export class RemoteActor {
   #worker: Address | undefined;
   /** Whether a call got no answer: if it is lost, the scheduler is about to tell. */
   #isLost = false;
+  /** Error that ended its thread. */
+  #end: Error | undefined;
 
   constructor(session: Session, future: Future<unknown>, remakes: number) {
     this.#session = session;
@@ -223,9 +233,10 @@ export class RemoteActor {
     const { method, resolve, reject } = call;
     try {
       if (reply.status === "OK") return resolve(deserializeValue(reply.result));
-      if (reply.status === "lost") return reject(this.#lost(worker, method));
+      if (reply.exception === undefined) return reject(this.#lost(worker, method));
       const path = [`${this.key}.${method}` as Key];
-      reject(taskError(this.key, decodeError(reply.exception), { path, worker, attempt: 1 }));
+      const error = taskError(this.key, decodeError(reply.exception), { path, worker, attempt: 1 });
+      reject(reply.status === "lost" ? this.#lost(worker, method, this.#end = error) : error);
     } catch (cause) {
       reject(cause); // the answer can't be read
     }
@@ -326,8 +337,11 @@ export class RemoteActor {
         continue;
       }
       if (!isLoss(error)) throw error;
-      if (this.#remakes === 0) throw new ActorLostError(this.key, this.#worker);
+      if (this.#remakes === 0) {
+        throw new ActorLostError(this.key, this.#worker, undefined, this.#end && { cause: this.#end });
+      }
       this.#remakes--;
+      this.#end = undefined;
       this.#isLost = false;
       await this.#future.retry();
     }
@@ -350,3 +364,7 @@ function isLoss(error: Error): boolean {
 }
 
 showAs(RemoteActor.prototype, ({ key }) => ({ key }));
+adviseAgainstSending(
+  RemoteActor.prototype,
+  "an actor stays with its client; a task reaches it by workerClient(), and an actor of the same key",
+);

@@ -15,6 +15,7 @@ import type { Address, ClientId } from "../messages/common.ts";
 import { type AnyPlugin, PluginSet } from "../plugins/plugin_set.ts";
 import { preloadPlugins } from "../plugins/preload.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
+import { adviseAgainstSending } from "../protocol/unsendable.ts";
 import type { Security } from "../security/security.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
 import {
@@ -92,6 +93,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
     onceClosed = (client, callback) => {
       client.#onClosed = callback;
     };
+    adviseAgainstSending(this.prototype, "a client stays here; a task gets one by await workerClient()");
     showAs(this.prototype, (client) => {
       const { status, id, schedulerAddress } = client.#session;
       return { status, id, scheduler: schedulerAddress };

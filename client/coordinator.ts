@@ -12,6 +12,7 @@ import { NAME, WORKER_COUNT } from "../messages/names.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { CONSOLE_TOPIC } from "../messages/scheduler_worker.ts";
 import { keyText } from "../protocol/keys.ts";
+import { adviseAgainstSending } from "../protocol/unsendable.ts";
 import { ClusterView } from "./cluster_view.ts";
 import type { Future } from "./futures/future.ts";
 import { Dataset } from "./shared/dataset.ts";
@@ -26,6 +27,13 @@ import { Queue, Variable } from "./shared/values.ts";
 
 const LEASES: Kind = whole(1, 2 ** 32);
 const NAMES: Kind = listOf("names", NAME, 1, 1000);
+
+for (const { prototype } of [Dataset, Metadata, MultiLock, Queue, Semaphore, SharedEvent, Topic, Variable]) {
+  adviseAgainstSending(
+    prototype,
+    "it belongs to this client; send its name, by which a task gets it from the client of workerClient()",
+  );
+}
 
 /**
  * What programs share by a scheduler. Each {@linkcode Client} has these methods.

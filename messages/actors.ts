@@ -18,11 +18,14 @@ export interface ActorExecute {
   readonly calls: readonly TaskArguments[];
 }
 
-/** What came of a call: the serialized result or error, or that the worker has no such actor (any more). */
+/**
+ * What came of a call: the serialized result or error, or that the worker has no such actor (any more). If
+ * its thread ended under this call, `exception` says why.
+ */
 export type ActorReply =
   | { readonly status: "OK"; readonly result: Serialized }
   | { readonly status: "error"; readonly exception: Serialized }
-  | { readonly status: "lost" };
+  | { readonly status: "lost"; readonly exception?: Serialized };
 
 /** What came of the next calls. After one that says "lost", no other call was begun. */
 export interface ActorReplies {

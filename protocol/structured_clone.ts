@@ -23,6 +23,7 @@ import { isIndex } from "./msgpack_containers.ts";
 import { encodeMsgpack } from "./msgpack_encode.ts";
 import { isPlainPrototype } from "./plain_data.ts";
 import { SerializationError, shownPath } from "./serialized.ts";
+import { adviceFor } from "./unsendable.ts";
 
 /** Kinds of nodes, the first entry of each. */
 export const CloneKind = {
@@ -235,6 +236,8 @@ class CloneWriter {
 
   #classLost(object: object, id: number): SerializationError {
     if (object instanceof Promise) return this.#refusedAt("a promise has to be awaited first", id);
+    const advice = adviceFor(object);
+    if (advice !== undefined) return this.#refusedAt(advice, id);
     const name = classNameOf(object);
     const what = name === "Object"
       ? "it would lose its prototype"

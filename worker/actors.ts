@@ -149,14 +149,12 @@ export class Actors implements AsyncDisposable {
     if (actor === undefined || actor.making !== undefined) return LOST;
     const outcome = await orAborted(actor.call(key, args), signal);
     if (outcome.kind === "success") return { status: "OK", result: outcome.result };
-    if (outcome.kind === "failure" && await actor.isAlive(key)) {
-      return { status: "error", exception: outcome.error };
-    }
-    if (this.#actors.get(key) === actor) {
-      this.#end(key);
-      this.#parts.onLost(key);
-    }
-    return LOST;
+    const exception = outcome.kind === "failure" ? outcome.error : undefined;
+    if (exception !== undefined && await actor.isAlive(key)) return { status: "error", exception };
+    if (this.#actors.get(key) !== actor) return LOST;
+    this.#end(key);
+    this.#parts.onLost(key);
+    return exception === undefined ? LOST : { status: "lost", exception };
   }
 
   #end(key: Key): void {

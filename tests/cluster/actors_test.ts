@@ -149,3 +149,20 @@ Deno.test("Programs that name the same key share an actor", async () => {
   using second = await other.with({ key: "counter" }).actor(Counter);
   assertEquals([await first.add(1), await second.add(2)], [1, 3]);
 });
+
+Deno.test("To show an actor as text or JSON calls none of its methods", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  using counter = await cluster.client.with({ key: "counter" }).actor(Counter);
+  assertEquals(JSON.stringify({ counter }), '{"counter":{"key":"counter"}}');
+  assertEquals(`${counter}`, 'Actor "counter"');
+  assertEquals(await counter.add(1), 1); // a call before it would have been answered by now
+});
+
+Deno.test("An actor whose thread ended says why, also to later calls", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  using counter = await cluster.client.actor(Counter);
+  for (const call of [() => counter.exit(), () => counter.add(1)]) {
+    const error = await assertRejects(call, ActorLostError, "must not call Deno.exit");
+    assertInstanceOf(error.cause, Error);
+  }
+});

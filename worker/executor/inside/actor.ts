@@ -28,9 +28,8 @@ export class ActorPlace {
   readonly call: TaskFunction = (name, ...args) => {
     const actor = this.#actor;
     if (name === null) return actor !== undefined;
-    const method = actor === undefined
-      ? undefined
-      : (actor as Readonly<Record<string, unknown>>)[String(name)];
+    if (actor === undefined) throw new Error("its thread ended between two calls; the worker's log says why");
+    const method = (actor as Readonly<Record<string, unknown>>)[String(name)];
     if (typeof method !== "function") throw new TypeError(`The actor has no method "${String(name)}"`);
     return Reflect.apply(method, actor, args);
   };
