@@ -54,6 +54,8 @@ export interface ParsedFlags {
   readonly lists: Readonly<Record<string, readonly string[] | undefined>>;
   /** Arguments that are not flags, in order. */
   readonly positional: readonly string[];
+  /** Number of those that stood before `--`, if that was given. */
+  readonly beforeDashes?: number;
 }
 
 /**
@@ -63,6 +65,7 @@ export interface ParsedFlags {
  */
 export function parseFlags(args: readonly string[], flags: Flags): ParsedFlags {
   const positional: string[] = [];
+  let beforeDashes: number | undefined;
   const seen = new Set<string>();
   const lists: Record<string, string[]> = {};
   /**
@@ -72,6 +75,7 @@ export function parseFlags(args: readonly string[], flags: Flags): ParsedFlags {
   for (let i = 0; i < args.length; i++) {
     const arg = args[i] as string;
     if (arg === "--") {
+      beforeDashes = positional.length;
       positional.push(...args.slice(i + 1));
       break;
     }
@@ -96,7 +100,12 @@ export function parseFlags(args: readonly string[], flags: Flags): ParsedFlags {
       }
     }
   }
-  return { ...valuesOf(checked, flags, seen), lists, positional };
+  return {
+    ...valuesOf(checked, flags, seen),
+    lists,
+    positional,
+    ...beforeDashes !== undefined && { beforeDashes },
+  };
 }
 
 function valuesOf(

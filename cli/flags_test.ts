@@ -43,6 +43,7 @@ Deno.test("parseFlags takes values that begin with a dash, and everything behind
     on: {},
     lists: {},
     positional: ["--port", "2"],
+    beforeDashes: 0,
   });
 });
 

@@ -18,13 +18,41 @@ export const PID_FILE_FLAG: Flags = {
 };
 
 /**
- * Writes the file that the flags name, if any, and removes it when the process exits.
+ * Starts a role, with the file that the flags name, if any. That is removed when the process exits. If the
+ * start fails, the file is as it was before: it may be that of a role that still runs.
  *
  * @throws {Deno.errors.NotCapable} If the program may not write there. It does not prompt for permission.
  */
-export function writePidFile({ text }: ParsedFlags): void {
+export async function withPidFile<Role>({ text }: ParsedFlags, start: () => Promise<Role>): Promise<Role> {
   const path = text["pid-file"];
-  if (path === undefined) return;
+  if (path === undefined) return await start();
+  const before = contentOf(path);
+  write(path);
+  let isStarted = false;
+  globalThis.addEventListener("unload", () => {
+    try {
+      if (isStarted || before === undefined) Deno.removeSync(path);
+      else Deno.writeFileSync(path, before);
+    } catch {
+      // Somebody else removed it.
+    }
+  });
+  const role = await start();
+  isStarted = true;
+  return role;
+}
+
+/** Returns undefined if there is no such file, or it may not be read. */
+function contentOf(path: string): Uint8Array | undefined {
+  if (Deno.permissions.querySync({ name: "read", path }).state !== "granted") return undefined;
+  try {
+    return Deno.statSync(path).isFile ? Deno.readFileSync(path) : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function write(path: string): void {
   if (Deno.permissions.querySync({ name: "write", path }).state !== "granted") {
     throw new Deno.errors.NotCapable(`Cannot write pid file "${path}": add --allow-write=${path}`);
   }
@@ -33,11 +61,4 @@ export function writePidFile({ text }: ParsedFlags): void {
   } catch (cause) {
     throw new Error(`Cannot write pid file "${path}": ${messageOf(cause)}`, { cause });
   }
-  globalThis.addEventListener("unload", () => {
-    try {
-      Deno.removeSync(path);
-    } catch {
-      // Somebody else removed it.
-    }
-  });
 }

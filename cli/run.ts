@@ -7,6 +7,7 @@
 import process from "node:process";
 import { isatty } from "node:tty";
 import { getLogger, logsJson, setLogWords } from "../config/logging.ts";
+import { systemClock } from "../internal/clock.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { printableLines } from "../internal/printable.ts";
 import { needsDeno, type ProgramSignal, runtime } from "../internal/runtime.ts";
@@ -35,6 +36,9 @@ const END_SIGNALS: readonly ProgramSignal[] = process.platform === "win32"
   ? ["SIGINT", "SIGBREAK"]
   : ["SIGINT", "SIGTERM"];
 
+/** Milliseconds that a role has to clean up when it is ended while it starts. */
+const CLEAN_UP_MS = 5000;
+
 /** File descriptor of the standard input. */
 const STDIN = 0;
 
@@ -42,6 +46,7 @@ const STDIN = 0;
 const EXIT_CODES: Readonly<Record<string, number>> = {
   BAD_ARGUMENT: 2, // a flag's value that a role does not take
   PLAIN_TEXT: 2,
+  NO_PROCESSES: 2,
   SCHEDULER_LOST: 3,
   CORES_LOST: 3,
 };
@@ -71,26 +76,40 @@ export async function runProgram(
 /**
  * As {@linkcode runProgram}, for a scheduler or workers. A signal also ends a role that is still starting,
  * such as a worker that looks for its scheduler: as the first process of a container it would never end
- * otherwise.
+ * otherwise. The role has a moment to clean up, unless a second signal comes.
  */
 export async function runRole(
   name: string,
-  start: (args: readonly string[]) => Promise<RunningRole | undefined>,
+  start: (args: readonly string[], signal: AbortSignal) => Promise<RunningRole | undefined>,
 ): Promise<never> {
+  const end = new AbortController();
   let isStarting = true;
-  for (const signal of END_SIGNALS) {
-    runtime.onSignal(signal, () => {
-      if (!isStarting) return;
-      logger.info(`Received signal ${signal}`);
-      runtime.exit(0);
-    });
-  }
+  const giveUp = (signal: ProgramSignal) => {
+    if (!isStarting) return;
+    logger.info(`Received signal ${signal}`);
+    if (end.signal.aborted) runtime.exit(0);
+    end.abort();
+    systemClock.timer(CLEAN_UP_MS, () => runtime.exit(0)); // the exit of the program ends this timer
+  };
+  for (const signal of END_SIGNALS) runtime.onSignal(signal, () => giveUp(signal));
+  // Changed certificates are noticed without it.
+  onHangUp(() => giveUp("SIGHUP"), () => {});
   return await runProgram(name, async (args) => {
     needsDeno(`A ${name}`);
-    const role = await start(args);
+    const role = await start(args, end.signal).catch((error) => {
+      if (!end.signal.aborted) throw error;
+    });
+    if (end.signal.aborted) return void await role?.close();
     isStarting = false;
-    return role;
+    return role ?? undefined;
   });
+}
+
+/** Listens for SIGHUP, which says that the terminal was closed, or asks to read certificates again. */
+function onHangUp(onClosed: () => void, onReload: () => void): () => void {
+  if (process.platform === "win32") return () => {};
+  const hadTerminal = isatty(STDIN);
+  return runtime.onSignal("SIGHUP", () => hadTerminal && !isatty(STDIN) ? onClosed() : onReload());
 }
 
 /** Whether a program could not print, because its reader has seen enough: `client logs ADDRESS | head`. */
@@ -117,13 +136,9 @@ async function untilEnd(role: RunningRole): Promise<void> {
     isFirst = false;
   };
   for (const signal of END_SIGNALS) heard.push(runtime.onSignal(signal, () => onSignal(signal)));
-  if (role.reloadSecurity !== undefined && process.platform !== "win32") {
-    const hadTerminal = isatty(STDIN);
-    const onHangUp = () => {
-      if (hadTerminal && !isatty(STDIN)) return onSignal("SIGHUP");
-      role.reloadSecurity?.().catch(() => {}); // it logs failures
-    };
-    heard.push(runtime.onSignal("SIGHUP", onHangUp));
+  if (role.reloadSecurity !== undefined) {
+    const reload = () => void role.reloadSecurity?.().catch(() => {}); // it logs failures
+    heard.push(onHangUp(() => onSignal("SIGHUP"), reload));
   }
   try {
     await role.finished;

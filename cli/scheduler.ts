@@ -20,7 +20,7 @@ import {
 import { CONFIG_FLAGS, configFromFlags } from "./config_flags.ts";
 import { hostFromFlags, INTERFACE_FLAG, readableAddress } from "./host.ts";
 import { httpFlags, httpFromFlags } from "./http_flags.ts";
-import { PID_FILE_FLAG, writePidFile } from "./pid_file.ts";
+import { PID_FILE_FLAG, withPidFile } from "./pid_file.ts";
 import { PRELOAD_FLAGS, preloadFromFlags } from "./preload_flags.ts";
 import { printText, type RunningRole, VERSION } from "./run.ts";
 import { securityFromFlags, TLS_FLAGS } from "./security_flags.ts";
@@ -78,7 +78,10 @@ export const SCHEDULER_FLAGS: Flags = {
 const USAGE = "deno run --allow-net --allow-read jsr:@dask/distributed/scheduler [OPTIONS]";
 
 /** Starts a scheduler from a command line. Returns `undefined` if it only printed something. */
-export async function startScheduler(args: readonly string[]): Promise<RunningRole | undefined> {
+export async function startScheduler(
+  args: readonly string[],
+  signal?: AbortSignal,
+): Promise<RunningRole | undefined> {
   const flags = parseFlags(args, SCHEDULER_FLAGS);
   if (flags.on["help"] === true) {
     return void printText(
@@ -91,7 +94,6 @@ export async function startScheduler(args: readonly string[]): Promise<RunningRo
   const host = hostFromFlags(flags);
   const { port, protocol, record, "idle-timeout": idleTimeout, "scheduler-file": schedulerFile } = flags.text;
   const contactAddress = flags.text["contact-address"];
-  writePidFile(flags);
   const options: SchedulerOptions = {
     ...host !== undefined && { host },
     ...port !== undefined && { port: wholeNumber("port", port, 0, 65535) },
@@ -106,7 +108,7 @@ export async function startScheduler(args: readonly string[]): Promise<RunningRo
     ...idleTimeout !== undefined && { idleTimeout: durationMs("idle-timeout", idleTimeout) },
   };
   checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
-  const scheduler = await SchedulerShell.start(options, { isAlone: true });
+  const scheduler = await withPidFile(flags, () => SchedulerShell.start(options, { isAlone: true, signal }));
   if (hasAuthority(security, config)) void seedTls(); // for its first peer; the program's exit ends it
   return scheduler;
 }

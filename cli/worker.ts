@@ -4,6 +4,7 @@
  * @module
  */
 
+import { withoutPort } from "../comm/address.ts";
 import { RESOURCES } from "../messages/names.ts";
 import { EXECUTOR_OPTIONS, type ExecutorChoice } from "../worker/executors.ts";
 import type { Kind } from "../internal/kinds.ts";
@@ -28,7 +29,7 @@ import {
 import { CONFIG_FLAGS, configFromFlags } from "./config_flags.ts";
 import { hostFromFlags, INTERFACE_FLAG, readableAddress } from "./host.ts";
 import { httpFlags, httpFromFlags } from "./http_flags.ts";
-import { PID_FILE_FLAG, writePidFile } from "./pid_file.ts";
+import { PID_FILE_FLAG, withPidFile } from "./pid_file.ts";
 import { PRELOAD_FLAGS, preloadFromFlags } from "./preload_flags.ts";
 import { printText, type RunningRole, VERSION } from "./run.ts";
 import { SCHEDULER_FILE_FLAG, schedulerFromFlags } from "./scheduler_address.ts";
@@ -189,31 +190,41 @@ const ABOUT =
   "Starts workers for the scheduler at ADDRESS, such as tls://10.0.0.5:8786, until SIGINT or SIGTERM.";
 
 /** As {@linkcode startWorkers}, always with nannies. */
-export async function startNannies(args: readonly string[]): Promise<RunningRole | undefined> {
-  return await startWorkers(args, true);
+export async function startNannies(
+  args: readonly string[],
+  signal?: AbortSignal,
+): Promise<RunningRole | undefined> {
+  return await startWorkers(args, signal, true);
 }
 
 /**
  * Starts workers from a command line. Returns `undefined` if it only printed something.
  *
+ * @param signal Gives up the start.
  * @param hasNanny Whether each worker gets a nanny, if the flags don't say. Default: if permissions allow it.
  */
 export async function startWorkers(
   args: readonly string[],
+  signal?: AbortSignal,
   hasNanny?: boolean,
 ): Promise<RunningRole | undefined> {
   const flags = parseFlags(args, WORKER_FLAGS);
   if (flags.on["help"] === true) return void printText(helpText(USAGE, ABOUT, WORKER_FLAGS));
   if (flags.on["version"] === true) return void printText(`${VERSION}\n`);
-  const [given, ...rest] = flags.positional;
   const host = hostFromFlags(flags);
-  const { protocol, name, "death-timeout": deathTimeout, "worker-port": port } = flags.text;
+  const { protocol, "death-timeout": deathTimeout, "worker-port": port } = flags.text;
   const { "scheduler-sni": schedulerSni } = flags.text;
   const { "memory-limit": memoryLimit, "local-directory": localDirectory, resources } = flags.text;
   const { count, nthreads } = sizesFromFlags(flags, navigator.hardwareConcurrency);
   const config = configFromFlags(flags);
   const security = securityFromFlags("worker", flags, config);
+  const { given, rest } = argumentsOf(flags);
   const { address, schedulerFile } = schedulerFromFlags(flags, config, given);
+  if (count > 1 && host !== undefined && host !== withoutPort(host) && !host.endsWith(":0")) {
+    throw new UsageError(
+      `--host has one port, and --nworkers says ${count} workers: give ports by --worker-port`,
+    );
+  }
   const { "tasks-per-thread": tasksPerThread, "thread-heap": threadHeap } = flags.text;
   const options: Omit<WorkerOptions, "plugins"> = {
     nthreads,
@@ -237,8 +248,26 @@ export async function startWorkers(
     ...httpOfEach(flags, count),
     ...addressesFromFlags(flags, count),
     config,
+    ...signal !== undefined && { signal },
   };
-  writePidFile(flags);
+  return await withPidFile(flags, () => startEach(address, options, flags, count, hasNanny));
+}
+
+/** Splits the arguments that are not flags: ADDRESS, and those of preloads. Behind `--` is no ADDRESS. */
+function argumentsOf({ positional, beforeDashes, lists }: ParsedFlags) {
+  const hasAddress = beforeDashes !== 0 || lists["preload"] === undefined;
+  return { given: hasAddress ? positional[0] : undefined, rest: positional.slice(hasAddress ? 1 : 0) };
+}
+
+/** Starts `count` workers with the same options, each with a nanny or all without. */
+async function startEach(
+  address: string | undefined,
+  options: Omit<WorkerOptions, "plugins">,
+  flags: ParsedFlags,
+  count: number,
+  hasNanny: boolean | undefined,
+): Promise<RunningRole> {
+  const { name } = flags.text;
   const names = Array.from({ length: count }, (_, i) => {
     return name === undefined ? {} : { name: count === 1 ? name : `${name}-${i}` };
   });

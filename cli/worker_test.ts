@@ -65,6 +65,10 @@ Deno.test("portRange wants a port for each worker", () => {
 
 Deno.test("startWorkers refuses an address for the dashboard that is none before it starts a nanny", async () => {
   const start = () =>
-    startWorkers(["tcp://127.0.0.1:9", "--death-timeout", "1s", "--dashboard-address", "h:x"], true);
+    startWorkers(
+      ["tcp://127.0.0.1:9", "--death-timeout", "1s", "--dashboard-address", "h:x"],
+      undefined,
+      true,
+    );
   await assertRejects(start, TypeError, 'port "x" is not a number');
 });

@@ -124,10 +124,10 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   static async connect(address?: string, options: ClientOptions = {}): Promise<Client> {
     if (address !== undefined) checkArgument("Client.connect", "address", address, SCHEDULER);
     checkOptions("Client.connect", options, CLIENT_OPTIONS);
-    const { schedulerFile, config = currentConfig() } = options;
+    const { schedulerFile, signal, config = currentConfig() } = options;
     const isKnown = (address ?? schedulerFile ?? config.text("scheduler-address")) !== undefined;
     if (!isKnown) return await Client.#connectToOwn(options);
-    const preloads = await preloadPlugins<Client>({}, config, "distributed.client", logger);
+    const preloads = await preloadPlugins<Client>({ signal }, config, "distributed.client", logger);
     const client = new Client(await Session.open(address, options));
     for (const plugin of preloads) await client.#preloads.add(plugin);
     return client;

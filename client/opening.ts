@@ -13,6 +13,7 @@ import { linkOptions, withConfigured } from "../comm/secure.ts";
 import { applyErrorLength } from "../comm/settings.ts";
 import { startSteadily } from "../comm/steady_start.ts";
 import type { Config } from "../config/config.ts";
+import { ConfigError } from "../config/errors.ts";
 import { announceConfig, currentConfig } from "../config/load.ts";
 import { getLogger } from "../config/logging.ts";
 import { timeoutMs } from "../internal/deadline.ts";
@@ -24,6 +25,8 @@ import { clientId, firstTry, type RegisteredLink, type Registration, type Ticket
 
 const logger = getLogger("distributed.client");
 
+/** Setting with the time between heartbeats. */
+const HEARTBEAT = "distributed.client.heartbeat";
 /** Milliseconds between heartbeats if the setting is null. */
 const HEARTBEAT_MS = 5000;
 
@@ -67,7 +70,10 @@ export async function openLink(
   const { security, name, schedulerFile, config = currentConfig(), hasPulse = true } = options;
   announceConfig(config, "client");
   applyErrorLength(config);
-  const heartbeatMs = config.milliseconds("distributed.client.heartbeat") ?? HEARTBEAT_MS;
+  const heartbeatMs = config.milliseconds(HEARTBEAT) ?? HEARTBEAT_MS;
+  if (heartbeatMs === 0) {
+    throw new ConfigError(`"${HEARTBEAT}" must be above 0 (${config.origin(HEARTBEAT)})`);
+  }
   const reconnect = options.reconnect ?? config.milliseconds("distributed.client.reconnect") ?? 0;
   const reconnectMs = timeoutMs(reconnect);
   const links = await linkOptions(security, "client", config);

@@ -193,6 +193,12 @@ export function withBrackets(host: string): string {
   return `${scheme === "" ? "" : `${scheme}://`}${within ?? `[${location}]`}`;
 }
 
+/** Returns a host as options give it, without the port that it may have. */
+export function withoutPort(host: string): string {
+  const bracketed = withBrackets(host);
+  return /:\d+$/.test(bracketed) ? bracketed.replace(/:\d+$/, "") : host;
+}
+
 function checkScheme(address: string, scheme: string): asserts scheme is Scheme {
   if ((SCHEMES as readonly string[]).includes(scheme)) return;
   const known = SCHEMES.map((name) => `${name}://`).join(", ");

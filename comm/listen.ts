@@ -205,7 +205,7 @@ export function addressInUse(message: string, cause: unknown): Error {
 const NO_ADDRESS: ReadonlySet<unknown> = new Set(["EADDRNOTAVAIL", "EINVAL"]);
 
 /** Throws the same error for the same reason with any transport. */
-function refuseAddress(address: string, error: unknown): never {
+export function refuseAddress(address: string, error: unknown): never {
   const fault = runtime.faultOf(error);
   if (fault === "unpermitted" || error instanceof SecurityError) throw error;
   if (fault === "in use" || systemCode(error) === "EADDRINUSE") {

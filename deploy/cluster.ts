@@ -100,8 +100,8 @@ export abstract class Cluster implements AsyncDisposable {
     checkOptions("Cluster.connectClient", options, CONNECT_OPTIONS);
     this.#roles.checkOpen("connect a client");
     const client = await Client.connect(this.schedulerAddress, {
-      config: this.config,
       ...options,
+      config: options.config ?? this.config,
       ...this.security !== undefined && { security: this.security },
     });
     if (this.#closing !== undefined) {

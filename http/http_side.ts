@@ -11,7 +11,7 @@ import type { Listener } from "../comm/comm.ts";
 import { isLoopback } from "../comm/host.ts";
 import type { LinkOptions } from "../comm/link_options.ts";
 import { checkLink } from "../comm/link_options.ts";
-import { listenForStreams, listenToStrangers } from "../comm/listen.ts";
+import { listenForStreams, listenToStrangers, refuseAddress } from "../comm/listen.ts";
 import { getLogger } from "../config/logging.ts";
 import { systemClock } from "../internal/clock.ts";
 import { orAborted } from "../internal/deadline.ts";
@@ -119,7 +119,7 @@ export class HttpSide implements AsyncDisposable {
     const limits = { ...others, handshakesPerHost: Math.min(handshakesPerHost, HANDSHAKES_PER_HOST) };
     side.#listener = await listen(parsed, { ...links, limits }, (stream, { limits }) => {
       return Promise.resolve(side.#take(stream, limits.stallTimeout));
-    });
+    }).catch((error) => refuseAddress(address, error));
     return side;
   }
 

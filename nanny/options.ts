@@ -7,6 +7,7 @@
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/errors.ts";
 import { timeoutMs } from "../internal/deadline.ts";
+import { outOfRange } from "../internal/errors.ts";
 import { BOOLEAN, type Kind, listOf, PORTS, textsByName, TIMEOUT } from "../internal/kinds.ts";
 import type { Kinds } from "../internal/options.ts";
 import type { NannyPlugin } from "../plugins/plugins.ts";
@@ -32,7 +33,7 @@ export interface NannyOptions extends Omit<WorkerOptions, "plugins"> {
   lifetimeRestart?: boolean;
   /**
    * Time without a sign of life after which the worker's process is killed, and replaced: milliseconds, or a
-   * text such as `"30s"`. Default: the setting `distributed.nanny.hang-timeout`, 1 minute.
+   * text such as `"30s"`; at least 1 s. Default: the setting `distributed.nanny.hang-timeout`, 1 minute.
    */
   hangTimeout?: number | string;
   /**
@@ -72,9 +73,14 @@ export const NANNY_OPTIONS: Kinds<NannyOptions> = {
 export function supervisorOptions({ hangTimeout }: NannyOptions, config: Config): SupervisorOptions {
   const terminate = "distributed.worker.memory.terminate";
   const patience = hangTimeout ?? config.milliseconds("distributed.nanny.hang-timeout");
+  const hangSeconds = timeoutMs(patience) / 1000;
+  if (hangSeconds < 1) {
+    const what = hangTimeout === undefined ? "distributed.nanny.hang-timeout" : "hangTimeout";
+    throw outOfRange(`"${what}" must be at least 1 s: a worker gives only two signs of life in a second`);
+  }
   return {
     terminate: config.get(terminate) === false ? Infinity : config.number(terminate, 0) ?? Infinity,
-    hangSeconds: timeoutMs(patience) / 1000,
+    hangSeconds,
   };
 }
 

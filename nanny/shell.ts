@@ -5,7 +5,9 @@
  * @module
  */
 
+import { withoutPort } from "../comm/address.ts";
 import type { Comm, Listener } from "../comm/comm.ts";
+import { linkLimits } from "../comm/limits/limits.ts";
 import type { LinkOptions } from "../comm/link_options.ts";
 import { type Platform, systemPlatform } from "../comm/platform.ts";
 import { SchedulerSearch } from "../comm/scheduler_search.ts";
@@ -140,14 +142,15 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   ): Promise<NannyShell> {
     const { config = currentConfig(), signal } = options;
     const launch = await launchOf(options, config);
-    const modules = nannyPreloads(options);
+    const modules = { ...nannyPreloads(options), signal };
     const preloads = await preloadPlugins<PluginNanny>(modules, config, "distributed.nanny", logger);
-    const links = await linkOptions(options.security, "worker", config);
+    const wished = { limits: linkLimits(config, options.limits), schedulerSni: options.schedulerSni };
+    const links = { ...await linkOptions(options.security, "worker", config), ...wished };
     checkAddresses(address, workerOptionsOf(options), links, config);
     const { nannyPort: port = 0, host, protocol, schedulerFile } = options;
     const own = {
       port,
-      ...host !== undefined && { host },
+      ...host !== undefined && { host: withoutPort(host) }, // a port there is the worker's
       ...protocol !== undefined && { protocol },
       ...schedulerFile !== undefined && { schedulerFile },
     };
@@ -308,8 +311,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const shipped = Object.entries(reply["nanny-plugins"]);
     // Plugins prepare what a process finds when it starts, such as its environment.
     if (own.length + shipped.length > 0) await this.#made.first?.[Symbol.asyncDispose]();
-    for (const plugin of own) await this.#plugins.add(plugin);
-    for (const [name, plugin] of shipped) await this.addPlugin(name, plugin);
+    for (const plugin of own) await orAborted(this.#plugins.add(plugin), signal);
+    for (const [name, plugin] of shipped) await orAborted(this.addPlugin(name, plugin), signal);
     logger.info(`        Start Nanny at: ${this.address.padStart(26)}`);
     this.#handle({ op: "start" });
     let status = "error";

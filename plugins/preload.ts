@@ -10,6 +10,7 @@ import { pathToFileURL } from "node:url";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/errors.ts";
 import type { Logger } from "../config/logging.ts";
+import { orAborted } from "../internal/deadline.ts";
 import { DistributedError, messageOf, wrongArgument } from "../internal/errors.ts";
 import { importModule } from "../internal/import_module.ts";
 import { type Kind, listOf, text } from "../internal/kinds.ts";
@@ -41,7 +42,7 @@ const URL_SCHEME = /^(?:file|https?|npm|jsr|node|data|blob):/;
  * @throws {TypeError} If there are arguments, and no modules for them.
  */
 export async function preloadPlugins<Host>(
-  options: PreloadOptions,
+  options: PreloadOptions & { readonly signal?: AbortSignal | undefined },
   config: Config,
   section: string,
   logger: Logger,
@@ -53,7 +54,8 @@ export async function preloadPlugins<Host>(
   }
   const plugins: AnyPlugin<Host>[] = [];
   for (const module of modules) { // in order: one may need what another one did
-    const plugin = pluginOf<Host>(module, await load(module), argv, logger);
+    options.signal?.throwIfAborted();
+    const plugin = pluginOf<Host>(module, await orAborted(load(module), options.signal), argv, logger);
     logger.info(`Loaded ${plugin.name}`);
     plugins.push(plugin);
   }

@@ -6,6 +6,7 @@
 
 import { getLogger } from "../config/logging.ts";
 import type { Clock } from "../internal/clock.ts";
+import { orAborted } from "../internal/deadline.ts";
 import type { Address } from "../messages/common.ts";
 import { PluginSet } from "../plugins/plugin_set.ts";
 import type { PluginScheduler, SchedulerPlugin } from "../plugins/plugins.ts";
@@ -49,9 +50,9 @@ export class SchedulerPlugins {
     return this.#set.size === 0;
   }
 
-  /** Sets plugins up. */
-  async start(plugins: readonly SchedulerPlugin[]): Promise<void> {
-    for (const plugin of plugins) await this.#set.add(plugin);
+  /** Sets plugins up. `signal` ends the wait. */
+  async start(plugins: readonly SchedulerPlugin[], signal?: AbortSignal): Promise<void> {
+    for (const plugin of plugins) await orAborted(this.#set.add(plugin), signal);
     passTransitions(this.#source, this.#set);
   }
 

@@ -81,6 +81,8 @@ const GOODBYE_MS = 2000;
 export interface SchedulerParts {
   /** Whether the scheduler is all that its program runs. Default: false. */
   readonly isAlone?: boolean;
+  /** Gives up a start that waits for preloads or plugins. */
+  readonly signal?: AbortSignal | undefined;
   /** Time, ids and links. Default: the real ones. */
   readonly platform?: Platform;
   /** Creates the machine. */
@@ -225,7 +227,8 @@ export class SchedulerShell {
     if (options.record !== undefined) JournalFile.check(options.record);
     const settings = schedulerSettings(options, config);
     const links = { ...await linkOptions(security, "scheduler", config), limits: settings.limits };
-    const preloads = await preloadPlugins<PluginScheduler>(options, config, "distributed.scheduler", logger);
+    const modules = { ...options, signal: parts.signal };
+    const preloads = await preloadPlugins<PluginScheduler>(modules, config, "distributed.scheduler", logger);
     const journal = options.record === undefined ? undefined : await JournalFile.open(options.record);
     const onRecord = journal === undefined ? parts.onRecord : (line: string) => journal.write(line);
     const shell = new SchedulerShell(settings, links, {
@@ -245,11 +248,11 @@ export class SchedulerShell {
       if (schedulerFile !== undefined) {
         shell.#file = await SchedulerFile.write(schedulerFile, shell.identity());
       }
+      await shell.#plugins.start([...preloads, ...options.plugins ?? []], parts.signal);
     } catch (error) {
       await shell.close();
       throw error;
     }
-    await shell.#plugins.start([...preloads, ...options.plugins ?? []]);
     const { listenAddress } = shell.#listener;
     if (settings.place.isPlainByDefault) logger.warning(plainTextNotice(listenAddress, config));
     announceAddress(listenAddress, shell.address, shell.#contact === undefined);

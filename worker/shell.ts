@@ -313,7 +313,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
           `Can it reach this worker at "${contact}"? It tries before it answers`,
       );
     using deadline = new Deadline({ signal, timeout }, gaveUp, platform.clock);
-    const registration = shell.#register(deadline.signal, [...preloads, ...options.plugins ?? []]);
+    const registration = shell.#register(deadline, [...preloads, ...options.plugins ?? []], signal);
     rehearse();
     await registration;
     stack.move();
@@ -419,16 +419,16 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.close().catch((error) => logger.error(`Closing failed: ${messageOf(error)}`));
   }
 
-  /** Registers the worker. */
-  async #register(signal: AbortSignal | undefined, plugins: readonly WorkerPlugin[]): Promise<void> {
+  /** Registers the worker. `deadline` limits the wait for the scheduler, `signal` that for plugins. */
+  async #register(deadline: Deadline, plugins: readonly WorkerPlugin[], signal?: AbortSignal): Promise<void> {
     this.#watchScheduler();
-    const reply = await this.#stream.register(this.#report.registration(), this.#pool, signal);
+    const reply = await this.#stream.register(this.#report.registration(), this.#pool, deadline.signal);
     this.#isMember = true;
     logStart(this, String(this.#memory ?? "no limit"));
     this.#scope.add(() => this.#read());
     this.#heartbeats.start(reply["heartbeat-interval"]);
     const shipped = reply["worker-plugins"] ?? {};
-    if (plugins.length + Object.keys(shipped).length > 0) await this.plugins.start(plugins, shipped);
+    if (plugins.length + Object.keys(shipped).length > 0) await this.plugins.start(plugins, shipped, signal);
     this.#tellStatus("running"); // from now on there are tasks
     this.#memory?.watch({
       hasNanny: this.#nanny !== null,

@@ -6,6 +6,7 @@
 
 import { getLogger } from "../config/logging.ts";
 import type { Clock } from "../internal/clock.ts";
+import { orAborted } from "../internal/deadline.ts";
 import type { PluginReply } from "../messages/plugins.ts";
 import { PluginSet } from "../plugins/plugin_set.ts";
 import type { PluginWorker, WorkerPlugin } from "../plugins/plugins.ts";
@@ -28,10 +29,14 @@ export class WorkerPlugins {
     this.#refusal = refusal;
   }
 
-  /** Sets up plugins of the program, then those from the scheduler, by name. */
-  async start(own: readonly WorkerPlugin[], shipped: Readonly<Record<string, Uint8Array>>): Promise<void> {
-    for (const plugin of own) await this.#set.add(plugin);
-    for (const [name, plugin] of Object.entries(shipped)) await this.add(name, plugin);
+  /** Sets up plugins of the program, then those from the scheduler, by name. `signal` ends the wait. */
+  async start(
+    own: readonly WorkerPlugin[],
+    shipped: Readonly<Record<string, Uint8Array>>,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    for (const plugin of own) await orAborted(this.#set.add(plugin), signal);
+    for (const [name, plugin] of Object.entries(shipped)) await orAborted(this.add(name, plugin), signal);
     passTransitions(this.#source, this.#set);
   }
 

@@ -95,7 +95,8 @@ export function adaptiveSettings(options: AdaptOptions, config: Config, maximum:
   }
   if (settings.minimum > settings.maximum) {
     throw outOfRange(
-      `Cannot adapt a cluster to at least ${settings.minimum} and at most ${settings.maximum} workers`,
+      `Cannot adapt a cluster to at least ${settings.minimum} and at most ${settings.maximum} workers` +
+        (options.maximum === undefined ? ', which is its default: give "maximum", too' : ""),
     );
   }
   return settings;

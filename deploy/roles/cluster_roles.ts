@@ -13,8 +13,8 @@ import { DistributedError, messageOf, TimeoutError } from "../../internal/errors
 import type { Address } from "../../messages/common.ts";
 import type { Security } from "../../security/security.ts";
 import { type Adaptive, AdaptiveLoop, adaptiveSettings, type AdaptOptions } from "./adaptive.ts";
-import { endLostWorkers } from "./lost_workers.ts";
-import { Member } from "./member.ts";
+import { endLostWorkers, lostWorkerTimeout } from "./lost_workers.ts";
+import { checkedRole, Member } from "./member.ts";
 import { SchedulerControl } from "./scheduler_control.ts";
 import type { ClusterPlan, ClusterRole, StartWorker } from "./spec.ts";
 
@@ -71,7 +71,8 @@ export class ClusterRoles {
     await using starting = new AsyncDisposableStack();
     starting.defer(() => plan.owned?.[Symbol.dispose]());
     signal.throwIfAborted();
-    const scheduler = await plan.scheduler({ signal });
+    const lostMs = lostWorkerTimeout(plan.config);
+    const scheduler = checkedRole("scheduler", await plan.scheduler({ signal }));
     const roles = new ClusterRoles(plan, scheduler);
     starting.move();
     try {
@@ -84,7 +85,7 @@ export class ClusterRoles {
     }
     const { clock } = roles.#platform;
     const members = () => roles.#members.values();
-    void endLostWorkers({ clock, control: roles.#control, members }, plan.config, roles.#closed.signal);
+    void endLostWorkers({ clock, control: roles.#control, members }, lostMs, roles.#closed.signal);
     return roles;
   }
 
@@ -110,13 +111,19 @@ export class ClusterRoles {
   /** See `Cluster.scale`. */
   async scale(nWorkers: number, options: DeadlineOptions): Promise<void> {
     this.checkOpen("scale");
+    const signals = [this.#closed.signal, ...options.signal === undefined ? [] : [options.signal]];
+    using deadline = new Deadline(
+      { signal: AbortSignal.any(signals), timeout: options.timeout },
+      (ms) => new TimeoutError(`The cluster did not come to ${nWorkers} workers within ${ms} ms`),
+      this.#platform.clock,
+    );
+    const signal = deadline.signal ?? this.#closed.signal;
+    signal.throwIfAborted();
     this.#adaptive?.stop();
-    const previous = this.#scaling;
-    const mine = (async () => {
-      await previous.catch(() => {}); // its own caller gets the error
-      await this.#scale(nWorkers, options);
-    })();
-    this.#scaling = mine;
+    const previous = this.#scaling.catch(() => {}); // its own caller gets the error
+    const mine = orAborted(previous, signal).then(() => this.#scale(nWorkers, signal));
+    // The next change waits for both, also if this one gave up before its turn.
+    this.#scaling = mine.catch(() => previous);
     await mine;
   }
 
@@ -173,14 +180,7 @@ export class ClusterRoles {
     );
   }
 
-  async #scale(nWorkers: number, options: DeadlineOptions): Promise<void> {
-    const signals = [this.#closed.signal, ...options.signal === undefined ? [] : [options.signal]];
-    using deadline = new Deadline(
-      { signal: AbortSignal.any(signals), timeout: options.timeout },
-      (ms) => new TimeoutError(`The cluster did not come to ${nWorkers} workers within ${ms} ms`),
-      this.#platform.clock,
-    );
-    const signal = deadline.signal ?? this.#closed.signal;
+  async #scale(nWorkers: number, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     // A client can retire workers meanwhile, so the number is looked at again.
     for (;;) {

@@ -12,6 +12,7 @@ import { startNanny } from "../../nanny/nanny.ts";
 import { Scheduler } from "../../scheduler/scheduler.ts";
 import { Security } from "../../security/security.ts";
 import type { RemoteWorkerOptions } from "./remote_task.ts";
+import { chooseExecutor } from "../../worker/executors.ts";
 import { Worker } from "../../worker/worker.ts";
 import { ClusterRoles } from "./cluster_roles.ts";
 import { type LocalClusterOptions, type LocalPlan, planOf } from "./options.ts";
@@ -39,6 +40,8 @@ export async function startLocal(options: LocalClusterOptions): Promise<ClusterR
   const { silenceLogs: silence = "warning" } = options;
   const quiet = quietConfig(config, silence);
   options.signal?.throwIfAborted();
+  // Else a contradiction would show only in the log, when `adapt` starts a worker.
+  if (nWorkers === 0) await chooseExecutor(wished.executor, config);
   await using unused = new AsyncDisposableStack();
   const waiting = processes ? await startAhead(wished, quiet, nWorkers, unused) : undefined;
   const [security] = await Promise.all([
@@ -74,7 +77,9 @@ function schedulerConfig(config: Config, processes: boolean): Config {
     ...processes ? [] : MEASURES.map((name) => [name, "managed"]),
   ] as const;
   const missing = defaults.filter(([name = ""]) => !config.isGiven(String(name)));
-  return config.with(Object.fromEntries(missing), "LocalCluster");
+  // A contact address in this machine's files is that of another cluster.
+  const own = config.without("distributed.scheduler.contact-address");
+  return own.with(Object.fromEntries(missing), "LocalCluster");
 }
 
 /** Workers of this program, each with its own threads. */

@@ -32,13 +32,21 @@ export interface WatchedCluster {
   readonly members: () => Iterable<Pick<Member, "name" | "isStarting" | "isLeaving" | "address" | "close">>;
 }
 
+/**
+ * Milliseconds that a worker has to come back.
+ *
+ * @throws {ConfigError} If the setting can't be used.
+ */
+export function lostWorkerTimeout(config: Config): number {
+  return config.milliseconds("distributed.deploy.lost-worker-timeout") ?? Infinity;
+}
+
 /** Looks at a cluster until `signal` is aborted. Never rejects. */
 export async function endLostWorkers(
   { clock, control, members }: WatchedCluster,
-  config: Config,
+  timeoutMs: number,
   signal: AbortSignal,
 ): Promise<void> {
-  const timeoutMs = config.milliseconds("distributed.deploy.lost-worker-timeout") ?? Infinity;
   if (timeoutMs === Infinity) return;
   const pauseMs = Math.min(Math.max(timeoutMs / LOOKS, PAUSE_MIN_MS), PAUSE_MAX_MS);
   /** Since when the scheduler has not known workers. */

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { Config } from "../../config/config.ts";
 import { systemClock } from "../../internal/clock.ts";
 import type { Address, WorkerStatus } from "../../messages/common.ts";
-import { endLostWorkers } from "./lost_workers.ts";
+import { endLostWorkers, lostWorkerTimeout } from "./lost_workers.ts";
 
 Deno.test("endLostWorkers ends workers that the scheduler has not known for a while", async () => {
   const ended: string[] = [];
@@ -39,12 +39,16 @@ Deno.test("endLostWorkers ends workers that the scheduler has not known for a wh
     const names = now < 15_000 ? ["known"] : ["known", "back"];
     return Promise.resolve(new Map(names.map((name) => [name, "running" as WorkerStatus])));
   };
-  await endLostWorkers({ clock, control: { statuses }, members: () => members }, new Config(), end.signal);
+  await endLostWorkers(
+    { clock, control: { statuses }, members: () => members },
+    lostWorkerTimeout(new Config()),
+    end.signal,
+  );
   assertEquals(ended, ["lost at 20000"]);
   const never = new Config().with({ "distributed.deploy.lost-worker-timeout": null });
   await endLostWorkers(
     { clock, control: { statuses }, members: () => members },
-    never,
+    lostWorkerTimeout(never),
     new AbortController().signal,
   );
 });

@@ -5,7 +5,8 @@
  */
 
 import { getLogger } from "../../config/logging.ts";
-import { DistributedError, messageOf } from "../../internal/errors.ts";
+import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
+import { described } from "../../internal/options.ts";
 import type { Address } from "../../messages/common.ts";
 import type { ClusterRole, StartWorker } from "./spec.ts";
 
@@ -62,7 +63,7 @@ export class Member {
   async #start({ name, start, registered, scheduler, signal, onEnd }: MemberOptions): Promise<void> {
     const given = AbortSignal.any([signal, this.#giveUp.signal]);
     given.throwIfAborted();
-    const role = await start(scheduler, { name, signal: given });
+    const role = checkedRole(`worker "${name}"`, await start(scheduler, { name, signal: given }));
     try {
       given.throwIfAborted();
       if (registered !== undefined) {
@@ -90,6 +91,21 @@ export class Member {
     await this.started.catch(() => {}); // whoever waits for the start gets the error
     await this.#role?.close();
   }
+}
+
+/**
+ * Returns what a program's function has started.
+ *
+ * @throws {TypeError} If that is no role.
+ */
+export function checkedRole(what: string, role: ClusterRole): ClusterRole {
+  const { finished, close } = Object(role) as Partial<ClusterRole>;
+  if (typeof finished?.then === "function" && typeof close === "function") return role;
+  throw wrongArgument(
+    `The function that starts the ${what} must return an object with "finished" and "close", not ${
+      described(role)
+    }`,
+  );
 }
 
 /** Waits for something that can't happen any more once the role has ended. */

@@ -82,3 +82,54 @@ Deno.test("scheduler.ts --contact-address is what others are told, with the port
     await Deno.remove(folder, { recursive: true });
   }
 });
+
+Deno.test("A start that fails leaves the pid file of the role that runs", async () => {
+  const folder = await Deno.makeTempDir({ prefix: "dask-pid-" });
+  try {
+    const start = (port: string) =>
+      startRole("scheduler.ts", ["--port", port, "--pid-file", `${folder}/pid`], [`--allow-write=${folder}`]);
+    await using first = start("0");
+    const [, port = ""] = await first.line(/Scheduler at:\s+tcp:\S+:(\d+)/);
+    await using second = start(port);
+    assertEquals((await second.ended).code, 1);
+    assertEquals(await Deno.readTextFile(`${folder}/pid`), `${first.pid}\n`);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});
+
+Deno.test("Roles clean up if they are ended in a preload, whose arguments need no ADDRESS", async () => {
+  const folder = await Deno.makeTempDir({ prefix: "dask-start-" });
+  try {
+    const source = `export function daskSetup(_, argv) {
+      console.error("set up with " + argv);
+      return argv.includes("endless") ? new Promise(() => {}) : undefined;
+    }
+    export const daskTeardown = () => console.error("torn down");`;
+    const preload = ["--preload", `data:text/javascript,${encodeURIComponent(source)}`];
+    const start = (role: string, ...flags: string[]) =>
+      startRole(role, ["--scheduler-file", `${folder}/file`, ...flags], [`--allow-write=${folder}`]);
+    const end = async (role: TestProcess) => {
+      await role.line(/set up with endless/);
+      role.kill("SIGHUP"); // asks to read certificates again
+      role.kill("SIGTERM");
+      assertEquals((await role.ended).code, 0, role.stderr);
+      assertMatch(role.stderr, /^torn down/m);
+    };
+    await using first = start("scheduler.ts", "--port", "0", ...preload, "--", "endless");
+    await end(first);
+    assertEquals([...Deno.readDirSync(folder)], []);
+    await using _second = start("scheduler.ts", "--port", "0");
+    await using worker = start("worker.ts", "--nthreads", "1", ...preload, "--", "endless");
+    await end(worker);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});
+
+Deno.test("Flags that contradict each other end a worker with 2, so that it is not started again", async () => {
+  for (const flags of [["--task-permissions", "none"], ["--host", "127.0.0.1:9000", "--nworkers", "2"]]) {
+    await using worker = startRole("worker.ts", ["tcp://127.0.0.1:9", ...flags]);
+    assertEquals((await worker.ended).code, 2, worker.stderr);
+  }
+});

@@ -169,7 +169,7 @@ export class WorkerMemory implements AsyncDisposable {
 /** Returns a folder that this process can use: a given one or the system's. Empty if there is none. */
 async function folderFor({ directory, temporaryDirectory }: MemorySettings): Promise<string> {
   if (directory !== undefined) {
-    if (await isAllowed(directory)) return directory;
+    if (await isAllowed(directory)) return await made(directory);
     throw new Deno.errors.NotCapable(
       `Results can't be written to "${directory}" and read again: add --allow-read="${directory}" and ` +
         `--allow-write="${directory}", or leave the folder out`,
@@ -185,6 +185,16 @@ async function folderFor({ directory, temporaryDirectory }: MemorySettings): Pro
   } catch (error) {
     logger.warning(`The system has no folder for results that memory has no room for: ${messageOf(error)}`);
     return "";
+  }
+}
+
+/** Makes a folder now, so that a wrong path fails the start, and not the first result that goes to disk. */
+async function made(path: string): Promise<string> {
+  try {
+    await Deno.mkdir(path, { recursive: true });
+    return path;
+  } catch (cause) {
+    throw new Error(`Results can't be written to "${path}": ${messageOf(cause)}`, { cause });
   }
 }
 
