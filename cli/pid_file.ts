@@ -28,18 +28,22 @@ export async function withPidFile<Role>({ text }: ParsedFlags, start: () => Prom
   if (path === undefined) return await start();
   const before = contentOf(path);
   write(path);
-  let isStarted = false;
+  let restored: Uint8Array | undefined;
   globalThis.addEventListener("unload", () => {
     try {
-      if (isStarted || before === undefined) Deno.removeSync(path);
-      else Deno.writeFileSync(path, before);
+      if (restored === undefined) Deno.removeSync(path);
+      else Deno.writeFileSync(path, restored, { create: false }); // if it is gone, so is that role
     } catch {
       // Somebody else removed it.
     }
   });
-  const role = await start();
-  isStarted = true;
-  return role;
+  try {
+    return await start();
+  } catch (error) {
+    const isGivenUp = error instanceof DOMException && error.name === "AbortError";
+    if (!isGivenUp) restored = before;
+    throw error;
+  }
 }
 
 /** Returns undefined if there is no such file, or it may not be read. */

@@ -46,7 +46,6 @@ const STDIN = 0;
 const EXIT_CODES: Readonly<Record<string, number>> = {
   BAD_ARGUMENT: 2, // a flag's value that a role does not take
   PLAIN_TEXT: 2,
-  NO_PROCESSES: 2,
   SCHEDULER_LOST: 3,
   CORES_LOST: 3,
 };

@@ -253,7 +253,7 @@ export async function startWorkers(
   return await withPidFile(flags, () => startEach(address, options, flags, count, hasNanny));
 }
 
-/** Splits the arguments that are not flags: ADDRESS, and those of preloads. Behind `--` is no ADDRESS. */
+/** Splits the arguments that are not flags: ADDRESS, and those of preloads, which get all behind `--`. */
 function argumentsOf({ positional, beforeDashes, lists }: ParsedFlags) {
   const hasAddress = beforeDashes !== 0 || lists["preload"] === undefined;
   return { given: hasAddress ? positional[0] : undefined, rest: positional.slice(hasAddress ? 1 : 0) };

@@ -119,7 +119,7 @@ export class HttpSide implements AsyncDisposable {
     const limits = { ...others, handshakesPerHost: Math.min(handshakesPerHost, HANDSHAKES_PER_HOST) };
     side.#listener = await listen(parsed, { ...links, limits }, (stream, { limits }) => {
       return Promise.resolve(side.#take(stream, limits.stallTimeout));
-    }).catch((error) => refuseAddress(address, error));
+    }).catch((error) => refuseAddress(commAddress(place), error));
     return side;
   }
 

@@ -127,9 +127,13 @@ Deno.test("Roles clean up if they are ended in a preload, whose arguments need n
   }
 });
 
-Deno.test("Flags that contradict each other end a worker with 2, so that it is not started again", async () => {
-  for (const flags of [["--task-permissions", "none"], ["--host", "127.0.0.1:9000", "--nworkers", "2"]]) {
-    await using worker = startRole("worker.ts", ["tcp://127.0.0.1:9", ...flags]);
-    assertEquals((await worker.ended).code, 2, worker.stderr);
-  }
+Deno.test("One port for several workers ends them with 2, so that they are not started again", async () => {
+  await using worker = startRole("worker.ts", [
+    "tcp://127.0.0.1:9",
+    "--host",
+    "127.0.0.1:9000",
+    "--nworkers",
+    "2",
+  ]);
+  assertEquals((await worker.ended).code, 2, worker.stderr);
 });
