@@ -91,7 +91,7 @@ export async function runRole(
     systemClock.timer(CLEAN_UP_MS, () => runtime.exit(0)); // the exit of the program ends this timer
   };
   for (const signal of END_SIGNALS) runtime.onSignal(signal, () => giveUp(signal));
-  // Changed certificates are noticed without it.
+  // Without a listener, SIGHUP would end the process. A role notices changed certificates by itself.
   onHangUp(() => giveUp("SIGHUP"), () => {});
   return await runProgram(name, async (args) => {
     needsDeno(`A ${name}`);

@@ -195,8 +195,7 @@ export function withBrackets(host: string): string {
 
 /** Returns a host as options give it, without the port that it may have. */
 export function withoutPort(host: string): string {
-  const bracketed = withBrackets(host);
-  return /:\d+$/.test(bracketed) ? bracketed.replace(/:\d+$/, "") : host;
+  return isIPv6(splitAddress(host, { defaultScheme: "" }).location) ? host : host.replace(/:\d+$/, "");
 }
 
 function checkScheme(address: string, scheme: string): asserts scheme is Scheme {

@@ -18,7 +18,7 @@ import { whileSeeding } from "../security/live/seeding.ts";
 import type { Security } from "../security/security.ts";
 import { lifetimeOf } from "../worker/lifetime.ts";
 import { WaitingProcess } from "./launch.ts";
-import { NANNY_OPTIONS, type NannyOptions } from "./options.ts";
+import { NANNY_OPTIONS, type NannyOptions, supervisorOptions } from "./options.ts";
 import type { NannyShell } from "./shell.ts";
 
 export type { NannyOptions } from "./options.ts";
@@ -157,7 +157,9 @@ export async function startNanny(
 ): Promise<NannyShell> {
   const { config = currentConfig() } = given;
   const options = { ...given, config };
-  lifetimeOf(options, config); // refuses before a process is started
+  // These refuse before a process is started.
+  lifetimeOf(options, config);
+  supervisorOptions(options, config);
   announceConfig(config, "worker");
   applyErrorLength(config);
   await using first = ahead ?? await WaitingProcess.start(address, options, config);

@@ -63,6 +63,27 @@ export function executorWishes(
 const WORKER = "distributed.worker";
 
 /**
+ * Returns the limits of tasks that only processes can keep.
+ *
+ * @throws {DistributedError} With code `"NO_PROCESSES"`, if there are some, and tasks are to run in threads.
+ */
+export function processLimitsOf(
+  wishes: ExecutorChoice,
+  config: Config,
+): { readonly permissions: Permissions | undefined; readonly tasksPerProcess: number | undefined } {
+  const permissions = permissionsOf(wishes, config);
+  const tasksPerProcess = wishes.tasksPerProcess ?? config.wholeNumber(`${WORKER}.tasks-per-process`, 1);
+  const inThreads = executorKindOf(wishes, config) === "threads";
+  if (inThreads && permissions !== undefined) {
+    throw needsProcesses("Tasks can't have permissions of their own in threads, which share the worker's");
+  }
+  if (inThreads && tasksPerProcess !== undefined) {
+    throw needsProcesses("Tasks in threads have no processes to be replaced");
+  }
+  return { permissions, tasksPerProcess };
+}
+
+/**
  * Returns what starts the executor that is wanted.
  *
  * @throws {DistributedError} With code `"NO_PROCESSES"`, if processes can't be had, or threads are to do what
@@ -70,20 +91,13 @@ const WORKER = "distributed.worker";
  * @throws {ConfigError} If a setting can't be used.
  */
 export async function chooseExecutor(wishes: ExecutorChoice, config: Config): Promise<StartExecutor> {
-  const permissions = permissionsOf(wishes, config);
-  const tasksPerProcess = wishes.tasksPerProcess ?? config.wholeNumber(`${WORKER}.tasks-per-process`, 1);
+  const limits = processLimitsOf(wishes, config);
   const sampling = samplingOf(config);
   if (executorKindOf(wishes, config) === "processes") {
     if (sampling !== undefined) throw noProfiler("looks at threads alone, and tasks run in processes");
     const command = await denoCommand(); // now, and not when a scheduler is found
     const { ProcessExecutor } = await import("./executor/processes/process_executor.ts");
-    return (options) => ProcessExecutor.start({ ...options, command, permissions, tasksPerProcess });
-  }
-  if (permissions !== undefined) {
-    throw needsProcesses("Tasks can't have permissions of their own in threads, which share the worker's");
-  }
-  if (tasksPerProcess !== undefined) {
-    throw needsProcesses("Tasks in threads have no processes to be replaced");
+    return (options) => ProcessExecutor.start({ ...options, command, ...limits });
   }
   checkReadable();
   const { ThreadExecutor } = await import("./executor/threads/thread_executor.ts");

@@ -250,7 +250,7 @@ export class ClusterRoles {
   }
 
   readonly #registered = async (name: string, signal: AbortSignal): Promise<void> => {
-    const timeoutMs = this.config.milliseconds("distributed.deploy.lost-worker-timeout") ?? Infinity;
+    const timeoutMs = lostWorkerTimeout(this.config);
     if (await this.#control.hasRegistered(name, timeoutMs, signal)) return;
     throw new TimeoutError(
       `Worker "${name}" did not register under its name within ${

@@ -12,7 +12,7 @@ import { startNanny } from "../../nanny/nanny.ts";
 import { Scheduler } from "../../scheduler/scheduler.ts";
 import { Security } from "../../security/security.ts";
 import type { RemoteWorkerOptions } from "./remote_task.ts";
-import { chooseExecutor } from "../../worker/executors.ts";
+import { processLimitsOf } from "../../worker/executors.ts";
 import { Worker } from "../../worker/worker.ts";
 import { ClusterRoles } from "./cluster_roles.ts";
 import { type LocalClusterOptions, type LocalPlan, planOf } from "./options.ts";
@@ -40,8 +40,7 @@ export async function startLocal(options: LocalClusterOptions): Promise<ClusterR
   const { silenceLogs: silence = "warning" } = options;
   const quiet = quietConfig(config, silence);
   options.signal?.throwIfAborted();
-  // Else a contradiction would show only in the log, when `adapt` starts a worker.
-  if (nWorkers === 0) await chooseExecutor(wished.executor, config);
+  processLimitsOf(wished.executor, config); // refuses now, and not only when `adapt` starts a worker
   await using unused = new AsyncDisposableStack();
   const waiting = processes ? await startAhead(wished, quiet, nWorkers, unused) : undefined;
   const [security] = await Promise.all([

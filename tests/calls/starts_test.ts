@@ -53,7 +53,11 @@ Deno.test("A port in the host of a nanny is that of its worker", async () => {
 Deno.test("What can't work fails the start, and is named", async () => {
   await using scheduler = await Scheduler.start(PLAIN);
   const { address } = scheduler;
-  await assertRejects(() => Nanny.start(address, { hangTimeout: 100 }), RangeError, '"hangTimeout"');
+  await assertRejects(
+    () => Nanny.start("tcp://127.0.0.1:9", { hangTimeout: 100 }),
+    RangeError,
+    '"hangTimeout"',
+  );
   const localDirectory = `${import.meta.filename}/folder`;
   await assertRejects(() => Worker.start(address, { localDirectory }), Error, `"${localDirectory}"`);
   const dashboardAddress = address.replace("tcp://", "");
