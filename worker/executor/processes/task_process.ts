@@ -223,6 +223,8 @@ export class TaskProcess {
     if (entries.length === 0) return;
     this.taskCount += entries.length;
     if (this.#entries.size === 0) this.#progressAt = performance.now();
+    // A task that has seceded may be computing; then the next look takes these back.
+    if (this.#seceded.size > 0) this.#silentLooks = 0;
     const slots: number[] = [];
     for (let i = 0; i < entries.length; i++) { // hot: per task
       const entry = entries[i] as Entry;

@@ -94,6 +94,8 @@ export class ExecutorThread {
   readonly #packer = new TaskPacker(shared);
   /** Entries that gave their place to others. */
   readonly #seceded = new Set<Entry>();
+  /** Whether one of those seems to compute: a request waits, and nothing else runs. */
+  #isHeld = false;
   readonly #serveLinks: ServeLinks | undefined;
   #links: LinkServer | undefined = undefined;
   readonly #ended = Promise.withResolvers<void>();
@@ -151,9 +153,12 @@ export class ExecutorThread {
     });
   }
 
-  /** Requests that it has, and that neither were withdrawn nor gave their place to others. */
+  /**
+   * Requests that it has, and that neither were withdrawn nor gave their place to others. One of the latter
+   * counts while it holds the thread, so that other threads get the work.
+   */
   get load(): number {
-    return this.#entries.size - this.#seceded.size;
+    return this.#entries.size - this.#seceded.size + (this.#isHeld ? 1 : 0);
   }
 
   /** Whether another request can be added. */
@@ -316,7 +321,8 @@ export class ExecutorThread {
   /**
    * Looks for requests that the thread should have answered since the last call: finished ones whose outcomes
    * do not come because a synchronous call runs after them; they are taken back. If nothing runs, and nothing
-   * was heard for `patience` calls, the thread does not work: `"deaf"`.
+   * was heard for `patience` calls, the thread does not work: `"deaf"`. A task that has seceded runs, too,
+   * and may compute or wait in silence for as long as it likes.
    */
   findUnanswered(patience: number): readonly Entry[] | "deaf" {
     const { first } = this.#entries;
@@ -325,16 +331,24 @@ export class ExecutorThread {
     this.#seen = { first, reportCount: this.#reportCount, looks: isSame ? seen.looks + 1 : 0 };
     if (!isSame) return [];
     const finished: Entry[] = [];
+    let runsSeceded = false;
     for (const entry of this.#entries) {
-      if (this.#seceded.has(entry)) continue;
       const state = Atomics.load(this.#slots.states, entry.slot);
-      if (state === SlotState.queued) break;
+      if (this.#seceded.has(entry)) {
+        runsSeceded ||= state === SlotState.begun;
+        continue;
+      }
+      if (state === SlotState.queued) {
+        this.#isHeld = runsSeceded;
+        break;
+      }
       if (state === SlotState.begun) {
         for (const one of finished) this.#release(one);
         return finished;
       }
       finished.push(entry);
     }
+    if (runsSeceded) this.#seen.looks = 0;
     return this.#isReady && this.#seen.looks >= patience ? "deaf" : [];
   }
 
@@ -343,6 +357,7 @@ export class ExecutorThread {
     this.#reportCount++;
     switch (report.op) {
       case "outcomes":
+        this.#isHeld = false;
         this.#unpack(report);
         return isLast ? this.#tellOutcomes() : undefined;
       case "out-of-memory":
@@ -374,6 +389,7 @@ export class ExecutorThread {
     if (entry === undefined || this.#seceded.has(entry)) return;
     const seconds = this.runningFor(entry) ?? 0;
     this.#seceded.add(entry);
+    this.#isHeld = false;
     if (this.#stopped.size > 0) this.#flagStops();
     this.#listener.onSecede(this, entry.request, seconds);
   }

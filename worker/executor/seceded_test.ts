@@ -1,0 +1,81 @@
+/** Tasks that gave their place to others, and then keep their thread or process busy. */
+
+import { assert, assertEquals } from "@std/assert";
+import type { TaskPlace } from "../../internal/task_place.ts";
+import type { Key } from "../../messages/common.ts";
+import { EndlessTasks } from "../../testing/endless_tasks.ts";
+import { Harness, success, waitForFile } from "../../testing/executor_harness.ts";
+import { LogWatch } from "../../testing/logs.ts";
+import type { Executor } from "./executor.ts";
+
+/** Secedes, writes a file, and computes until that is removed. */
+const computes = async (path: string) => {
+  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).secede();
+  await new Promise((resolve) => setTimeout(resolve, 0));
+  Deno.writeTextFileSync(path, "begun");
+  for (;;) {
+    try {
+      Deno.statSync(path);
+    } catch (error) {
+      if (error instanceof Deno.errors.NotFound) return "done";
+    }
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5);
+  }
+};
+
+/** Resolves when the task "long" computes. */
+async function startLong(harness: Harness<Executor>, path: string): Promise<void> {
+  harness.executor.execute([harness.request(computes, [path], { key: "long" })]);
+  await waitForFile(path);
+}
+
+/** Resolves when "long" has run for so long, or has ended: executors act on silence that lasts. */
+async function ranFor(harness: Harness<Executor>, seconds: number): Promise<void> {
+  while ((harness.executor.runningFor("long" as Key) ?? Infinity) < seconds) {
+    await new Promise((resolve) => setTimeout(resolve, 50));
+  }
+}
+
+Deno.test("ThreadExecutor keeps a thread in which a task computes that has seceded", async () => {
+  using log = new LogWatch();
+  await using harness = await Harness.start();
+  await using files = new EndlessTasks();
+  const path = files.path();
+  await startLong(harness, path);
+  harness.executor.execute([harness.request(() => 1, [], { key: "behind" })]);
+  await ranFor(harness, 8);
+  assertEquals(log.lines, []);
+  await Deno.remove(path);
+  success(await harness.outcome("long"));
+  success(await harness.outcome("behind"));
+});
+
+for (const [name, start] of [["Thread", Harness.start], ["Process", Harness.startProcesses]] as const) {
+  Deno.test(`${name}Executor runs elsewhere what waits behind a task that has seceded`, async () => {
+    using log = new LogWatch();
+    await using harness: Harness<Executor> = await start({ nthreads: 2 });
+    await using files = new EndlessTasks();
+    const path = files.path();
+    await startLong(harness, path);
+    await ranFor(harness, 2);
+    harness.executor.execute(["a", "b"].map((key) => harness.request(() => 1, [], { key })));
+    success(await harness.outcome("a"));
+    success(await harness.outcome("b"));
+    assert(!harness.has("long"));
+    await Deno.remove(path);
+    success(await harness.outcome("long"));
+    assertEquals(log.lines.filter((line) => !line.includes("INFO")), []);
+  });
+
+  Deno.test(`${name}Executor ends a task that has seceded and computes, if its time is over`, async () => {
+    using _log = new LogWatch();
+    await using harness: Harness<Executor> = await start();
+    await using files = new EndlessTasks();
+    await startLong(harness, files.path());
+    harness.executor.execute([harness.request(() => 1, [], { key: "behind" })]);
+    harness.executor.interrupt("long" as Key, "timeout");
+    harness.executor.abandon("long" as Key, 1);
+    assertEquals((await harness.outcome("long")).kind, "failure");
+    success(await harness.outcome("behind"));
+  });
+}
