@@ -5,10 +5,12 @@
  * @module
  */
 
+import { TIMER_MAX_MS } from "../internal/clock.ts";
 import { DistributedError } from "../internal/errors.ts";
-import { BOOLEAN, FINITE, FUNCTION, oneOf, TIMEOUT } from "../internal/kinds.ts";
+import { BOOLEAN, FINITE, FUNCTION, oneOf, RECORD, TIMEOUT } from "../internal/kinds.ts";
 import { checkArgument, checkOptions, type Kinds } from "../internal/options.ts";
 import { timeoutMs } from "../internal/deadline.ts";
+import { checkVariable } from "../internal/variables.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
 import { isRecord } from "../messages/common.ts";
 import { NAME } from "../messages/names.ts";
@@ -118,8 +120,12 @@ function clusterPlugin(
  * const plugin = environ({ OMP_NUM_THREADS: "1" }); // for client.registerPlugin(plugin)
  * console.log(plugin.name); // environ
  * ```
+ *
+ * @throws {TypeError} If a value is no text, a name is empty or has `=` in it, or either has a NUL.
  */
 export function environ(variables: Readonly<Record<string, string>>): ClusterPlugin {
+  checkArgument("environ", "variables", variables, RECORD);
+  for (const [name, value] of Object.entries(variables)) checkVariable("environ", name, value);
   return nannyPlugin("environ", (given: Readonly<Record<string, string>>) => ({
     restart: true,
     setup: ({ env }) => void Object.assign(env, given),
@@ -156,24 +162,30 @@ export function killWorker(options: KillWorkerOptions = {}): ClusterPlugin {
   checkArgument("killWorker", "delay", delay, FINITE);
   return workerPlugin(
     "kill-worker",
-    (mean: number, isGraceful: boolean): WorkerPlugin => {
+    (mean: number, isGraceful: boolean, timerMax: number): WorkerPlugin => {
       let timer: ReturnType<typeof setTimeout> | undefined;
+      // A timer that is given more than it takes runs out at once.
+      const after = (milliseconds: number, act: () => unknown) => {
+        const rest = milliseconds - timerMax;
+        timer = setTimeout(rest > 0 ? () => after(rest, act) : act, Math.min(milliseconds, timerMax));
+      };
       return {
         setup: (worker) => {
-          timer = setTimeout(async () => {
+          after(-Math.log(1 - Math.random()) * mean, async () => {
             if (isGraceful) worker.closeGracefully();
             else if (!worker.hasNanny) worker.close();
             else {
               const { kill, pid } = await import("node:process");
               kill(pid, "SIGKILL");
             }
-          }, -Math.log(1 - Math.random()) * mean);
+          });
         },
         teardown: () => clearTimeout(timer),
       };
     },
     delay,
     options.mode === "graceful",
+    TIMER_MAX_MS,
   );
 }
 

@@ -7,6 +7,7 @@
 
 import type { Config } from "../config/config.ts";
 import { relayedLine } from "../config/logging.ts";
+import { checkVariable } from "../internal/variables.ts";
 import { preloadsOf } from "../plugins/preload.ts";
 import { Child, type ChildOptions, passOn } from "../processes/child.ts";
 import { ownFlags } from "../processes/flags.ts";
@@ -44,8 +45,18 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
     known: knownNeeds(options, config),
     given: [...options.denoFlags ?? [], ...await executorFlags(options, config)],
   });
-  const env = await environmentOf(options, config);
+  const env = guarded(await environmentOf(options, config));
   return { flags, env, preparation: preparationOf(options, config) };
+}
+
+/** A wrong variable fails the plugin that sets it, instead of each later start of a worker. */
+function guarded(env: Record<string, string>): Record<string, string> {
+  return new Proxy(env, {
+    set(target, name, value) {
+      checkVariable("A plugin", String(name), value);
+      return Reflect.set(target, name, value);
+    },
+  });
 }
 
 /** Not if the nanny has plugins: they prepare what a process finds, and may even change its user. */

@@ -74,7 +74,7 @@ export interface PluginNanny {
   readonly workerAddress: string | null;
   /** Address of the scheduler. */
   readonly schedulerAddress: string;
-  /** Environment variables of the next worker's process, which may be changed. */
+  /** Environment variables of the next worker's process, which may be changed. A wrong one throws. */
   readonly env: Record<string, string>;
   /** Replaces the worker's process soon. */
   restart(): void;

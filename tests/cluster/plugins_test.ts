@@ -182,6 +182,16 @@ Deno.test("environ gives all workers with nannies environment variables", async 
   assertEquals(await client.submit(() => Deno.env.get("PLUGIN_TEST")).result(), "on");
 });
 
+Deno.test("A nanny refuses a variable of a plugin with which no worker could start", async () => {
+  await using cluster = await Cluster.start();
+  const { client } = cluster;
+  await cluster.nanny("w");
+  const bad = nannyPlugin("bad", () => ({ setup: ({ env }) => void (env["PLUGIN_TEST"] = "a\0b") }));
+  await assertRejects(() => client.registerPlugin(bad), DistributedError, `variable "PLUGIN_TEST"`);
+  await client.restartWorkers(["w"]);
+  assertEquals(await client.submit(() => Deno.env.has("PLUGIN_TEST")).result(), false);
+});
+
 Deno.test("killWorker ends workers, which their nannies replace; the program goes on", async () => {
   await using cluster = await Cluster.start();
   const { client } = cluster;
