@@ -35,6 +35,8 @@ export const PLUGIN: Kind = {
 
 /** Seconds after which the log names a plugin that others wait for. */
 const SLOW_SECONDS = 10;
+/** Seconds that a role that ends waits for a plugin's teardown. */
+const CLOSE_SECONDS = 30;
 
 /** Plugins by name. */
 export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
@@ -47,6 +49,10 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   readonly #failed = new WeakMap<Plugin, Set<string>>();
   /** Plugins that are being set up. What they have here ends the wait for that. */
   readonly #starting = new Map<Plugin, () => void>();
+  /** The same by name, for the latest plugin that is being made, or waits for the one that it replaces. */
+  readonly #coming = new Map<string, () => void>();
+  /** Teardowns that run, and what ends the wait for each. */
+  readonly #leaving = new Map<Promise<unknown>, () => void>();
   #nameless = 0;
 
   /**
@@ -67,6 +73,11 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     return this.#plugins.size;
   }
 
+  /** Whether {@linkcode close} has nothing to do: there is no plugin, and none comes or goes. */
+  get isEmpty(): boolean {
+    return this.#plugins.size + this.#coming.size + this.#leaving.size === 0;
+  }
+
   /** Returns a plugin by its name. */
   get(name: string): Plugin | undefined {
     return this.#plugins.get(name);
@@ -82,13 +93,43 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
    * Sets a plugin up. It takes the place of one with the same name. Returns what it threw; `undefined` if
    * nothing.
    */
-  async add(plugin: Plugin, name: string = plugin.name ?? this.#newName(plugin)): Promise<unknown> {
-    if (this.#plugins.has(name)) await this.remove(name);
+  add(plugin: Plugin, name: string = plugin.name ?? this.#newName(plugin)): Promise<unknown> {
+    return this.addOnceMade(plugin, name);
+  }
+
+  /**
+   * As {@linkcode add}, for a plugin that may still be in the making; rejects if that fails. The last call
+   * for a name counts: a plugin that is removed or replaced before its turn is never set up.
+   */
+  async addOnceMade(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {
+    const dropped = Promise.withResolvers<undefined>();
+    const drop = () => dropped.resolve(undefined);
+    const isLatest = () => this.#coming.get(name) === drop;
+    this.#drop(name);
+    this.#coming.set(name, drop);
+    let plugin: Plugin | undefined;
+    try {
+      plugin = making instanceof Promise ? await Promise.race([making, dropped.promise]) : making;
+      if (isLatest() && this.#plugins.has(name)) await this.#tearDown(name);
+      if (plugin === undefined || !isLatest()) return removedEarly();
+    } finally {
+      if (isLatest()) this.#coming.delete(name);
+    }
+    return await this.#setUp(plugin, name);
+  }
+
+  /** Forgets the plugin that was about to get a name. */
+  #drop(name: string): void {
+    this.#coming.get(name)?.();
+    this.#coming.delete(name);
+  }
+
+  async #setUp(plugin: Plugin, name: string): Promise<unknown> {
     this.#plugins.set(name, plugin);
     this.#logger.info(`Starting ${this.#role} plugin ${name}`);
     const removal = Promise.withResolvers<never>();
     removal.promise.catch(() => {}); // a setup that throws at once does not wait for it
-    const giveUp = () => removal.reject(new Error("It was removed before it was set up"));
+    const giveUp = () => removal.reject(removedEarly());
     this.#starting.set(plugin, giveUp);
     // A plugin that never finishes must not keep its role from ending.
     const setUp = () => Promise.race([plugin.setup?.(this.#host), removal.promise]);
@@ -98,13 +139,26 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   }
 
   /** Tears a plugin down. Returns what it threw; `undefined` if nothing. */
-  async remove(name: string): Promise<unknown> {
+  remove(name: string): Promise<unknown> {
+    this.#drop(name);
+    return this.#tearDown(name);
+  }
+
+  async #tearDown(name: string): Promise<unknown> {
     const plugin = this.#plugins.get(name);
     if (plugin === undefined) return undefined;
     this.#plugins.delete(name);
     this.#starting.get(plugin)?.();
     this.#logger.info(`Removing ${this.#role} plugin ${name}`);
-    return await this.#try(name, "tear down", () => plugin.teardown?.(this.#host));
+    const limit = Promise.withResolvers<never>();
+    limit.promise.catch(() => {}); // a teardown that throws at once does not wait for it
+    const tearDown = () => Promise.race([plugin.teardown?.(this.#host), limit.promise]);
+    const done = this.#try(name, "tear down", tearDown);
+    const text = `It did not end within ${CLOSE_SECONDS} s: the ${this.#role} closes without waiting for it`;
+    this.#leaving.set(done, () => limit.reject(new Error(text)));
+    const error = await done;
+    this.#leaving.delete(done);
+    return error;
   }
 
   /** Calls a method of all plugins that have it, in the order in which they were added. */
@@ -121,9 +175,20 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     }
   }
 
-  /** Tears all plugins down, the last one first. */
+  /** Tears all plugins down, the last one first. It gives up on a teardown after 30 s. */
   async close(): Promise<void> {
-    for (const name of [...this.#plugins.keys()].reverse()) await this.remove(name);
+    for (const name of [...this.#coming.keys()]) this.#drop(name);
+    for (const name of [...this.#plugins.keys()].reverse()) await this.#outwait(this.remove(name));
+    if (this.#leaving.size > 0) await this.#outwait(Promise.all(this.#leaving.keys()));
+  }
+
+  /** Waits for teardowns; when the time is over, gives up on all that run. */
+  async #outwait(teardowns: Promise<unknown>): Promise<void> {
+    const cancel = this.#clock.timer(CLOSE_SECONDS * 1000, () => {
+      for (const giveUp of this.#leaving.values()) giveUp();
+    });
+    await teardowns;
+    cancel();
   }
 
   /** Returns a name for a plugin without one: that of its class, with a number. */
@@ -159,6 +224,10 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
       cancel();
     }
   }
+}
+
+function removedEarly(): Error {
+  return new Error("It was removed before it was set up");
 }
 
 function textOf(error: unknown): string {

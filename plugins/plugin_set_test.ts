@@ -106,6 +106,65 @@ Deno.test("PluginSet.add waits no longer for a plugin that is removed before it 
   assertEquals((await second as Error).message, "It was removed before it was set up");
 });
 
+Deno.test("PluginSet.close gives up on teardowns that never end, and tears the others down", async () => {
+  const timers = new Set<() => void>();
+  const timer = (_milliseconds: number, callback: () => void) => {
+    timers.add(callback);
+    return () => void timers.delete(callback);
+  };
+  const { set, log } = makeSet({ ...systemClock, timer });
+  const seen: string[] = [];
+  const endless = () => new Promise<void>(() => {});
+  await set.add({ name: "good", teardown: () => void seen.push("good down") });
+  await set.add({ name: "stuck", teardown: endless });
+  await set.add({ name: "leaving", teardown: endless });
+  const removing = set.remove("leaving");
+  const closing = set.close();
+  for (const callback of [...timers]) callback();
+  await closing;
+  assertMatch(String(await removing), /did not end within 30 s/);
+  assertEquals([seen, timers.size, set.isEmpty], [["good down"], 0, true]);
+  assertMatch(log.join("\n"), /error: Test plugin stuck failed to tear down: .*did not end within 30 s/);
+});
+
+Deno.test("PluginSet.addOnceMade sets up no plugin that is removed, replaced or closed meanwhile", async () => {
+  const ends: readonly ((set: PluginSet<string, Plugin>) => Promise<unknown>)[] = [
+    (set) => set.remove("a"),
+    (set) => set.add({ name: "a" }),
+    (set) => set.close(),
+  ];
+  for (const end of ends) {
+    const { set } = makeSet();
+    const making = Promise.withResolvers<Plugin>();
+    const adding = set.addOnceMade(making.promise, "a");
+    assertEquals(set.isEmpty, false);
+    await end(set);
+    assertMatch(String(await adding), /removed before it was set up/);
+    const kept = set.get("a");
+    making.resolve({ setup: () => {} });
+    await making.promise;
+    assertEquals(set.get("a"), kept);
+  }
+});
+
+Deno.test("PluginSet keeps the latest of plugins that come while one of their name is torn down", async () => {
+  const { set } = makeSet();
+  const seen: string[] = [];
+  const plugin = (which: string): Plugin => ({
+    name: "a",
+    setup: () => void seen.push(`${which} up`),
+    teardown: () => void seen.push(`${which} down`),
+  });
+  const down = Promise.withResolvers<void>();
+  await set.add({ name: "a", teardown: () => down.promise });
+  const older = set.add(plugin("older"));
+  const newer = set.add(plugin("newer"));
+  down.resolve();
+  await Promise.all([older, newer]);
+  await set.close();
+  assertEquals(seen, ["newer up", "newer down"]);
+});
+
 Deno.test("PLUGIN accepts objects with an optional name", () => {
   for (const plugin of [{}, { name: "a" }, new (class A {})()]) assertEquals(PLUGIN.accepts(plugin), true);
   for (const other of [null, "a", [], () => {}, { name: "" }, { name: 1 }]) {

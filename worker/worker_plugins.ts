@@ -58,9 +58,9 @@ export class WorkerPlugins {
     return replyOf(await this.#set.remove(name));
   }
 
-  /** Whether there are none. */
+  /** Whether there are none, and none comes or goes. */
   get isEmpty(): boolean {
-    return this.#set.size === 0;
+    return this.#set.isEmpty;
   }
 
   /** Tears all down. */
