@@ -4,7 +4,7 @@
  * @module
  */
 
-import { messageOf, TimeoutError, wrongArgument } from "../internal/errors.ts";
+import { messageOf, outOfRange, TimeoutError, wrongArgument } from "../internal/errors.ts";
 import { type Kind, oneOf } from "../internal/kinds.ts";
 import { checkArgument, checkOptions, type Kinds } from "../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
@@ -20,7 +20,7 @@ import {
   unregisterPlugin,
 } from "./plugins.ts";
 import type { Session } from "./session.ts";
-import { askWithin } from "./shared/host.ts";
+import { askWithin, withPatience } from "./shared/host.ts";
 
 /**
  * Which workers {@linkcode Client.retireWorkers} retires: by address, by name, or the `n` workers that are
@@ -99,22 +99,44 @@ export abstract class ClusterControl extends Coordinator {
 
   /**
    * Restarts workers, which loses their results; these are computed again. Returns what became of each, by
-   * its address: `"OK"`, `"timed out"`, or `"removed"` for a Python worker without a nanny, which is closed.
+   * its address: `"OK"`, `"timed out"` if it is not back in time, or `"removed"` for a Python worker without
+   * a nanny, which is closed.
    *
    * @param workers Addresses or names.
    * @param options `timeout` limits the wait for nannies and their new workers. Default: 30 s.
+   * @throws {RangeError} If the scheduler does not know one of them; then none is restarted.
    */
   async restartWorkers(workers: readonly string[], options?: WaitOptions): Promise<Record<Address, string>> {
     checkArgument("Client.restartWorkers", "workers", workers, ANY_PLACES);
     checkOptions("Client.restartWorkers", options, WAIT_OPTIONS);
+    const limits = { ...options, timeout: options?.timeout ?? RESTART_TIMEOUT };
     const request = {
-      ...{ workers, wait_for_workers: true, on_error: "return" } as const,
+      ...{
+        workers: await this.#addressesToRestart(workers, limits),
+        wait_for_workers: true,
+        on_error: "return",
+      } as const,
       ...this.#cause("restart-workers"),
     };
     const { restart_workers: operation } = SCHEDULER_OPERATIONS;
-    const limits = { ...options, timeout: options?.timeout ?? RESTART_TIMEOUT };
     const outcomes = await askWithin(this.#session, operation, request, limits, "workers to restart");
     return { ...outcomes } as Record<Address, string>;
+  }
+
+  /** Schedulers pass over workers that they don't know, and Dask's own knows no names here. */
+  async #addressesToRestart(workers: readonly string[], limits: WaitOptions): Promise<string[]> {
+    const { identity } = SCHEDULER_OPERATIONS;
+    const info = await this.#session.ask(identity, { n_workers: -1 }, withPatience(limits), "identity");
+    const addresses = new Map<string, string>();
+    for (const [address, { name }] of Object.entries(info.workers)) addresses.set(String(name), address);
+    return workers.map((worker) => {
+      const address = Object.hasOwn(info.workers, worker) ? worker : addresses.get(worker);
+      if (address !== undefined) return address;
+      throw outOfRange(
+        `Cannot restart workers: the scheduler has no worker "${worker}". Give addresses or names that ` +
+          `client.schedulerInfo() lists`,
+      );
+    });
   }
 
   /**

@@ -12,7 +12,8 @@ class Asking extends ClusterControl {
       id: "Client-a",
       cancel: () => Promise.resolve(),
       waitFor: () => Promise.resolve(),
-      ask: (_row: unknown, request: { readonly timeout: unknown }, options: DeadlineOptions | undefined) => {
+      ask: (row: { op: string }, request: { timeout: unknown }, options: DeadlineOptions | undefined) => {
+        if (row.op === "identity") return Promise.resolve({ workers: { "tcp://w:1": { name: "w" } } });
         asked.push([request.timeout, options?.timeout]);
         const error = { name: "TimeoutError", message: "only 1 has returned" };
         return Promise.reject(new RpcError("tcp://a:1" as Address, "ask", error));

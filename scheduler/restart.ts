@@ -186,11 +186,18 @@ export async function restartWorkers(
   }
   const removed = outcomes.filter(([, outcome]) => outcome === "removed");
   const wanted = { count: members.length - removed.length, among: null, timeout: patience.left };
-  if (isWaiting && await performer.waitForWorkers(wanted, signal) === null && onError === "raise") {
+  const byWorker: Record<string, string> = Object.fromEntries(outcomes);
+  if (!isWaiting || await performer.waitForWorkers(wanted, signal) !== null) return byWorker;
+  if (onError === "raise") {
     throw new TimeoutError(
       `Waited for ${chosen.length} worker(s) to reconnect after restarting but, after ${timeout}s, not all have ` +
         "returned",
     );
   }
-  return Object.fromEntries(outcomes);
+  // A new worker may have another address. As in Dask, it is known by its nanny; without one, by its name.
+  const present = new Set(state.members().map(({ nanny, name }) => nanny ?? name));
+  for (const { address, nanny, name } of chosen) {
+    if (byWorker[address] === "OK" && !present.has(nanny ?? name)) byWorker[address] = "timed out";
+  }
+  return byWorker;
 }

@@ -90,6 +90,29 @@ Deno.test("restartWorkers gives up a nanny that says nothing", async () => {
   );
 });
 
+Deno.test("restartWorkers says which workers did not come back in time", async () => {
+  using _log = new LogWatch();
+  const { scheduler } = host(0);
+  const worker = (name: string, nanny: string | null) => ({ address: `tcp://${name}:1`, name, nanny });
+  const back = [worker("a", "tcp://a:2"), worker("c", null)];
+  let members = [...back, worker("b", "tcp://b:2"), worker("d", null)];
+  const waitForWorkers = () => {
+    members = back.map((one) => ({ ...one, address: `${one.address}0` }));
+    return Promise.resolve(null);
+  };
+  const slow = {
+    ...scheduler,
+    state: { members: () => members },
+    performer: { handle: () => {}, waitForWorkers },
+  } as unknown as ClusterRestartHost;
+  assertEquals<unknown>(await restartWorkers({ ...chosen, timeout: 10 }, signal, slow), {
+    "tcp://a:1": "OK",
+    "tcp://b:1": "timed out",
+    "tcp://c:1": "OK",
+    "tcp://d:1": "timed out",
+  });
+});
+
 Deno.test("restart ends when the workers are back, though a nanny says nothing", async () => {
   using _log = new LogWatch();
   const { waits, scheduler } = host(Infinity);

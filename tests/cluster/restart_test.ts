@@ -69,6 +69,14 @@ Deno.test("Client.restartWorkers has workers without a nanny register again, wit
   await assertRejects(() => cluster.client.restartWorkers(["w0"], { signal: AbortSignal.abort() }));
 });
 
+Deno.test("Client.restartWorkers restarts nobody if it does not know one of the workers", async () => {
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  const { client } = cluster;
+  const kept = await client.scatter("lost in a restart");
+  await assertRejects(() => client.restartWorkers(["w0", "typo"]), RangeError, `no worker "typo"`);
+  assertEquals(await kept.result(), "lost in a restart");
+});
+
 Deno.test("A worker is not told to end while its nanny is asked to restart it: Python's would end the nanny", async () => {
   using log = new LogWatch();
   const security = await Security.temporary();
