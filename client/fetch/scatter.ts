@@ -130,6 +130,7 @@ export class Scatterer {
   /** Stores a value; see `Client.scatter`. Its key begins with `name`; default: the name of its type. */
   async scatter(value: unknown, options: ScatterOptions, name = typenameOf(value)): Promise<Future<unknown>> {
     this.#host.checkOpen();
+    options.signal?.throwIfAborted(); // for a value that the cluster has, nothing below waits
     const { isPython, sharesMemory, platform } = this.#host;
     const { hash = true, copy = true } = options;
     const given = isPython ? payloadOfPython(value) : serializeValue(value);

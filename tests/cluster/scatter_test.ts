@@ -211,3 +211,12 @@ Deno.test("scatter names the workers that did not come", async () => {
   const answer = () => call(comm, SCHEDULER_OPERATIONS.scatter, request);
   await assertRejects(answer, Error, 'No valid workers found: none of "w9" came in time');
 });
+
+Deno.test("Client.scatter heeds a signal that is aborted, also if the cluster has the value", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  const known = await client.scatter([1, 2, 3]);
+  const signal = AbortSignal.abort(new RangeError("enough"));
+  await assertRejects(() => client.scatter([1, 2, 3], { signal }), RangeError, "enough");
+  assertEquals(await known.result(), [1, 2, 3]);
+});
