@@ -4,6 +4,8 @@
  * @module
  */
 
+import { dirname } from "node:path";
+import { outOfRange } from "../../internal/errors.ts";
 import { type Kind, PATH } from "../../internal/kinds.ts";
 import { checkArgument, checkOptions, type Kinds } from "../../internal/options.ts";
 import { runtime } from "../../internal/runtime.ts";
@@ -52,6 +54,7 @@ const TARGET: Kind = {
  * @param target Path of the file, for which the program needs `--allow-write`; or a function that takes the
  * page. Default: `"dask-report.html"`.
  * @throws {Deno.errors.NotCapable} If the file may not be written.
+ * @throws {RangeError} If its folder does not exist, as far as the program may look there.
  */
 export async function performanceReport(
   target: string | ((page: string) => unknown) = "dask-report.html",
@@ -65,6 +68,7 @@ export async function performanceReport(
       `Cannot write the report to "${target}": run the program with --allow-write=${target}`,
     );
   }
+  if (typeof target === "string") checkFolder(target);
   const start = timeOf(client);
   const looks = new Looks(client);
   const sampler = new MemorySampler();
@@ -91,6 +95,22 @@ export async function performanceReport(
       else await target(page);
     },
   };
+}
+
+/** Refuses a file without a folder now: at the end, the report would be lost. */
+function checkFolder(file: string): void {
+  const folder = dirname(file);
+  if (!runtime.may({ name: "read", path: folder })) return;
+  let cause: unknown;
+  try {
+    if (runtime.isFolder(folder)) return;
+  } catch (error) {
+    if (runtime.faultOf(error) !== "absent") return; // writing may work all the same
+    cause = error;
+  }
+  throw outOfRange(`Cannot write the report to "${file}": there is no folder "${folder}". Make it first`, {
+    cause,
+  });
 }
 
 /** Returns whole milliseconds since the epoch, by the client's clock. */

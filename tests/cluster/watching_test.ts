@@ -82,3 +82,11 @@ Deno.test("performanceReport gives the page to a function, once", async () => {
   assert(page.includes("square") && page.includes("tls://"), page);
   await assertRejects(() => performanceReport("", { client }), TypeError, "performanceReport");
 });
+
+Deno.test("performanceReport fails at its begin if the folder of the file is not there", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const folder = await Deno.makeTempDir();
+  await Deno.remove(folder);
+  const report = () => performanceReport(`${folder}/report.html`, { client: cluster.client });
+  await assertRejects(report, RangeError, `there is no folder "${folder}"`);
+});
