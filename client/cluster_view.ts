@@ -128,7 +128,10 @@ export interface TaskRun {
 export interface TaskStreamOptions extends WaitOptions {
   /** Only runs that ended before. Default: all. */
   stop?: Date;
-  /** Number of runs, the latest ones; with `since`, the first ones after it. Default: all. */
+  /**
+   * Number of runs, the latest ones; with `since`, the first ones after it. With both `since` and `stop` it
+   * is ignored, as in Dask. Default: all.
+   */
   count?: number;
 }
 
