@@ -70,7 +70,7 @@ export class MultiLock {
     const hasLocks = await orGiveBack(
       this.#host.ask(acquire, request, signal, "multi_lock_acquire"),
       (limits) => this.#host.ask(free, { id }, limits, "multi_lock_release"),
-    );
+    ).finally(() => this.#host.checkOpen()); // a client that closes loses its locks, or is refused them
     if (!hasLocks) {
       throw new TimeoutError(
         `Gave up waiting for ${count} of ${this.names.length} locks after ${milliseconds} ms`,

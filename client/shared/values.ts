@@ -165,6 +165,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
       got = true;
       return record as SharedRecord;
     } finally {
+      // Throws if the client closes, as it must: the scheduler then puts the item back, also one that came.
       if (token !== undefined) this.#host.say({ op: "queue-get-ended", name, token, got });
     }
   }

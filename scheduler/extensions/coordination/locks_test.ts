@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import type { ClientId } from "../../../messages/common.ts";
 import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
 import { ALICE } from "../../../testing/scheduler_fixture.ts";
 
@@ -99,6 +100,7 @@ Deno.test("MultiLocks frees what a client had that is gone, and what it waited f
   const fixture = new ExtensionFixture();
   const take = (id: string, timeout: number | null = null) =>
     fixture.ask("multi_lock_acquire", { locks: ["a"], id, timeout, num_locks: 1 });
+  fixture.handle({ op: "add-client", ask: 1000, client: `${ALICE}-2` as ClientId });
   const first = take(`${ALICE}/1`);
   take(`${ALICE}/2`, 5);
   const other = take(`${ALICE}-2/1`);
@@ -118,4 +120,13 @@ Deno.test("MultiLocks takes a lock once that is named twice", () => {
   const next = fixture.ask("multi_lock_acquire", { locks, id: "2", timeout: null, num_locks: 2 });
   fixture.ask("multi_lock_release", { id: "1" });
   assertEquals(fixture.answers.get(next), true);
+});
+
+Deno.test("MultiLocks gives nothing to a request that comes after its client has left", () => {
+  const fixture = new ExtensionFixture();
+  const take = (id: string) =>
+    fixture.answer("multi_lock_acquire", { locks: ["a"], id, timeout: null, num_locks: 1 });
+  fixture.handle({ op: "remove-client", client: ALICE });
+  take(`${ALICE}/1`);
+  assertEquals(take("2"), true);
 });

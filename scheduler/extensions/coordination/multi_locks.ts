@@ -12,7 +12,7 @@ import type { ClientState } from "../../state/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { RequestError } from "../../state/requests.ts";
-import { wait } from "./waiters.ts";
+import { checkOwner, wait } from "./waiters.ts";
 
 interface Request {
   readonly id: string;
@@ -35,6 +35,7 @@ export class MultiLocks implements Extension {
       if (this.#byId.has(id) || count < 1 || count > locks.length) {
         throw new RequestError("ValueError", `Cannot take ${count} of ${locks.length} locks for ${id}`);
       }
+      checkOwner(m, id);
       const distinct = new TextSet(locks);
       const request: Request = { id, locks: new Set(), left: Math.min(count, distinct.size), ask: null };
       this.#byId.set(id, request);

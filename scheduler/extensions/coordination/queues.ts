@@ -14,7 +14,7 @@ import type { SchedulerMachine } from "../../state/machine.ts";
 import { LATER, RequestError } from "../../state/requests.ts";
 import { hold, letAllGo, letGo } from "./holder.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
-import { shown, wait } from "./waiters.ts";
+import { checkOwner, shown, wait } from "./waiters.ts";
 
 /** A request that waits for items. */
 interface Getting {
@@ -96,6 +96,7 @@ export class Queues implements Extension {
     queue_get: (m, { name, timeout, batch, token }, ask) => {
       const queue = this.#queue(name);
       if (token !== undefined && this.#ended.delete(token)) return null; // nobody waits for it
+      if (token !== undefined) checkOwner(m, token);
       if (batch === true) return this.#take(m, queue, queue.items.length);
       if (batch !== false && timeout !== null) {
         throw new RequestError(

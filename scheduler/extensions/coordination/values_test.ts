@@ -346,3 +346,13 @@ Deno.test("Topics repeats lost events once for each return of a client, whatever
   for (let i = 0; i < 5; i++) fixture.say(BOB, { op: "subscribe-topic", topic: "t", heard: -1_000_000 });
   assertEquals(heard(), 10);
 });
+
+Deno.test("Queues keeps its item from a request that comes after its client has left", () => {
+  const fixture = new ExtensionFixture();
+  fixture.ask("queue_create", { name });
+  fixture.ask("queue_put", { name, data: 1 });
+  fixture.handle({ op: "remove-client", client: BOB });
+  const answer = fixture.answer("queue_get", { name, token: `${BOB}/a` });
+  assertEquals(fixture.answer("queue_qsize", { name }), 1);
+  assertEquals(answer, `RuntimeError: Client ${BOB} has left the scheduler: connect a new one`);
+});

@@ -5,7 +5,7 @@
  */
 
 import { keyText } from "../../../protocol/keys.ts";
-import type { Key } from "../../../messages/common.ts";
+import type { ClientId, Key } from "../../../messages/common.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { type GiveUp, LATER, RequestError } from "../../state/requests.ts";
 
@@ -25,6 +25,23 @@ export function goOn(m: SchedulerMachine, ask: number, go: () => unknown): void 
     if (!(error instanceof RequestError)) throw error;
     m.refuse(ask, error);
   }
+}
+
+/**
+ * Returns the client that made an id, if it has left. The ids of this package's clients begin with their
+ * names and `/`. Those of Python's don't say whose they are.
+ */
+export function leftOwnerOf(m: SchedulerMachine, id: string): ClientId | undefined {
+  const end = id.lastIndexOf("/");
+  const client = id.slice(0, end) as ClientId;
+  return end < 0 || m.clients.has(client) ? undefined : client;
+}
+
+/** Refuses a request that its client's goodbye has overtaken: nobody would give back what it gets. */
+export function checkOwner(m: SchedulerMachine, id: string): void {
+  const client = leftOwnerOf(m, id);
+  if (client === undefined) return;
+  throw new RequestError("RuntimeError", `Client ${client} has left the scheduler: connect a new one`);
 }
 
 /** Returns a name as Python would write it in an error. */
