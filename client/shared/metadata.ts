@@ -10,7 +10,7 @@ import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { RpcError } from "../../rpc/errors.ts";
 import type { SharedHost } from "./host.ts";
-import { checkPlain, type PlainValue } from "./plain.ts";
+import { type PlainValue, takePlain } from "./plain.ts";
 
 /**
  * Plain data under a path of names, for all programs of a cluster. Made by `Client.metadata`. What is stored
@@ -45,8 +45,7 @@ export class Metadata<T extends PlainValue> {
    */
   async set(value: T, options?: WaitOptions): Promise<void> {
     checkOptions("Metadata.set", options, WAIT_OPTIONS);
-    checkPlain(value, "value");
-    const request = { keys: this.path as readonly Key[], value };
+    const request = { keys: this.path as readonly Key[], value: takePlain(value, "value") };
     await this.#host.ask(SCHEDULER_OPERATIONS.set_metadata, request, options, "set_metadata");
   }
 

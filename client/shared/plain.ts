@@ -41,6 +41,24 @@ export function checkPlain(value: unknown, path: string, depth = 0): void {
   }
 }
 
+/**
+ * Checks a value, and returns a copy: a request may wait for a link, and the program goes on meanwhile.
+ *
+ * @param path Name of the value in errors.
+ */
+export function takePlain(value: unknown, path: string): PlainValue {
+  checkPlain(value, path);
+  return copyOf(value as PlainValue);
+}
+
+/** Not `structuredClone`, which copies the whole buffer of which some bytes are a part. */
+function copyOf(value: PlainValue): PlainValue {
+  if (typeof value !== "object" || value === null) return value;
+  if (value instanceof Uint8Array) return new Uint8Array(value);
+  if (Array.isArray(value)) return value.map(copyOf);
+  return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, copyOf(item)]));
+}
+
 function checkText(text: string, path: string): void {
   if (!text.isWellFormed()) throw refused(path, "the text has half of a surrogate pair");
   if (text.length <= TEXT_BYTES / 3) return; // no character has more bytes in UTF-8

@@ -11,7 +11,7 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import type { TopicEvent } from "../../messages/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { caughtUp, type SharedHost } from "./host.ts";
-import { checkPlain, type PlainValue } from "./plain.ts";
+import { type PlainValue, takePlain } from "./plain.ts";
 
 /** Events that wait to be read; a program that is further behind is told so. */
 const WAITING_MAX = 100_000;
@@ -93,8 +93,7 @@ export class Topic<T extends PlainValue> {
    */
   async log(message: T, options?: WaitOptions): Promise<void> {
     checkOptions("Topic.log", options, WAIT_OPTIONS);
-    checkPlain(message, "message");
-    const request = { topic: [this.name], msg: message };
+    const request = { topic: [this.name], msg: takePlain(message, "message") };
     await this.#host.ask(SCHEDULER_OPERATIONS.log_event, request, options, "log_event");
   }
 

@@ -13,7 +13,7 @@ import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, isFuture } from "../futures/future.ts";
 import { askWithin, type SharedHost, sharedKey } from "./host.ts";
-import { checkPlain, type PlainValue } from "./plain.ts";
+import { type PlainValue, takePlain } from "./plain.ts";
 
 /** Milliseconds that the scheduler waits for a task that it does not know yet. */
 const ARRIVAL_MS = 30_000;
@@ -21,8 +21,7 @@ const ARRIVAL_MS = 30_000;
 /** Returns the fields that stand for a value. */
 function fieldsOf(host: SharedHost, value: unknown): { key: Key | null; data: unknown } {
   if (isFuture(value)) return { key: sharedKey(host, value), data: null };
-  checkPlain(value, "value");
-  return { key: null, data: value };
+  return { key: null, data: takePlain(value, "value") };
 }
 
 /** Returns how long to wait until a value is shared. */
