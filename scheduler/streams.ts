@@ -89,7 +89,7 @@ export class Streams {
         : this.#resumeClient(request, request.session, peer);
       if (refusal !== undefined) return await this.#refuseClient(comm, refusal);
       isRegistered = true;
-      const inbox = clientInbox(client, peer, this.#host, () => this.#removeClient(client, comm));
+      const inbox = clientInbox(client, peer, this.#host, () => this.#removeClient(client, comm, true));
       const end = await handleStream(comm, inbox, clientStreamParts);
       isBroken = isBreak(end.error);
       tellUnreadable(log, end, comm, `client ${client}`);
@@ -158,7 +158,7 @@ export class Streams {
   }
 
   /** Releases what a client wanted, bit by bit if it is much, then forgets the client. */
-  async #removeClient(client: ClientId, comm: Comm): Promise<void> {
+  async #removeClient(client: ClientId, comm: Comm, saidGoodbye = false): Promise<void> {
     const { peers, graphs, performer, state } = this.#host;
     peers.clients.delete(client);
     graphs.forget(client);
@@ -167,7 +167,7 @@ export class Streams {
       performer.clientSays(client, [{ op: "client-releases-keys", keys }]);
       await comm.pause();
     }
-    performer.handle([{ op: "remove-client", client }]);
+    performer.handle([{ op: "remove-client", client, saidGoodbye }]);
   }
 
   /** The link of a client broke: it may come back. */

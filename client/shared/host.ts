@@ -13,6 +13,7 @@ import type { CoordinationMessage, TopicEvent } from "../../messages/coordinatio
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import type { FieldsOf, Operation } from "../../messages/operations.ts";
 import { RpcError } from "../../rpc/errors.ts";
+import { SchedulerClosed } from "../futures/errors.ts";
 import { type Future, keyOfFuture, whyUnusable } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 
@@ -106,6 +107,11 @@ export async function orGiveBack<Reply>(
     giveBack({ timeout: GIVE_BACK_MS }).catch(() => {});
     throw error;
   }
+}
+
+/** Throws an error again, unless it says that the session has ended: then nothing is left to give back. */
+export function unlessClosed(error: unknown): void {
+  if (!(error instanceof SchedulerClosed)) throw error;
 }
 
 /**

@@ -11,7 +11,7 @@ import { checkOptions, type Kinds } from "../../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { orGiveBack, type SharedHost } from "./host.ts";
+import { orGiveBack, type SharedHost, unlessClosed } from "./host.ts";
 import type { Lease } from "./semaphore.ts";
 
 /** Options of {@linkcode MultiLock.acquire}. */
@@ -78,7 +78,7 @@ export class MultiLock {
     }
     let released: Promise<null> | undefined;
     const release = async (): Promise<void> => {
-      await (released ??= this.#host.ask(free, { id }, undefined, "multi_lock_release"));
+      await (released ??= this.#host.ask(free, { id }, undefined, "multi_lock_release")).catch(unlessClosed);
     };
     return { release, [Symbol.asyncDispose]: release };
   }

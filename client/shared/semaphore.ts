@@ -13,7 +13,7 @@ import { checkOptions } from "../../internal/options.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { askWithin, orGiveBack, type SharedHost, withPatience } from "./host.ts";
+import { askWithin, orGiveBack, type SharedHost, unlessClosed, withPatience } from "./host.ts";
 
 /** Renewals within the time after which the scheduler ends a lease. */
 const RENEWALS = 5;
@@ -32,9 +32,13 @@ function leaseSeconds(config: Config): number | null {
   return config.get(key) === "inf" ? null : config.seconds(key) ?? null;
 }
 
-/** The right to go on, until it is given back. The client renews it meanwhile. */
+/**
+ * The right to go on, until it is given back. The client renews it meanwhile, and gives it back when it is
+ * closed. Dask's own scheduler does not notice that: there a lease of a semaphore lasts until its time is
+ * over, and a multi-lock stays taken.
+ */
 export interface Lease extends AsyncDisposable {
-  /** Gives it back. Idempotent. */
+  /** Gives it back. Idempotent; does nothing if the client is closed, or has lost its scheduler. */
   release(): Promise<void>;
 }
 
@@ -113,7 +117,7 @@ export class Semaphore {
     const { semaphore_acquire: acquire, semaphore_release: release, semaphore_register: register } =
       SCHEDULER_OPERATIONS;
     const name = this.name as Key;
-    const lease_id = this.#host.platform.ids.uuid();
+    const lease_id = `${this.#host.id}/${this.#host.platform.ids.uuid()}`; // tells whose lease it is
     const limits = { name, max_leases: this.maxLeases, lease_timeout: leaseSeconds(this.#host.config) };
     // The scheduler says when the time is over: with none at all, a free lease is still taken.
     const left = () => ({ signal, timeout: Math.max(until - this.#host.platform.clock.now(), 0) });
@@ -121,7 +125,7 @@ export class Semaphore {
     const hasLease = await orGiveBack(
       askWithin(this.#host, acquire, { name, lease_id }, left(), this.#what),
       (options) => this.#host.ask(release, { name, lease_id }, options, "release"),
-    );
+    ).finally(() => this.#host.checkOpen()); // a client that closes loses its leases, or is refused them
     return hasLease ? this.#leaseOf(lease_id) : undefined;
   }
 
@@ -152,7 +156,8 @@ export class Semaphore {
       stop();
       disown();
       const { semaphore_release: operation } = SCHEDULER_OPERATIONS;
-      await (released ??= this.#host.ask(operation, { name, lease_id: id }, undefined, "release"));
+      await (released ??= this.#host.ask(operation, { name, lease_id: id }, undefined, "release"))
+        .catch(unlessClosed);
     };
     return { release, [Symbol.asyncDispose]: release };
   }

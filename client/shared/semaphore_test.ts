@@ -19,6 +19,7 @@ async function leaseOf(settings: Readonly<Record<string, unknown>>): Promise<unk
       return Promise.resolve(true);
     },
     own: () => () => {},
+    checkOpen: () => {},
   } as unknown as SharedHost;
   await using _lease = await new Semaphore(host, "s", 1).acquire();
   return seen;
@@ -41,7 +42,8 @@ Deno.test("Semaphore gives a lease back that may have come when nobody waited fo
     end.abort();
     return Promise.reject(end.signal.reason);
   };
-  const host = { config: new Config(), platform: systemPlatform, ask } as unknown as SharedHost;
+  const checkOpen = () => {};
+  const host = { config: new Config(), platform: systemPlatform, ask, checkOpen } as unknown as SharedHost;
   await assertRejects(() => new Semaphore(host, "s", 1).acquire({ signal: end.signal }), DOMException);
   const [asked, id] = released;
   assertEquals(asked, `not ${id}`);

@@ -12,7 +12,7 @@ import type { SharedRecord } from "../../messages/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, isFuture } from "../futures/future.ts";
-import { askWithin, type SharedHost, sharedKey } from "./host.ts";
+import { askWithin, type SharedHost, sharedKey, unlessClosed } from "./host.ts";
 import { type PlainValue, takePlain } from "./plain.ts";
 
 /** Milliseconds that the scheduler waits for a task that it does not know yet. */
@@ -182,8 +182,13 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
 
   /** Leaves the queue. It ends, with its items, when no program uses it any more. Idempotent. */
   close(): Promise<void> {
-    if (!this.#isClosed) this.#host.say({ op: "queue_release", name: this.name as Key });
+    if (this.#isClosed) return Promise.resolve();
     this.#isClosed = true;
+    try {
+      this.#host.say({ op: "queue_release", name: this.name as Key });
+    } catch (error) {
+      unlessClosed(error);
+    }
     return Promise.resolve();
   }
 

@@ -49,6 +49,8 @@ export class ClientState {
   readonly overruled: Set<FunctionHash | null> = new Set();
   /** Whether it has left. */
   hasLeft = false;
+  /** Whether it signed off when it left. */
+  saidGoodbye = false;
   /** Messages to be sent. Owned by `Outbox`. */
   outbox: ClientReport[] = [];
 

@@ -30,7 +30,7 @@ export function registerClient(m: SchedulerMachine, { ask, client, session }: Ad
 }
 
 /** Removes a client, and releases all keys that it wanted. Ignored if it is unknown. */
-export function removeClient(m: SchedulerMachine, id: ClientId): Afterwards {
+export function removeClient(m: SchedulerMachine, id: ClientId, saidGoodbye = false): Afterwards {
   const cs = m.clients.get(id);
   if (cs === undefined) return;
   assert(!cs.hasLeft, "A client has left, and is still registered");
@@ -43,6 +43,7 @@ export function removeClient(m: SchedulerMachine, id: ClientId): Afterwards {
   for (const ts of [...cs.wantsWhat]) releaseTask(m, cs, ts);
   assert(cs.wantsWhat.size === 0, "A client leaves, and still wants something");
   cs.hasLeft = true;
+  cs.saidGoodbye = saidGoodbye;
   return () => m.extensions.clientLeft(m, cs);
 }
 

@@ -37,7 +37,7 @@ export function handleStimulus(m: SchedulerMachine, stimulus: SingleStimulus, no
       return clients.registerClient(m, stimulus);
     case "remove-client":
       m.begin(`remove-client-${now}`, now);
-      return clients.removeClient(m, stimulus.client);
+      return clients.removeClient(m, stimulus.client, stimulus.saidGoodbye);
     case "client-away":
       m.begin(`client-away-${now}`, now);
       return clientAway(m, stimulus);
@@ -134,7 +134,7 @@ export function handleClient(m: SchedulerMachine, cs: ClientState, message: Clie
         interval: heartbeatInterval(m.clients.size) * 10,
       });
     case "close-client":
-      return clients.removeClient(m, cs.id);
+      return clients.removeClient(m, cs.id, true);
     case "close-stream":
       return;
     default:

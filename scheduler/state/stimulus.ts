@@ -59,6 +59,8 @@ export interface RemoveClient {
   readonly op: "remove-client";
   /** Its name. */
   readonly client: ClientId;
+  /** Whether it signed off. Otherwise its program may still run, and not know. */
+  readonly saidGoodbye?: boolean;
 }
 
 /**

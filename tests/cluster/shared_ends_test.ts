@@ -1,7 +1,7 @@
 /** What programs share, when values change, waits pile up, and clients or queues are closed. */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { DistributedError, SchedulerClosed, TimeoutError } from "../../mod.ts";
+import { DistributedError, SchedulerClosed, TimeoutError, workerClient } from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
 Deno.test("Queue, Variable, Topic, Metadata and Dataset share a value as it is at the call", async () => {
@@ -20,4 +20,23 @@ Deno.test("Queue, Variable, Topic, Metadata and Dataset share a value as it is a
   const logged = (await topic.events())[0]?.message;
   const read = [await queue.get(), await variable.get(), logged, await metadata.get(), await dataset.get()];
   assertEquals(read, read.map(made));
+});
+
+Deno.test("Client.close gives back its leases, and what it had can be disposed of afterwards", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  await using other = await cluster.connect();
+  await using _lease = await other.lock("l").acquire();
+  await using _locks = await other.multiLock(["m"]).acquire();
+  await using _queue = await other.queue("q");
+  const waiting = assertRejects(() => other.lock("l").acquire(), SchedulerClosed);
+  await other.close();
+  await waiting;
+  assertEquals(await cluster.client.lock("l").count(), 0);
+});
+
+Deno.test("workerClient gives back the leases of a task that has ended", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  await cluster.client.submit(async () => void await (await workerClient()).lock("l").acquire()).result();
+  // Less than the time after which the lease would end by itself.
+  await using _lease = await cluster.client.lock("l").acquire({ timeout: "20s" });
 });

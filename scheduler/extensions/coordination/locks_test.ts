@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { ClientId } from "../../../messages/common.ts";
 import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
-import { ALICE } from "../../../testing/scheduler_fixture.ts";
+import { ALICE, BOB } from "../../../testing/scheduler_fixture.ts";
 
 Deno.test("Semaphores gives leases up to their number, then in the order of asking", () => {
   const fixture = new ExtensionFixture();
@@ -129,4 +129,23 @@ Deno.test("MultiLocks gives nothing to a request that comes after its client has
   fixture.handle({ op: "remove-client", client: ALICE });
   take(`${ALICE}/1`);
   assertEquals(take("2"), true);
+});
+
+Deno.test("Semaphores ends the leases and waits of a client that says goodbye, and of no other", () => {
+  const fixture = new ExtensionFixture();
+  fixture.ask("semaphore_register", { name: "s", max_leases: 3, lease_timeout: 30 });
+  const acquire = (id: string) =>
+    fixture.ask("semaphore_acquire", { name: "s", lease_id: id, timeout: null });
+  for (const id of [`${ALICE}/1`, `${BOB}/1`, "python"]) acquire(id);
+  const asks = [`${ALICE}/2`, "next"].map(acquire);
+  const answers = () => asks.map((ask) => fixture.answers.get(ask));
+  fixture.handle({ op: "remove-client", client: BOB }); // it may still work under its lease
+  assertEquals(answers(), [undefined, undefined]);
+  fixture.handle({ op: "remove-client", client: ALICE, saidGoodbye: true });
+  assertEquals(answers(), [false, true]);
+  fixture.ask("semaphore_release", { name: "s", lease_id: "next" });
+  // These were on their way.
+  fixture.ask("semaphore_refresh_leases", { name: "s", lease_ids: [`${ALICE}/1`] });
+  acquire(`${ALICE}/3`);
+  assertEquals(fixture.answer("semaphore_value", { name: "s" }), 2);
 });

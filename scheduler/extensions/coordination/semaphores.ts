@@ -8,10 +8,11 @@
 import { TextMap } from "../../../internal/text_map.ts";
 import type { Key } from "../../../messages/common.ts";
 import { keyText } from "../../../protocol/keys.ts";
+import type { ClientState } from "../../state/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { RequestError } from "../../state/requests.ts";
-import { shown, wait } from "./waiters.ts";
+import { checkOwner, leftOwnerOf, shown, wait } from "./waiters.ts";
 
 interface Semaphore {
   /** Number of leases at a time. */
@@ -70,6 +71,7 @@ export class Semaphores implements Extension {
       if (semaphore === undefined) {
         throw new RequestError("RuntimeError", `Semaphore or Lock \`${shown(name)}\` not known.`);
       }
+      checkOwner(m, id);
       // A repeated request gets the lease that the first one got.
       if (semaphore.leases.has(id) || semaphore.leases.size < semaphore.most) {
         if (!semaphore.leases.has(id)) noteWait(semaphore, 0);
@@ -92,8 +94,11 @@ export class Semaphores implements Extension {
     },
     semaphore_refresh_leases: (m, { name, lease_ids: ids }) => {
       const semaphore = this.#byName.get(name);
-      // A lease that has ended comes back, as in Dask: its holder still works under it.
-      if (semaphore !== undefined) { for (const id of ids) this.#renew(m, semaphore, id); }
+      if (semaphore === undefined) return null;
+      for (const id of ids) {
+        // A lease that has ended comes back, as in Dask: its holder still works under it, unless it has left.
+        if (semaphore.leases.has(id) || leftOwnerOf(m, id) === undefined) this.#renew(m, semaphore, id);
+      }
       return null;
     },
     semaphore_facts: (): SemaphoreFacts[] =>
@@ -111,6 +116,28 @@ export class Semaphores implements Extension {
       return null;
     },
   };
+
+  /**
+   * Ends the leases of a client that signed off; their ids begin with its name. One that was lost keeps them
+   * for their time, as its program may still work under them. So do Python's, whose ids have no name.
+   */
+  clientLeft(m: SchedulerMachine, { id: client, saidGoodbye }: ClientState): void {
+    if (!saidGoodbye) return;
+    const prefix = `${client}/`;
+    for (const semaphore of this.#byName.values()) {
+      for (const [ask, { id }] of semaphore.waiting) {
+        if (!id.startsWith(prefix)) continue;
+        semaphore.waiting.delete(ask);
+        m.reply(ask, false);
+      }
+      for (const id of semaphore.leases.keys()) {
+        if (!id.startsWith(prefix)) continue;
+        semaphore.leases.delete(id);
+        semaphore.released++;
+      }
+      this.#serve(m, semaphore);
+    }
+  }
 
   /** When the next lease may end. */
   get deadline(): number {
