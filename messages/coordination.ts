@@ -252,7 +252,11 @@ export const COORDINATION = {
     name: checkKey(message, "name"),
     maxsize: optionalNumber(message, "maxsize") ?? 0,
   }), nothing),
-  queue_put: waiting("queue_put", (message) => ({ ...namedWithin(message), ...shared(message) }), nothing),
+  queue_put: waiting("queue_put", (message) => {
+    // Not in Dask: limits the wait for an unknown task alone, while `timeout` limits that for room, too.
+    const arrival = optionalSeconds(message, "arrival");
+    return { ...namedWithin(message), ...shared(message), ...arrival !== null && { arrival } };
+  }, nothing),
   queue_get: waiting("queue_get", (message) => {
     const batch = typeof message["batch"] === "number"
       ? checkCount(message, "batch")

@@ -86,7 +86,8 @@ export async function askWithin<Request extends { readonly timeout: number | nul
     return await host.ask(operation, { ...request, timeout } as unknown as FieldsOf<Request>, limits, what);
   } catch (cause) {
     if (!(cause instanceof RpcError) || cause.remote.name !== "TimeoutError") throw cause;
-    throw new TimeoutError(`Gave up waiting for ${what} after ${milliseconds} ms`, { cause });
+    const why = timeout === null ? `: ${cause.remote.message}` : ` after ${milliseconds} ms`;
+    throw new TimeoutError(`Gave up waiting for ${what}${why}`, { cause });
   }
 }
 

@@ -127,14 +127,18 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   /**
    * Adds an item. Waits while the queue is full. Calls that overlap may arrive in any order.
    *
-   * @throws {TimeoutError} If `timeout` passes first.
+   * @throws {TimeoutError} If `timeout` passes first. Without one: if the scheduler does not know the task of
+   * a Future within 30 s, as after it was cancelled. Dask's own scheduler goes on waiting for it.
    * @throws {SerializationError} If the item is neither plain nor a Future.
    */
   async put(item: T, options?: WaitOptions): Promise<void> {
     checkOptions("Queue.put", options, WAIT_OPTIONS);
-    const request = { name: this.name as Key, ...fieldsOf(this.#host, item) };
+    // Dask's own scheduler has one limit for both waits: for the task of a Future, and for room.
+    const needsLimit = isFuture(item) && timeoutMs(options?.timeout) === Infinity && !this.#host.isPython;
+    const limit = needsLimit && { arrival: ARRIVAL_MS / 1000 };
+    const request = { name: this.name as Key, ...fieldsOf(this.#host, item), ...limit };
     const { queue_put: operation } = SCHEDULER_OPERATIONS;
-    await askWithin(this.#host, operation, request, limitsOf(item, options), `queue "${this.name}"`);
+    await askWithin(this.#host, operation, request, options, `queue "${this.name}"`);
   }
 
   /**

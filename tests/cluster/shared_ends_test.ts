@@ -1,6 +1,9 @@
 /** What programs share, when values change, waits pile up, and clients or queues are closed. */
 
 import { assertEquals, assertRejects } from "@std/assert";
+import type { SharedHost } from "../../client/shared/host.ts";
+import { Queue } from "../../client/shared/values.ts";
+import type { RawMessage } from "../../messages/common.ts";
 import { DistributedError, SchedulerClosed, TimeoutError, workerClient } from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
@@ -39,4 +42,16 @@ Deno.test("workerClient gives back the leases of a task that has ended", async (
   await cluster.client.submit(async () => void await (await workerClient()).lock("l").acquire()).result();
   // Less than the time after which the lease would end by itself.
   await using _lease = await cluster.client.lock("l").acquire({ timeout: "20s" });
+});
+
+Deno.test("Queue.put of a Future sets no limit of its own to the wait for room", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const future = cluster.client.submit(() => 1);
+  const asked: unknown[] = [];
+  for (const isPython of [false, true]) {
+    const ask = (_: unknown, { timeout, arrival }: RawMessage) => void asked.push([timeout, arrival]);
+    const host = { ask, isPython, schedulerAddress: cluster.client.schedulerAddress };
+    await new Queue(host as unknown as SharedHost, "q").put(future);
+  }
+  assertEquals(asked, [[null, 30], [null, undefined]]);
 });

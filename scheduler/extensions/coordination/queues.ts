@@ -88,10 +88,10 @@ export class Queues implements Extension {
       queue.users++;
       return null;
     },
-    queue_put: (m, { name, key, data, timeout }, ask) => {
+    queue_put: (m, { name, key, data, timeout, arrival }, ask) => {
       const put = (value: Stored) => this.#put(m, name, value, { ask, timeout });
       if (key === null) return put(stored(null, data));
-      return this.#arrivals.when(m, key, { ask, seconds: timeout, go: () => put({ key }) });
+      return this.#arrivals.when(m, key, { ask, seconds: arrival ?? timeout, go: () => put({ key }) });
     },
     queue_get: (m, { name, timeout, batch, token }, ask) => {
       const queue = this.#queue(name);

@@ -356,3 +356,16 @@ Deno.test("Queues keeps its item from a request that comes after its client has 
   assertEquals(fixture.answer("queue_qsize", { name }), 1);
   assertEquals(answer, `RuntimeError: Client ${BOB} has left the scheduler: connect a new one`);
 });
+
+Deno.test("Queues limits the wait for an unknown task by `arrival`, and not the wait for room", () => {
+  const fixture = new ExtensionFixture();
+  fixture.compute("x");
+  fixture.ask("queue_create", { name, maxsize: 1 });
+  fixture.ask("queue_put", { name, data: 1 });
+  const asks = ["x", "never"].map((key) => fixture.ask("queue_put", { name, key, arrival: 30 }));
+  const answers = () => asks.map((ask) => fixture.answers.get(ask));
+  fixture.pass(1000);
+  assertEquals(answers(), [undefined, "TimeoutError: Task never unknown to scheduler."]);
+  fixture.ask("queue_get", { name });
+  assertEquals(answers()[0], null);
+});
