@@ -6,6 +6,7 @@
  */
 
 import { timeoutMs } from "../../internal/deadline.ts";
+import { DistributedError } from "../../internal/errors.ts";
 import { checkOptions } from "../../internal/options.ts";
 import type { Key } from "../../messages/common.ts";
 import type { SharedRecord } from "../../messages/coordination.ts";
@@ -116,7 +117,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   /** Name, the same for all who share it. */
   readonly name: string;
   readonly #host: SharedHost;
-  #isClosed = false;
+  readonly #closed = new AbortController();
 
   /** Use `Client.queue`. */
   constructor(host: SharedHost, name: string) {
@@ -138,7 +139,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     const limit = needsLimit && { arrival: ARRIVAL_MS / 1000 };
     const request = { name: this.name as Key, ...fieldsOf(this.#host, item), ...limit };
     const { queue_put: operation } = SCHEDULER_OPERATIONS;
-    await askWithin(this.#host, operation, request, options, `queue "${this.name}"`);
+    await askWithin(this.#host, operation, request, this.#whileOpen(options), `queue "${this.name}"`);
   }
 
   /**
@@ -149,7 +150,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   async get(options?: WaitOptions): Promise<T> {
     checkOptions("Queue.get", options, WAIT_OPTIONS);
     const name = this.name as Key;
-    const { type, value } = await this.#take(name, options);
+    const { type, value } = await this.#take(name, this.#whileOpen(options));
     if (type === "msgpack") return value as T;
     const future = this.#host.future(this.#host.desire(value as Key)) as T;
     this.#host.say({ op: "queue-future-release", name, key: value as Key });
@@ -179,15 +180,30 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     return await this.#host.ask(
       SCHEDULER_OPERATIONS.queue_qsize,
       { name: this.name as Key },
-      options,
+      this.#whileOpen(options),
       "queue_qsize",
     );
   }
 
-  /** Leaves the queue. It ends, with its items, when no program uses it any more. Idempotent. */
+  /** Returns limits by which a wait ends when this is closed. Throws if it is closed already. */
+  #whileOpen(options: WaitOptions | undefined): WaitOptions | undefined {
+    const { signal: closed } = this.#closed;
+    closed.throwIfAborted();
+    if (this.#host.isPython) return options; // it would give an item to a wait that has ended
+    const signal = options?.signal === undefined ? closed : AbortSignal.any([options.signal, closed]);
+    return { ...options, signal };
+  }
+
+  /**
+   * Leaves the queue. It ends, with its items, when no program uses it any more. Idempotent.
+   *
+   * Further calls of this object fail with code `QUEUE_CLOSED`. So do those that wait, except with Dask's own
+   * scheduler, which can't take a request back.
+   */
   close(): Promise<void> {
-    if (this.#isClosed) return Promise.resolve();
-    this.#isClosed = true;
+    if (this.#closed.signal.aborted) return Promise.resolve();
+    const text = `Queue "${this.name}" is closed: open it again with client.queue`;
+    this.#closed.abort(new DistributedError("QUEUE_CLOSED", text));
     try {
       this.#host.say({ op: "queue_release", name: this.name as Key });
     } catch (error) {

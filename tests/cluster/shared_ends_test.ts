@@ -55,3 +55,20 @@ Deno.test("Queue.put of a Future sets no limit of its own to the wait for room",
   }
   assertEquals(asked, [[null, 30], [null, undefined]]);
 });
+
+Deno.test("Queue.close ends the waits of this object and refuses further calls, while others go on", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  await using open = await cluster.client.queue<number>("q");
+  const queue = await cluster.client.queue<number>("q");
+  const refused = async (call: () => Promise<unknown>) => {
+    const error = await assertRejects(call, DistributedError, 'Queue "q" is closed');
+    assertEquals(error.code, "QUEUE_CLOSED");
+  };
+  const waiting = refused(() => queue.get());
+  await queue.size();
+  await queue.close();
+  await open.put(1);
+  await waiting;
+  for (const call of [() => queue.put(2), () => queue.get(), () => queue.size()]) await refused(call);
+  assertEquals([await open.get(), await open.size()], [1, 0]);
+});
