@@ -10,7 +10,7 @@ import { checkOptions } from "../../internal/options.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import type { SharedHost } from "./host.ts";
+import { lastCall, type SharedHost } from "./host.ts";
 
 /**
  * Something that happens once, and that others wait for. Made by `Client.event`; Python's `Event` of the same
@@ -39,7 +39,8 @@ export class SharedEvent {
   }
 
   /**
-   * Waits until it is set.
+   * Waits until it is set. A client can have 512 such waits at a time; further ones begin when one of these
+   * has ended, or fail up to 2 s after their `timeout`.
    *
    * @throws {TimeoutError} If `timeout` passes first.
    */
@@ -47,10 +48,12 @@ export class SharedEvent {
     checkOptions("SharedEvent.wait", options, WAIT_OPTIONS);
     const milliseconds = timeoutMs(options?.timeout);
     const timeout = milliseconds === Infinity ? null : milliseconds / 1000;
-    const signal = options?.signal === undefined ? undefined : { signal: options.signal };
+    const tooLate = () =>
+      new TimeoutError(`Gave up waiting for event "${this.name}" after ${milliseconds} ms`);
+    using deadline = lastCall(this.#host, options, tooLate);
     const request = { name: this.name as Key, timeout };
-    if (await this.#host.ask(SCHEDULER_OPERATIONS.event_wait, request, signal, "event_wait")) return;
-    throw new TimeoutError(`Gave up waiting for event "${this.name}" after ${milliseconds} ms`);
+    if (await this.#host.ask(SCHEDULER_OPERATIONS.event_wait, request, deadline, "event_wait")) return;
+    throw tooLate();
   }
 
   /** Sets it, and wakes all who wait. */
