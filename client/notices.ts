@@ -5,7 +5,8 @@
  */
 
 import { getLogger } from "../config/logging.ts";
-import type { TopicReport } from "../messages/coordination.ts";
+import { DistributedError } from "../internal/errors.ts";
+import { SUBSCRIPTIONS_MAX, type TopicReport } from "../messages/coordination.ts";
 import type { TopicListener } from "./shared/host.ts";
 
 const logger = getLogger("distributed.client");
@@ -19,6 +20,16 @@ export class TopicListeners {
   /** Topics that somebody listens to, with the number of events that have arrived. */
   get heard(): ReadonlyMap<string, number> {
     return this.#heard;
+  }
+
+  /** Throws if the scheduler would refuse a topic. It says so only by an event that looks like others. */
+  checkRoom(topic: string): void {
+    if (this.#byTopic.size < SUBSCRIPTIONS_MAX || this.#byTopic.has(topic)) return;
+    throw new DistributedError(
+      "TOO_MANY_TOPICS",
+      `Cannot subscribe to topic "${topic}": a client can have ${SUBSCRIPTIONS_MAX} topics at a time. ` +
+        "End a subscription, or connect another client",
+    );
   }
 
   /** Adds a listener. Returns whether it is the first one of its topic. */

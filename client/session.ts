@@ -339,6 +339,7 @@ export class Session implements FutureOwner {
   /** Calls `listener` with each event of a topic, until the returned function is called. */
   listen(topic: string, listener: TopicListener): () => void {
     const { listeners } = this.#performer;
+    if (!this.isPython) listeners.checkRoom(topic);
     if (listeners.add(topic, listener)) this.say({ op: "subscribe-topic", topic });
     return () => {
       const wasLast = listeners.remove(topic, listener);

@@ -185,6 +185,9 @@ export function checkTopics(message: RawMessage): readonly string[] {
   return isValid ? topics : refuse(message, "topic", `a name, or a list of at most ${TOPICS_MAX} names`);
 }
 
+/** Topics to which a client can subscribe at a time. All clients may, also those that only look. */
+export const SUBSCRIPTIONS_MAX = 100;
+
 /** An event, and when it came, in seconds since the epoch. */
 export type TopicEvent = readonly [time: number, msg: unknown];
 

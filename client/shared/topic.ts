@@ -108,6 +108,7 @@ export class Topic<T extends PlainValue> {
    * Returns the events that are logged from now on, as an iterator. Leaving the loop ends it. `options` limit
    * the wait for the subscription, not the loop.
    *
+   * @throws {DistributedError} With code `TOO_MANY_TOPICS`, if the client listens to 100 other topics.
    * @throws {SchedulerClosed} In the loop, if the scheduler is gone or the client is closed.
    * @throws {DistributedError} In the loop, with code `TOPIC_BEHIND`, if it reads too slowly.
    */

@@ -91,3 +91,15 @@ Deno.test("SharedEvent.wait and MultiLock.acquire time out while other waits hav
     assertRejects(() => new MultiLock(host, ["a"]).acquire({ timeout: 5 }), TimeoutError, "locks after 5 ms"),
   ]);
 });
+
+Deno.test("Topic.subscribe rejects a topic more than a client can have, until it has left one", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const topic = (i: number) => cluster.client.topic<number>(`t${i}`);
+  const all = await Promise.all(Array.from({ length: 100 }, (_, i) => topic(i).subscribe()));
+  await assertRejects(() => topic(100).subscribe(), DistributedError, 'Cannot subscribe to topic "t100"');
+  await using _again = await topic(1).subscribe();
+  await all[0]?.return?.();
+  await using news = await topic(100).subscribe();
+  await topic(100).log(7);
+  assertEquals((await news.next()).value.message, 7);
+});

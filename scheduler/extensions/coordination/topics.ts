@@ -6,7 +6,7 @@
 
 import { TextMap } from "../../../internal/text_map.ts";
 import type { Address, ClientId } from "../../../messages/common.ts";
-import type { TopicEvent } from "../../../messages/coordination.ts";
+import { SUBSCRIPTIONS_MAX, type TopicEvent } from "../../../messages/coordination.ts";
 import { CONSOLE_TOPIC } from "../../../messages/scheduler_worker.ts";
 import type { ClientState } from "../../state/client_state.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/extension.ts";
@@ -15,9 +15,6 @@ import type { TaskState } from "../../state/task_state.ts";
 import type { WorkerState } from "../../state/worker_state.ts";
 import { TopicLog } from "./topic_log.ts";
 import { kept } from "./waiters.ts";
-
-/** Topics to which a client can subscribe at a time. All clients may, also those that only look. */
-const SUBSCRIPTIONS_MAX = 100;
 
 /** What is known of a subscriber. */
 interface Subscriber {
