@@ -5,6 +5,7 @@
  */
 
 import { TEXT_BYTES } from "../../protocol/message.ts";
+import { isMarker } from "../../protocol/plain_data.ts";
 import { SerializationError, shownPath } from "../../protocol/serialized.ts";
 import { stepTo } from "../../protocol/structured_clone.ts";
 
@@ -72,6 +73,8 @@ function checkNames(object: object, path: string): void {
   const [symbol] = Object.getOwnPropertySymbols(object);
   if (symbol !== undefined) throw refused(`${path}[${String(symbol)}]`, "names that are symbols get lost");
   const names = Object.keys(object);
+  const marker = names.find(isMarker);
+  if (marker !== undefined) throw refused(path + stepTo(marker), "by this name Dask marks what is no object");
   if (!Array.isArray(object)) return names.forEach((name) => checkText(name, path));
   const last = names.at(-1); // properties stand behind the elements
   if (last !== undefined && stepTo(last) !== `[${last}]`) {

@@ -15,6 +15,8 @@ const CHANGED: readonly (readonly [what: string, value: unknown, path: string, r
   ["half of a surrogate pair", { a: "\ud800" }, "value.a", /half of a surrogate pair/],
   ["half of a surrogate pair in a name", { "\udc00": 1 }, "value", /half of a surrogate pair/],
   ["a text that is too long", ["é".repeat(9 * 2 ** 20)], "value[0]", /18874368 bytes, and at most 16777216/],
+  ["Dask's mark of a set", [{ "__Set__": true, "as-list": [1] }], "value[0].__Set__", /Dask marks/],
+  ["Dask's mark of a payload", { __Serialized__: 1 }, "value.__Serialized__", /Dask marks/],
   ["undefined", { a: undefined }, "value.a", /plain values/],
 ];
 
