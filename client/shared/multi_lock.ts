@@ -16,7 +16,11 @@ import type { Lease } from "./semaphore.ts";
 
 /** Options of {@linkcode MultiLock.acquire}. */
 export interface MultiLockOptions extends WaitOptions {
-  /** How many of the locks are needed; those that are free first are taken. Default: all. */
+  /**
+   * How many of the locks are needed; those that are free first are taken. Default: all. As in Dask, a call
+   * that had to wait stays in line for the other locks, and also holds those that come free until its lease
+   * is given back.
+   */
   count?: number;
 }
 

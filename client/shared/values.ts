@@ -195,7 +195,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   }
 
   /**
-   * Leaves the queue. It ends, with its items, when no program uses it any more. Idempotent.
+   * Leaves the queue. It ends, with its items, when all who opened it have called this. As in Dask, a client
+   * that is closed or lost before that leaves the queue and its items on the scheduler. Idempotent.
    *
    * Further calls of this object fail with code `QUEUE_CLOSED`. So do those that wait, except with Dask's own
    * scheduler, which can't take a request back.

@@ -1,5 +1,6 @@
 /**
- * Queues that clients and tasks share (`distributed/queues.py`). A queue lives as long as a client uses it.
+ * Queues that clients and tasks share (`distributed/queues.py`). A queue lives until it was released as often
+ * as it was created. As in Dask, a client that leaves releases none: the items may be for a later one.
  *
  * @module
  */
