@@ -33,9 +33,12 @@ function leaseSeconds(config: Config): number | null {
 }
 
 /**
- * The right to go on, until it is given back. The client renews it meanwhile, and gives it back when it is
- * closed. Dask's own scheduler does not notice that: there a lease of a semaphore lasts until its time is
- * over, and a multi-lock stays taken.
+ * The right to go on, until it is given back. It lasts while its client is connected, also if the program
+ * computes for long, and is given back when the client is closed.
+ *
+ * Dask's own scheduler only knows of renewals. There a lease of a semaphore ends if the program computes
+ * without a pause for longer than `distributed.scheduler.locks.lease-timeout`, 30 s. It lasts that long after
+ * the client was closed, and a multi-lock stays taken.
  */
 export interface Lease extends AsyncDisposable {
   /** Gives it back. Idempotent; does nothing if the client is closed, or has lost its scheduler. */

@@ -30,6 +30,7 @@ function setBack(m: SchedulerMachine, seconds: number): void {
     ws.progressAt -= seconds;
     ws.reportedAt -= seconds;
   }
+  for (const cs of m.clients.values()) cs.lastSeen -= seconds;
   m.reach.setBack(seconds);
   m.requests.setBack(seconds);
   m.pauses.setBack(seconds);

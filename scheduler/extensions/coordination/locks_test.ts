@@ -149,3 +149,43 @@ Deno.test("Semaphores ends the leases and waits of a client that says goodbye, a
   acquire(`${ALICE}/3`);
   assertEquals(fixture.answer("semaphore_value", { name: "s" }), 2);
 });
+
+/** Alice holds a lock, and another waits for it. */
+function lockOfAlice(): { fixture: ExtensionFixture; isFree: () => boolean } {
+  const fixture = new ExtensionFixture();
+  fixture.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: 30 });
+  fixture.ask("semaphore_acquire", { name: "s", lease_id: `${ALICE}/1`, timeout: null });
+  const next = fixture.ask("semaphore_acquire", { name: "s", lease_id: "next", timeout: null });
+  return { fixture, isFree: () => fixture.answers.has(next) };
+}
+
+function heartbeatOfAlice(fixture: ExtensionFixture): void {
+  fixture.handle({ op: "client-messages", client: ALICE, messages: [{ op: "heartbeat-client" }] });
+}
+
+Deno.test("Semaphores leaves its lease to a client that computes, until that client is lost", () => {
+  const { fixture, isFree } = lockOfAlice();
+  for (let round = 0; round < 3; round++) {
+    fixture.pass(5);
+    heartbeatOfAlice(fixture);
+    for (let i = 0; i < 20; i++) fixture.pass(30);
+    fixture.pass(29);
+    heartbeatOfAlice(fixture); // it comes before the renewal
+    fixture.pass(1);
+    assertEquals(isFree(), false);
+    fixture.ask("semaphore_refresh_leases", { name: "s", lease_ids: [`${ALICE}/1`] });
+  }
+  fixture.handle({ op: "remove-client", client: ALICE });
+  fixture.pass(30);
+  assertEquals(isFree(), true);
+});
+
+Deno.test("Semaphores ends a lease that its client has forgotten", () => {
+  const { fixture, isFree } = lockOfAlice();
+  for (let seconds = 0; seconds < 90; seconds += 5) {
+    assertEquals(isFree(), false);
+    heartbeatOfAlice(fixture);
+    fixture.pass(5);
+  }
+  assertEquals(isFree(), true);
+});

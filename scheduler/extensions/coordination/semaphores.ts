@@ -1,6 +1,7 @@
 /**
  * Semaphores with leases (`distributed/semaphore.py`). Dask's locks are semaphores with one lease. A lease
- * that its holder does not renew in time ends, so that a holder that died blocks nobody.
+ * that its holder does not renew in time ends, so that a holder that died blocks nobody. A client that
+ * computes can't renew its leases. It keeps them for as long as it is connected.
  *
  * @module
  */
@@ -12,15 +13,28 @@ import type { ClientState } from "../../state/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { RequestError } from "../../state/requests.ts";
-import { checkOwner, leftOwnerOf, shown, wait } from "./waiters.ts";
+import { checkOwner, leftOwnerOf, ownerOf, shown, wait } from "./waiters.ts";
+
+/**
+ * A client that is heard in so many terms of a lease, and does not renew it, has forgotten it. Two prove
+ * nothing: it may have begun to compute in the first, and its renewal may be on the way in the second.
+ */
+const FORGOTTEN_AFTER = 3;
+
+interface Lease {
+  /** When its present term began. */
+  since: number;
+  /** Number of terms since its last renewal in which its client was heard. */
+  missed: number;
+}
 
 interface Semaphore {
   /** Number of leases at a time. */
   readonly most: number;
   /** Seconds after which a lease ends that is not renewed; null: never. */
   readonly leaseSeconds: number | null;
-  /** When each lease was last renewed. */
-  readonly leases: Map<string, number>;
+  /** The leases, by their ids. */
+  readonly leases: Map<string, Lease>;
   /** Requests for a lease, in order, by the number of the answer: id of the lease, and start of the wait. */
   readonly waiting: Map<number, { readonly id: string; readonly since: number }>;
   /** Number of leases that were given so far. */
@@ -150,9 +164,9 @@ export class Semaphores implements Extension {
     for (const semaphore of this.#byName.values()) {
       const { leaseSeconds, leases } = semaphore;
       if (leaseSeconds === null) continue;
-      for (const [id, renewedAt] of leases) {
-        if (m.now >= renewedAt + leaseSeconds) leases.delete(id);
-        else this.#deadline = Math.min(this.#deadline, renewedAt + leaseSeconds);
+      for (const [id, lease] of leases) {
+        if (m.now >= lease.since + leaseSeconds && !prolong(m, id, lease)) leases.delete(id);
+        else this.#deadline = Math.min(this.#deadline, lease.since + leaseSeconds);
       }
       this.#serve(m, semaphore);
     }
@@ -162,12 +176,12 @@ export class Semaphores implements Extension {
   setBack(seconds: number): void {
     this.#deadline -= seconds;
     for (const { leases } of this.#byName.values()) {
-      for (const [id, renewedAt] of leases) leases.set(id, renewedAt - seconds);
+      for (const lease of leases.values()) lease.since -= seconds;
     }
   }
 
   #renew(m: SchedulerMachine, { leases, leaseSeconds }: Semaphore, id: string): void {
-    leases.set(id, m.now);
+    leases.set(id, { since: m.now, missed: 0 });
     if (leaseSeconds !== null) this.#deadline = Math.min(this.#deadline, m.now + leaseSeconds);
   }
 
@@ -181,6 +195,16 @@ export class Semaphores implements Extension {
       m.reply(ask, true);
     }
   }
+}
+
+/** Gives a lease another term if its client may be too busy to renew it. Returns whether it did. */
+function prolong(m: SchedulerMachine, id: string, lease: Lease): boolean {
+  const owner = ownerOf(id);
+  const cs = owner === undefined ? undefined : m.clients.get(owner);
+  if (cs === undefined || cs.awayUntil !== null) return false;
+  if (cs.lastSeen > lease.since) lease.missed++;
+  lease.since = m.now;
+  return lease.missed < FORGOTTEN_AFTER;
 }
 
 /** A lease was given after some seconds. */

@@ -28,13 +28,18 @@ export function goOn(m: SchedulerMachine, ask: number, go: () => unknown): void 
 }
 
 /**
- * Returns the client that made an id, if it has left. The ids of this package's clients begin with their
- * names and `/`. Those of Python's don't say whose they are.
+ * Returns the client that made an id. The ids of this package's clients begin with their names and `/`. Those
+ * of Python's don't say whose they are.
  */
-export function leftOwnerOf(m: SchedulerMachine, id: string): ClientId | undefined {
+export function ownerOf(id: string): ClientId | undefined {
   const end = id.lastIndexOf("/");
-  const client = id.slice(0, end) as ClientId;
-  return end < 0 || m.clients.has(client) ? undefined : client;
+  return end < 0 ? undefined : id.slice(0, end) as ClientId;
+}
+
+/** Returns the client that made an id, if it has left. */
+export function leftOwnerOf(m: SchedulerMachine, id: string): ClientId | undefined {
+  const client = ownerOf(id);
+  return client === undefined || m.clients.has(client) ? undefined : client;
 }
 
 /** Refuses a request that its client's goodbye has overtaken: nobody would give back what it gets. */
