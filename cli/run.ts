@@ -53,16 +53,19 @@ const EXIT_CODES: Readonly<Record<string, number>> = {
 /**
  * Runs `start` as a program and ends the process. Exit codes: 0 if it was told to end, 1 if it fails, 2 if
  * the command line is invalid, 3 if a worker lost its scheduler, or its cores to tasks that can't be stopped.
+ *
+ * @param heard What stops the caller's listeners for signals. While one is left, no signal ends the process.
  */
 export async function runProgram(
   name: string,
   start: (args: readonly string[]) => Promise<RunningRole | undefined>,
+  heard: (() => void)[] = [],
 ): Promise<never> {
   let code = 0;
   setLogWords((text) => inFlags(text, runtime.args));
   try {
     const role = await start(runtime.args);
-    if (role !== undefined) await untilEnd(role);
+    if (role !== undefined) await untilEnd(role, heard);
   } catch (error) {
     if (isUnread(error)) runtime.exit(0);
     code = exitCodeOf(error);
@@ -90,7 +93,7 @@ export async function runRole(
     end.abort();
     systemClock.timer(CLEAN_UP_MS, () => runtime.exit(0)); // the exit of the program ends this timer
   };
-  for (const signal of END_SIGNALS) runtime.onSignal(signal, () => giveUp(signal));
+  const heard = END_SIGNALS.map((signal) => runtime.onSignal(signal, () => giveUp(signal)));
   // Without a listener, SIGHUP would end the process. A role notices changed certificates by itself.
   onHangUp(() => giveUp("SIGHUP"), () => {});
   return await runProgram(name, async (args) => {
@@ -101,7 +104,7 @@ export async function runRole(
     if (end.signal.aborted) return void await role?.close();
     isStarting = false;
     return role ?? undefined;
-  });
+  }, heard);
 }
 
 /** Listens for SIGHUP, which says that the terminal was closed, or asks to read certificates again. */
@@ -121,17 +124,16 @@ function exitCodeOf(error: unknown): number {
   return error instanceof DistributedError ? EXIT_CODES[error.code] ?? 1 : 1;
 }
 
-async function untilEnd(role: RunningRole): Promise<void> {
-  const heard: (() => void)[] = [];
+async function untilEnd(role: RunningRole, heard: (() => void)[]): Promise<void> {
   const stopListening = () => {
     for (const stop of heard.splice(0)) stop();
   };
   let isFirst = true;
   const onSignal = (signal: ProgramSignal) => {
+    if (!isFirst) stopListening(); // a third signal ends the process, even if it hangs
     logger.info(`Received signal ${signal}`);
     const end = isFirst && role.closeGracefully !== undefined ? role.closeGracefully() : role.close();
     end.catch(() => {}); // `finished` reports it
-    if (!isFirst) stopListening(); // a third signal ends the process, even if it hangs
     isFirst = false;
   };
   for (const signal of END_SIGNALS) heard.push(runtime.onSignal(signal, () => onSignal(signal)));
@@ -139,11 +141,7 @@ async function untilEnd(role: RunningRole): Promise<void> {
     const reload = () => void role.reloadSecurity?.().catch(() => {}); // it logs failures
     heard.push(onHangUp(() => onSignal("SIGHUP"), reload));
   }
-  try {
-    await role.finished;
-  } finally {
-    stopListening();
-  }
+  await role.finished; // the program ends now, with its own exit code
 }
 
 function printError(name: string, error: unknown): void {
