@@ -105,10 +105,11 @@ export async function startScheduler(
     ...httpFromFlags(flags),
     ...preloadFromFlags(flags, flags.positional),
     config,
+    ...signal !== undefined && { signal },
     ...idleTimeout !== undefined && { idleTimeout: durationMs("idle-timeout", idleTimeout) },
   };
   checkOptions("Scheduler.start", options, SCHEDULER_OPTIONS);
-  const scheduler = await withPidFile(flags, () => SchedulerShell.start(options, { isAlone: true, signal }));
+  const scheduler = await withPidFile(flags, () => SchedulerShell.start(options, { isAlone: true }));
   if (hasAuthority(security, config)) void seedTls(); // for its first peer; the program's exit ends it
   return scheduler;
 }

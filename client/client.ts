@@ -8,7 +8,8 @@ import { currentConfig } from "../config/load.ts";
 import { getLogger } from "../config/logging.ts";
 import { showAs } from "../internal/inspect.ts";
 import { FUNCTION } from "../internal/kinds.ts";
-import { DistributedError, wrongArgument } from "../internal/errors.ts";
+import { Deadline } from "../internal/deadline.ts";
+import { DistributedError, TimeoutError, wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions } from "../internal/options.ts";
 import { needsDeno } from "../internal/runtime.ts";
 import type { Address, ClientId } from "../messages/common.ts";
@@ -124,12 +125,21 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   static async connect(address?: string, options: ClientOptions = {}): Promise<Client> {
     if (address !== undefined) checkArgument("Client.connect", "address", address, SCHEDULER);
     checkOptions("Client.connect", options, CLIENT_OPTIONS);
-    const { schedulerFile, signal, config = currentConfig() } = options;
+    const { schedulerFile, config = currentConfig() } = options;
     const isKnown = (address ?? schedulerFile ?? config.text("scheduler-address")) !== undefined;
     if (!isKnown) return await Client.#connectToOwn(options);
+    using deadline = new Deadline(options, (ms) => {
+      return new TimeoutError(`The modules of "distributed.client.preload" were not ready after ${ms} ms`);
+    });
+    const { signal } = deadline;
     const preloads = await preloadPlugins<Client>({ signal }, config, "distributed.client", logger);
     const client = new Client(await Session.open(address, options));
-    for (const plugin of preloads) await client.#preloads.add(plugin);
+    try {
+      await client.#preloads.addAll(preloads, signal);
+    } catch (error) {
+      await client.close();
+      throw error;
+    }
     return client;
   }
 

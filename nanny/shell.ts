@@ -311,7 +311,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const shipped = Object.entries(reply["nanny-plugins"]);
     // Plugins prepare what a process finds when it starts, such as its environment.
     if (own.length + shipped.length > 0) await this.#made.first?.[Symbol.asyncDispose]();
-    for (const plugin of own) await orAborted(this.#plugins.add(plugin), signal);
+    await this.#plugins.addAll(own, signal);
     for (const [name, plugin] of shipped) await orAborted(this.addPlugin(name, plugin), signal);
     logger.info(`        Start Nanny at: ${this.address.padStart(26)}`);
     this.#handle({ op: "start" });

@@ -6,6 +6,7 @@
 
 import type { Logger } from "../config/logging.ts";
 import { type Clock, systemClock } from "../internal/clock.ts";
+import { orAborted } from "../internal/deadline.ts";
 import { messageOf } from "../internal/errors.ts";
 import type { Kind } from "../internal/kinds.ts";
 import { classNameOf } from "../internal/short_names.ts";
@@ -97,6 +98,14 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     return this.addOnceMade(plugin, name);
   }
 
+  /** Sets plugins up, one after the other. `signal` ends the wait; {@linkcode close} then tears them down. */
+  async addAll(plugins: readonly Plugin[], signal: AbortSignal | undefined): Promise<void> {
+    for (const plugin of plugins) {
+      signal?.throwIfAborted();
+      await orAborted(this.add(plugin), signal);
+    }
+  }
+
   /**
    * As {@linkcode add}, for a plugin that may still be in the making; rejects if that fails. The last call
    * for a name counts: a plugin that is removed or replaced before its turn is never set up.
@@ -111,7 +120,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     try {
       plugin = making instanceof Promise ? await Promise.race([making, dropped.promise]) : making;
       if (isLatest() && this.#plugins.has(name)) await this.#tearDown(name);
-      if (plugin === undefined || !isLatest()) return removedEarly();
+      if (plugin === undefined || !isLatest()) return new RemovedEarly();
     } finally {
       if (isLatest()) this.#coming.delete(name);
     }
@@ -129,7 +138,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     this.#logger.info(`Starting ${this.#role} plugin ${name}`);
     const removal = Promise.withResolvers<never>();
     removal.promise.catch(() => {}); // a setup that throws at once does not wait for it
-    const giveUp = () => removal.reject(removedEarly());
+    const giveUp = () => removal.reject(new RemovedEarly());
     this.#starting.set(plugin, giveUp);
     // A plugin that never finishes must not keep its role from ending.
     const setUp = () => Promise.race([plugin.setup?.(this.#host), removal.promise]);
@@ -218,6 +227,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
       await act();
       return undefined;
     } catch (error) {
+      if (error instanceof RemovedEarly) return error;
       this.#logger.error(`${this.#role} plugin ${name} failed to ${what}: ${textOf(error)}`);
       return error ?? new Error("it threw nothing");
     } finally {
@@ -226,8 +236,11 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   }
 }
 
-function removedEarly(): Error {
-  return new Error("It was removed before it was set up");
+/** A plugin was removed or replaced before its setup ended. That is no fault of the plugin. */
+class RemovedEarly extends Error {
+  constructor() {
+    super("It was removed before it was set up");
+  }
 }
 
 function textOf(error: unknown): string {

@@ -20,6 +20,7 @@ import {
   PATH,
   PORT,
   RECORD,
+  SIGNAL,
   text,
   TIMEOUT,
   whole,
@@ -55,6 +56,7 @@ export const SCHEDULER_OPTIONS: Kinds<SchedulerOptions> = {
   plugins: listOf("plugins", PLUGIN, 0, 1000),
   preload: MODULES,
   preloadArgv: ARGV,
+  signal: SIGNAL,
   config: CONFIG,
 };
 
@@ -124,6 +126,8 @@ export interface SchedulerOptions extends HttpOptions {
   preload?: readonly string[];
   /** The `argv` of these functions. Default: the setting `distributed.scheduler.preload-argv`. */
   preloadArgv?: readonly string[];
+  /** When it is aborted, the start is given up. */
+  signal?: AbortSignal;
   /** Configuration. Default: Dask's files and environment variables, as far as permissions allow. */
   config?: Config;
 }

@@ -6,7 +6,6 @@
 
 import { getLogger } from "../config/logging.ts";
 import type { Clock } from "../internal/clock.ts";
-import { orAborted } from "../internal/deadline.ts";
 import type { Address } from "../messages/common.ts";
 import { PluginSet } from "../plugins/plugin_set.ts";
 import type { PluginScheduler, SchedulerPlugin } from "../plugins/plugins.ts";
@@ -47,12 +46,12 @@ export class SchedulerPlugins {
 
   /** Whether there are none. */
   get isEmpty(): boolean {
-    return this.#set.size === 0;
+    return this.#set.isEmpty;
   }
 
   /** Sets plugins up. `signal` ends the wait. */
   async start(plugins: readonly SchedulerPlugin[], signal?: AbortSignal): Promise<void> {
-    for (const plugin of plugins) await orAborted(this.#set.add(plugin), signal);
+    await this.#set.addAll(plugins, signal);
     passTransitions(this.#source, this.#set);
   }
 

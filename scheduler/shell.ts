@@ -81,8 +81,6 @@ const GOODBYE_MS = 2000;
 export interface SchedulerParts {
   /** Whether the scheduler is all that its program runs. Default: false. */
   readonly isAlone?: boolean;
-  /** Gives up a start that waits for preloads or plugins. */
-  readonly signal?: AbortSignal | undefined;
   /** Time, ids and links. Default: the real ones. */
   readonly platform?: Platform;
   /** Creates the machine. */
@@ -227,8 +225,8 @@ export class SchedulerShell {
     if (options.record !== undefined) JournalFile.check(options.record);
     const settings = schedulerSettings(options, config);
     const links = { ...await linkOptions(security, "scheduler", config), limits: settings.limits };
-    const modules = { ...options, signal: parts.signal };
-    const preloads = await preloadPlugins<PluginScheduler>(modules, config, "distributed.scheduler", logger);
+    options.signal?.throwIfAborted();
+    const preloads = await preloadPlugins<PluginScheduler>(options, config, "distributed.scheduler", logger);
     const journal = options.record === undefined ? undefined : await JournalFile.open(options.record);
     const onRecord = journal === undefined ? parts.onRecord : (line: string) => journal.write(line);
     const shell = new SchedulerShell(settings, links, {
@@ -248,7 +246,7 @@ export class SchedulerShell {
       if (schedulerFile !== undefined) {
         shell.#file = await SchedulerFile.write(schedulerFile, shell.identity());
       }
-      await shell.#plugins.start([...preloads, ...options.plugins ?? []], parts.signal);
+      await shell.#plugins.start([...preloads, ...options.plugins ?? []], options.signal);
     } catch (error) {
       await shell.close();
       throw error;
@@ -354,8 +352,8 @@ export class SchedulerShell {
 
   async #close(): Promise<void> {
     this.#performer.stop();
+    this.#file?.[Symbol.dispose](); // first: the program may be ended during a teardown
     if (!this.#plugins.isEmpty) await this.#plugins.close();
-    this.#file?.[Symbol.dispose]();
     this.#ticks?.[Symbol.dispose]();
     this.#exporting.dispose();
     if (this.#listener !== undefined) logger.info("Scheduler closing");

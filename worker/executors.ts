@@ -8,7 +8,7 @@
 import { fileURLToPath } from "node:url";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/errors.ts";
-import { DistributedError } from "../internal/errors.ts";
+import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { mayLoadPackage, PACKAGE } from "../internal/package_files.ts";
 import { runtime } from "../internal/runtime.ts";
 import { oneOf, whole } from "../internal/kinds.ts";
@@ -65,7 +65,7 @@ const WORKER = "distributed.worker";
 /**
  * Returns the limits of tasks that only processes can keep.
  *
- * @throws {DistributedError} With code `"NO_PROCESSES"`, if there are some, and tasks are to run in threads.
+ * @throws {TypeError} If there are some, and tasks are to run in threads.
  */
 export function processLimitsOf(
   wishes: ExecutorChoice,
@@ -86,8 +86,8 @@ export function processLimitsOf(
 /**
  * Returns what starts the executor that is wanted.
  *
- * @throws {DistributedError} With code `"NO_PROCESSES"`, if processes can't be had, or threads are to do what
- * only they can.
+ * @throws {DistributedError} With code `"NO_PROCESSES"`, if processes can't be had.
+ * @throws {TypeError} If threads are to do what only processes can.
  * @throws {ConfigError} If a setting can't be used.
  */
 export async function chooseExecutor(wishes: ExecutorChoice, config: Config): Promise<StartExecutor> {
@@ -150,6 +150,7 @@ export function pluginRefusal(wishes: ExecutorChoice, config: Config): string | 
 
 /** Returns the flags of Deno that the process of a worker needs for its executor. */
 export async function executorFlags(wishes: ExecutorChoice, config: Config): Promise<string[]> {
+  processLimitsOf(wishes, config); // refuses before a process is started for nothing
   return executorKindOf(wishes, config) === "processes" ? [`--allow-run=${await denoCommand()}`] : [];
 }
 
@@ -162,11 +163,8 @@ export function executorKindOf({ executor }: ExecutorChoice, config: Config): "t
   return executor ?? config.oneOf(`${WORKER}.executor`, ["threads", "processes"]) ?? "threads";
 }
 
-function needsProcesses(reason: string): DistributedError {
-  return new DistributedError(
-    "NO_PROCESSES",
-    `${reason}: add --executor processes, or executor: "processes" in a program`,
-  );
+function needsProcesses(reason: string): TypeError {
+  return wrongArgument(`${reason}: add --executor processes, or executor: "processes" in a program`);
 }
 
 function permissionsOf({ taskPermissions }: ExecutorChoice, config: Config): Permissions | undefined {

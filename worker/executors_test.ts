@@ -1,7 +1,6 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Config } from "../config/config.ts";
 import { ConfigError } from "../config/errors.ts";
-import { DistributedError } from "../internal/errors.ts";
 import { ThreadExecutor } from "./executor/threads/thread_executor.ts";
 import { chooseExecutor, type ExecutorChoice, executorFlags } from "./executors.ts";
 
@@ -35,8 +34,7 @@ Deno.test("chooseExecutor refuses for threads what only processes can do", async
     [{}, settings({ "tasks-per-process": 5 })],
   ];
   for (const [choice, config] of cases) {
-    const error = await assertRejects(() => chooseExecutor(choice, config), DistributedError);
-    assertEquals(error.code, "NO_PROCESSES");
+    const error = await assertRejects(() => chooseExecutor(choice, config), TypeError);
     assertMatch(error.message, /add --executor processes, or executor: "processes" in a program$/);
   }
 });

@@ -62,6 +62,9 @@ export function checkAddresses(
   if (scheduler === undefined) {
     throw wrongArgument("A worker needs the address of its scheduler, such as tls://10.0.0.5:8786");
   }
+  if (options.schedulerSni !== undefined && links.context === undefined) {
+    throw wrongArgument('"schedulerSni" is sent in a TLS handshake: give certificates, or leave it out');
+  }
   const wishes = { scheduler, options, links, config };
   if (options.listenAddress === undefined) ownPlace(wishes, 0);
   checkPair(options, links);

@@ -35,7 +35,7 @@ export class WorkerPlugins {
     shipped: Readonly<Record<string, Uint8Array>>,
     signal: AbortSignal | undefined,
   ): Promise<void> {
-    for (const plugin of own) await orAborted(this.#set.add(plugin), signal);
+    await this.#set.addAll(own, signal);
     for (const [name, plugin] of Object.entries(shipped)) await orAborted(this.add(name, plugin), signal);
     passTransitions(this.#source, this.#set);
   }

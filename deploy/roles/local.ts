@@ -50,13 +50,14 @@ export async function startLocal(options: LocalClusterOptions): Promise<ClusterR
   const plan = { ...wished, security };
   return await ClusterRoles.start({
     name: "LocalCluster",
-    scheduler: () =>
+    scheduler: ({ signal }) =>
       Scheduler.start({
         ...protocol !== "inproc" && { host: LOOPBACK, port: 0 },
         protocol,
         ...plan.dashboard && { dashboardAddress: `${LOOPBACK}:0` },
         config: schedulerConfig(config, processes),
         ...security !== undefined && { security },
+        signal,
       }),
     worker: waiting === undefined ? inThreads(plan) : inProcesses(plan, quiet, waiting),
     workers: {},

@@ -16,12 +16,12 @@ import type { Security } from "../../security/security.ts";
 import { WORKER_OPTIONS, type WorkerOptions } from "../../worker/options.ts";
 
 /** Options of a scheduler that runs elsewhere: all that are plain data, and that the cluster does not set. */
-export type RemoteSchedulerOptions = Omit<SchedulerOptions, "config" | "plugins" | "security">;
+export type RemoteSchedulerOptions = Omit<SchedulerOptions, "config" | "plugins" | "security" | "signal">;
 /** Options of a worker that runs elsewhere: all that are plain data, and that the cluster does not set. */
 export type RemoteWorkerOptions = Omit<WorkerOptions, "config" | "plugins" | "security" | "signal">;
 
-const { config: _config, plugins: _plugins, security: _security, ...FOR_SCHEDULERS } = SCHEDULER_OPTIONS;
-const { config: _c, plugins: _p, security: _s, signal: _signal, ...FOR_WORKERS } = WORKER_OPTIONS;
+const { config: _c1, plugins: _p1, security: _s1, signal: _a1, ...FOR_SCHEDULERS } = SCHEDULER_OPTIONS;
+const { config: _c2, plugins: _p2, security: _s2, signal: _a2, ...FOR_WORKERS } = WORKER_OPTIONS;
 
 /** What {@linkcode RemoteSchedulerOptions} must be. */
 export const REMOTE_SCHEDULER_OPTIONS: Kinds<RemoteSchedulerOptions> = FOR_SCHEDULERS;

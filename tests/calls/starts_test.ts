@@ -11,6 +11,7 @@ import {
   Scheduler,
   SpecCluster,
   TimeoutError,
+  type WaitOptions,
   Worker,
 } from "../../mod.ts";
 import { freePort } from "../../testing/free_port.ts";
@@ -32,6 +33,40 @@ for (const Role of [Worker, Nanny]) {
     assertEquals(log, ["torn down"]);
   });
 }
+
+/** Settings by which a role preloads a module whose setup never ends. Its steps are told as events. */
+function endlessSetup(role: string): Config {
+  const source = `export const daskSetup = () => new Promise(() => dispatchEvent(new Event("setup")));
+    export const daskTeardown = () => void dispatchEvent(new Event("teardown"));`;
+  const module = `data:text/javascript,${encodeURIComponent(source)}`;
+  return new Config().with({ [`distributed.${role}.preload`]: [module] });
+}
+
+const STARTS: Record<string, (address: string, limits: WaitOptions) => Promise<unknown>> = {
+  "Scheduler.start": (_address, limits) =>
+    Scheduler.start({ ...PLAIN, ...limits, config: endlessSetup("scheduler") }),
+  "LocalCluster.start": (_address, limits) =>
+    LocalCluster.start({ nWorkers: 0, security: false, ...limits, config: endlessSetup("scheduler") }),
+  "Client.connect": (address, limits) =>
+    Client.connect(address, { ...limits, config: endlessSetup("client") }),
+};
+
+for (const [name, start] of Object.entries(STARTS)) {
+  Deno.test(`The signal of ${name} ends the wait for the setup of a preload, which is torn down`, async () => {
+    await using scheduler = await Scheduler.start(PLAIN);
+    const end = new AbortController();
+    let isTornDown = false;
+    addEventListener("setup", () => end.abort(), { once: true });
+    addEventListener("teardown", () => isTornDown = true, { once: true });
+    await assertRejects(() => start(scheduler.address, { signal: end.signal }), DOMException, "aborted");
+    assert(isTornDown);
+  });
+}
+
+Deno.test("The timeout of LocalCluster.start ends the wait for the setup of a preload", async () => {
+  const options = { nWorkers: 0, security: false, timeout: 100, config: endlessSetup("scheduler") } as const;
+  await assertRejects(() => LocalCluster.start(options), TimeoutError);
+});
 
 Deno.test("The signal of Worker.start ends the wait for a module that is preloaded", async () => {
   const end = new AbortController();
@@ -60,6 +95,7 @@ Deno.test("What can't work fails the start, and is named", async () => {
   );
   const localDirectory = `${import.meta.filename}/folder`;
   await assertRejects(() => Worker.start(address, { localDirectory }), Error, `"${localDirectory}"`);
+  await assertRejects(() => Worker.start(address, { schedulerSni: "dask" }), TypeError, '"schedulerSni"');
   const dashboardAddress = address.replace("tcp://", "");
   await assertRejects(() => Scheduler.start({ ...PLAIN, dashboardAddress }), Error, dashboardAddress);
   const none = { nWorkers: 0, security: false } as const;

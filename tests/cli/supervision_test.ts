@@ -137,3 +137,32 @@ Deno.test("One port for several workers ends them with 2, so that they are not s
   ]);
   assertEquals((await worker.ended).code, 2, worker.stderr);
 });
+
+Deno.test("A third signal ends a role whose teardown hangs, and leaves no scheduler file", async () => {
+  const folder = await Deno.makeTempDir({ prefix: "dask-end-" });
+  try {
+    const source = `export const daskTeardown = () => new Promise(() => console.error("tearing down"));`;
+    const preload = ["--preload", `data:text/javascript,${encodeURIComponent(source)}`];
+    const flags = ["--port", "0", "--scheduler-file", `${folder}/file`, ...preload];
+    await using scheduler = startRole("scheduler.ts", flags, [`--allow-write=${folder}`]);
+    await scheduler.line(/Scheduler at:/);
+    scheduler.kill("SIGTERM");
+    await scheduler.line(/\ntearing down/);
+    scheduler.kill("SIGINT");
+    await scheduler.line(/Received signal SIGINT/);
+    scheduler.kill("SIGTERM");
+    assertEquals((await scheduler.ended).signal, "SIGTERM", scheduler.stderr);
+    assertEquals([...Deno.readDirSync(folder)], []);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});
+
+Deno.test("Permissions of tasks without processes end a worker with 2, with and without a nanny", async () => {
+  for (const more of [[], ["--allow-run"]]) {
+    await using worker = startRole("worker.ts", ["tcp://127.0.0.1:9", "--task-permissions", "none"], more);
+    const [code, last] = await ending(worker);
+    assertEquals(code, 2, worker.stderr);
+    assertMatch(worker.stderr, /add --executor processes/, last);
+  }
+});

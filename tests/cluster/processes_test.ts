@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
-import { type Client, DistributedError, LocalCluster, type Submitter } from "../../mod.ts";
+import { type Client, LocalCluster, type Submitter } from "../../mod.ts";
 import { waitForFile } from "../../testing/executor_harness.ts";
 import { untilEnded } from "../../testing/processes.ts";
 
@@ -63,9 +63,8 @@ Deno.test("The permissions of Client.with are not lost on the way", async () => 
 Deno.test("LocalCluster.start refuses permissions of tasks in threads", async () => {
   const error = await assertRejects(
     () => LocalCluster.start({ nWorkers: 1, protocol: "inproc", taskPermissions: "none" }),
-    DistributedError,
+    TypeError,
   );
-  assertEquals(error.code, "NO_PROCESSES");
   assertMatch(error.message, /add --executor processes, or executor: "processes"/);
 });
 

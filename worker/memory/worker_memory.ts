@@ -192,6 +192,7 @@ async function folderFor({ directory, temporaryDirectory }: MemorySettings): Pro
 async function made(path: string): Promise<string> {
   try {
     await Deno.mkdir(path, { recursive: true });
+    await Deno.remove(await Deno.makeTempDir({ dir: path })); // it may be there, and belong to somebody else
     return path;
   } catch (cause) {
     throw new Error(`Results can't be written to "${path}": ${messageOf(cause)}`, { cause });
