@@ -189,3 +189,29 @@ Deno.test("Semaphores ends a lease that its client has forgotten", () => {
   }
   assertEquals(isFree(), true);
 });
+
+Deno.test("Locks of a client are not those of one whose name begins alike", () => {
+  const fixture = new ExtensionFixture();
+  const nightly = `${ALICE}/nightly` as ClientId;
+  fixture.handle({ op: "add-client", ask: 1000, client: nightly });
+  fixture.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: 30 });
+  const take = (id: string) => [
+    fixture.answer("semaphore_acquire", { name: "s", lease_id: id, timeout: 0 }),
+    fixture.answer("multi_lock_acquire", { locks: ["m"], id, num_locks: 1, timeout: 0 }),
+  ];
+  assertEquals(take(`${nightly}/1`), [true, true]);
+  fixture.handle({ op: "remove-client", client: ALICE, saidGoodbye: true });
+  assertEquals(take("next"), [false, false]);
+});
+
+Deno.test("Semaphores lets no client keep or end the lease of a lost one whose name it took", () => {
+  for (const saysGoodbye of [false, true]) {
+    const { fixture, isFree } = lockOfAlice();
+    fixture.handle({ op: "remove-client", client: ALICE });
+    fixture.handle({ op: "add-client", ask: 1000, client: ALICE });
+    if (saysGoodbye) fixture.handle({ op: "remove-client", client: ALICE, saidGoodbye: true });
+    assertEquals(isFree(), false);
+    fixture.pass(30);
+    assertEquals(isFree(), true);
+  }
+});

@@ -12,7 +12,7 @@ import type { ClientState } from "../../state/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { RequestError } from "../../state/requests.ts";
-import { checkOwner, wait } from "./waiters.ts";
+import { checkOwner, ownerOf, wait } from "./waiters.ts";
 
 interface Request {
   readonly id: string;
@@ -63,7 +63,7 @@ export class MultiLocks implements Extension {
    * Python's don't say whose they are, so they keep their locks, as in Dask.
    */
   clientLeft(m: SchedulerMachine, { id: client }: ClientState): void {
-    const own = [...this.#byId.values()].filter(({ id }) => id.startsWith(`${client}/`));
+    const own = [...this.#byId.values()].filter(({ id }) => ownerOf(id) === client);
     for (const request of own) this.#leave(m, request);
   }
 

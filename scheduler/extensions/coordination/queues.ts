@@ -15,7 +15,7 @@ import type { SchedulerMachine } from "../../state/machine.ts";
 import { LATER, RequestError } from "../../state/requests.ts";
 import { hold, letAllGo, letGo } from "./holder.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
-import { checkOwner, shown, wait } from "./waiters.ts";
+import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";
 
 /** A request that waits for items. */
 interface Getting {
@@ -139,7 +139,7 @@ export class Queues implements Extension {
   /** Puts back what was on its way to a client that is gone. Tokens begin with the names of clients. */
   clientLeft(m: SchedulerMachine, { id: client }: ClientState): void {
     for (const queue of this.#byName.values()) {
-      const isOwn = (token: string | undefined) => token?.startsWith(`${client}/`) === true;
+      const isOwn = (token: string | undefined) => token !== undefined && ownerOf(token) === client;
       const ended = [...queue.getting].filter(([, { token }]) => isOwn(token));
       for (const [ask] of ended) endWait(m, queue, ask);
       const lost = [...queue.sent.keys()].filter(isOwn);

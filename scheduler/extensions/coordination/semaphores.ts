@@ -22,6 +22,8 @@ import { checkOwner, leftOwnerOf, ownerOf, shown, wait } from "./waiters.ts";
 const FORGOTTEN_AFTER = 3;
 
 interface Lease {
+  /** Its client, if its id says so. Not a name: a later client may take that of one that was lost. */
+  readonly owner: ClientState | undefined;
   /** When its present term began. */
   since: number;
   /** Number of terms since its last renewal in which its client was heard. */
@@ -135,17 +137,16 @@ export class Semaphores implements Extension {
    * Ends the leases of a client that signed off; their ids begin with its name. One that was lost keeps them
    * for their time, as its program may still work under them. So do Python's, whose ids have no name.
    */
-  clientLeft(m: SchedulerMachine, { id: client, saidGoodbye }: ClientState): void {
-    if (!saidGoodbye) return;
-    const prefix = `${client}/`;
+  clientLeft(m: SchedulerMachine, cs: ClientState): void {
+    if (!cs.saidGoodbye) return;
     for (const semaphore of this.#byName.values()) {
       for (const [ask, { id }] of semaphore.waiting) {
-        if (!id.startsWith(prefix)) continue;
+        if (ownerOf(id) !== cs.id) continue;
         semaphore.waiting.delete(ask);
         m.reply(ask, false);
       }
-      for (const id of semaphore.leases.keys()) {
-        if (!id.startsWith(prefix)) continue;
+      for (const [id, { owner }] of semaphore.leases) {
+        if (owner !== cs) continue;
         semaphore.leases.delete(id);
         semaphore.released++;
       }
@@ -165,7 +166,7 @@ export class Semaphores implements Extension {
       const { leaseSeconds, leases } = semaphore;
       if (leaseSeconds === null) continue;
       for (const [id, lease] of leases) {
-        if (m.now >= lease.since + leaseSeconds && !prolong(m, id, lease)) leases.delete(id);
+        if (m.now >= lease.since + leaseSeconds && !prolong(m, lease)) leases.delete(id);
         else this.#deadline = Math.min(this.#deadline, lease.since + leaseSeconds);
       }
       this.#serve(m, semaphore);
@@ -181,7 +182,9 @@ export class Semaphores implements Extension {
   }
 
   #renew(m: SchedulerMachine, { leases, leaseSeconds }: Semaphore, id: string): void {
-    leases.set(id, { since: m.now, missed: 0 });
+    const name = ownerOf(id);
+    const owner = leases.get(id)?.owner ?? (name === undefined ? undefined : m.clients.get(name));
+    leases.set(id, { owner, since: m.now, missed: 0 });
     if (leaseSeconds !== null) this.#deadline = Math.min(this.#deadline, m.now + leaseSeconds);
   }
 
@@ -198,11 +201,10 @@ export class Semaphores implements Extension {
 }
 
 /** Gives a lease another term if its client may be too busy to renew it. Returns whether it did. */
-function prolong(m: SchedulerMachine, id: string, lease: Lease): boolean {
-  const owner = ownerOf(id);
-  const cs = owner === undefined ? undefined : m.clients.get(owner);
-  if (cs === undefined || cs.awayUntil !== null) return false;
-  if (cs.lastSeen > lease.since) lease.missed++;
+function prolong(m: SchedulerMachine, lease: Lease): boolean {
+  const { owner } = lease;
+  if (owner === undefined || owner.hasLeft || owner.awayUntil !== null) return false;
+  if (owner.lastSeen > lease.since) lease.missed++;
   lease.since = m.now;
   return lease.missed < FORGOTTEN_AFTER;
 }

@@ -305,6 +305,11 @@ export class ExecutorThread {
     this.#line.post(command);
   }
 
+  /** Ends the links of its tasks' clients, so that the scheduler frees their locks and results. */
+  closeLinks(): void {
+    this.#links?.close();
+  }
+
   /** Ends it, unless it is inside a synchronous call: that goes on, and Deno only stops listening. */
   async terminate(): Promise<void> {
     await this.#worker.terminate();
@@ -453,7 +458,7 @@ export class ExecutorThread {
     this.#line.take();
     this.#isEnded = true;
     this.#line.close();
-    this.#links?.close();
+    this.closeLinks();
     this.#ended.resolve();
     const isOutOfMemory = this.#isOutOfMemory ||
       (this.#error as { code?: unknown } | undefined)?.code === "ERR_WORKER_OUT_OF_MEMORY";

@@ -264,6 +264,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
 
   /** A thread that was abandoned does not end: others do its work, though not all of it. */
   #onLost(thread: ExecutorThread, task: string): void {
+    thread.closeLinks();
     const left = this.#replaceAbandoned(this.#endStopped(thread));
     logger.error(
       `Thread ${thread.number} does not end: ${task} is in a synchronous call, which Deno can't stop. It keeps a ` +
