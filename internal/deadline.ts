@@ -38,7 +38,7 @@ export function timeoutMs(timeout: number | string | undefined): number {
 export class Deadline implements Disposable {
   /** Aborted when the wait must end; absent if nothing limits it. */
   readonly signal: AbortSignal | undefined;
-  readonly #clock: Clock;
+  readonly #clock: Pick<Clock, "timer">;
   #cancelTimer: (() => void) | undefined;
 
   /**
@@ -50,7 +50,7 @@ export class Deadline implements Disposable {
   constructor(
     options: DeadlineOptions | undefined,
     onTimeout: (milliseconds: number) => Error,
-    clock: Clock = systemClock,
+    clock: Pick<Clock, "timer"> = systemClock,
   ) {
     this.#clock = clock;
     const { signal, timeout } = options ?? {};

@@ -103,8 +103,13 @@ export function lastCall(
   options: DeadlineOptions | undefined,
   late: () => Error,
 ): Deadline {
-  const limits = { signal: options?.signal, timeout: timeoutMs(options?.timeout) + ANSWER_MS };
-  return new Deadline(limits, late, host.platform.clock);
+  const { clock } = host.platform;
+  // Two timers in a row: a single one would run out while the program computes, before the answer is read.
+  const timer = (milliseconds: number, end: () => void) => {
+    let cancel = clock.timer(milliseconds, () => cancel = clock.timer(ANSWER_MS, end));
+    return () => cancel();
+  };
+  return new Deadline(options, late, { timer });
 }
 
 /** Milliseconds for giving something back after a wait has failed. */

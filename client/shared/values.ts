@@ -134,12 +134,13 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
    */
   async put(item: T, options?: WaitOptions): Promise<void> {
     checkOptions("Queue.put", options, WAIT_OPTIONS);
+    this.#closed.signal.throwIfAborted(); // a later close does not end it: the item may be in the queue
     // Dask's own scheduler has one limit for both waits: for the task of a Future, and for room.
     const needsLimit = isFuture(item) && timeoutMs(options?.timeout) === Infinity && !this.#host.isPython;
     const limit = needsLimit && { arrival: ARRIVAL_MS / 1000 };
     const request = { name: this.name as Key, ...fieldsOf(this.#host, item), ...limit };
     const { queue_put: operation } = SCHEDULER_OPERATIONS;
-    await askWithin(this.#host, operation, request, this.#whileOpen(options), `queue "${this.name}"`);
+    await askWithin(this.#host, operation, request, options, `queue "${this.name}"`);
   }
 
   /**
@@ -198,8 +199,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
    * Leaves the queue. It ends, with its items, when all who opened it have called this. As in Dask, a client
    * that is closed or lost before that leaves the queue and its items on the scheduler. Idempotent.
    *
-   * Further calls of this object fail with code `QUEUE_CLOSED`. So do those that wait, except with Dask's own
-   * scheduler, which can't take a request back.
+   * Further calls of this object fail with code `QUEUE_CLOSED`. So does a `get` that waits, except with
+   * Dask's own scheduler, which can't take a request back. A `put` that is under way goes on.
    */
   close(): Promise<void> {
     if (this.#closed.signal.aborted) return Promise.resolve();

@@ -10,6 +10,8 @@ import { Deadline, type DeadlineOptions, orAborted } from "../../internal/deadli
 import type { RawMessage } from "../../messages/common.ts";
 import { DistributedError, SchedulerClosed, TimeoutError, workerClient } from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
+import { EndlessTasks } from "../../testing/endless_tasks.ts";
+import { waitForFile } from "../../testing/executor_harness.ts";
 
 Deno.test("Queue, Variable, Topic, Metadata and Dataset share a value as it is at the call", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
@@ -102,4 +104,36 @@ Deno.test("Topic.subscribe rejects a topic more than a client can have, until it
   await using news = await topic(100).subscribe();
   await topic(100).log(7);
   assertEquals((await news.next()).value.message, 7);
+});
+
+Deno.test("A cancelled task that can't be stopped does not keep its lock", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  await using endless = new EndlessTasks();
+  const { client } = cluster;
+  const path = endless.path();
+  const future = client.submit(async (begun: string) => {
+    await (await workerClient()).multiLock(["m"]).acquire();
+    Deno.writeTextFileSync(begun, "begun");
+    (0, eval)("(file) => { for (;;) try { Deno.statSync(file) } catch { return } }")(begun);
+  }, path);
+  await waitForFile(path);
+  await future.cancel();
+  await using _lease = await client.multiLock(["m"]).acquire({ timeout: "20s" });
+});
+
+Deno.test("SharedEvent.wait takes an answer that waited while the program computed", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const event = cluster.client.event("e");
+  await event.set();
+  const waiting = event.wait({ timeout: 1 });
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2100); // longer than the client's own limit
+  await waiting;
+});
+
+Deno.test("Queue.close leaves a put that is under way to the scheduler, which says what became of it", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  await using open = await cluster.client.queue<number>("q");
+  const queue = await cluster.client.queue<number>("q");
+  await Promise.all([queue.put(1), queue.close()]);
+  assertEquals(await open.size(), 1);
 });
