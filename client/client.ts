@@ -135,7 +135,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
     const preloads = await preloadPlugins<Client>({ signal }, config, "distributed.client", logger);
     const client = new Client(await Session.open(address, options));
     try {
-      await client.#preloads.addAll(preloads, signal);
+      await client.#preloads.start(preloads, signal);
     } catch (error) {
       await client.close();
       throw error;

@@ -308,11 +308,10 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       throw new DistributedError("REGISTER", `Cannot register with "${comm.peerAddress}": ${reply.message}`);
     }
     const own = [...this.#made.preloads, ...this.#options.plugins ?? []];
-    const shipped = Object.entries(reply["nanny-plugins"]);
+    const shipped = reply["nanny-plugins"];
     // Plugins prepare what a process finds when it starts, such as its environment.
-    if (own.length + shipped.length > 0) await this.#made.first?.[Symbol.asyncDispose]();
-    await this.#plugins.addAll(own, signal);
-    for (const [name, plugin] of shipped) await orAborted(this.addPlugin(name, plugin), signal);
+    if (own.length + Object.keys(shipped).length > 0) await this.#made.first?.[Symbol.asyncDispose]();
+    await this.#plugins.start(own, signal, { shipped, add: (name, plugin) => this.addPlugin(name, plugin) });
     logger.info(`        Start Nanny at: ${this.address.padStart(26)}`);
     this.#handle({ op: "start" });
     let status = "error";

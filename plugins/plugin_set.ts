@@ -36,8 +36,24 @@ export const PLUGIN: Kind = {
 
 /** Seconds after which the log names a plugin that others wait for. */
 const SLOW_SECONDS = 10;
-/** Seconds that a role that ends waits for a plugin's teardown. */
-const CLOSE_SECONDS = 30;
+/** Seconds that a role that ends, or a plugin of the same name, waits for a teardown. */
+const TEARDOWN_SECONDS = 30;
+
+/** A teardown that runs. */
+interface Teardown {
+  /** Resolves to what it threw. */
+  readonly done: Promise<unknown>;
+  /** Ends the wait for it. */
+  giveUp(): void;
+}
+
+/** Plugins that the scheduler had when a role registered. */
+export interface Registered<Shipped> {
+  /** The plugins as they were sent, by name. */
+  readonly shipped: Readonly<Record<string, Shipped>>;
+  /** Adds one of them. */
+  add(name: string, plugin: Shipped): Promise<unknown>;
+}
 
 /** Plugins by name. */
 export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
@@ -52,8 +68,10 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   readonly #starting = new Map<Plugin, () => void>();
   /** The same by name, for the latest plugin that is being made, or waits for the one that it replaces. */
   readonly #coming = new Map<string, () => void>();
-  /** Teardowns that run, and what ends the wait for each. */
-  readonly #leaving = new Map<Promise<unknown>, () => void>();
+  /** Teardowns that run, by name. */
+  readonly #leaving = new Map<string, Teardown>();
+  /** Names of the plugins that {@linkcode start} has yet to add, unless a later call is about them. */
+  #awaited = new Set<string>();
   #nameless = 0;
 
   /**
@@ -98,11 +116,23 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     return this.addOnceMade(plugin, name);
   }
 
-  /** Sets plugins up, one after the other. `signal` ends the wait; {@linkcode close} then tears them down. */
-  async addAll(plugins: readonly Plugin[], signal: AbortSignal | undefined): Promise<void> {
-    for (const plugin of plugins) {
+  /**
+   * Sets up the plugins with which a role starts, one after the other: its own, then those of the scheduler.
+   * `signal` ends the wait; {@linkcode close} then tears them down.
+   */
+  async start<Shipped>(
+    own: readonly Plugin[],
+    signal: AbortSignal | undefined,
+    registered?: Registered<Shipped>,
+  ): Promise<void> {
+    this.#awaited = new Set(Object.keys(registered?.shipped ?? {}));
+    for (const plugin of own) {
       signal?.throwIfAborted();
-      await orAborted(this.add(plugin), signal);
+      await orAborted(this.#replace(plugin, plugin.name ?? this.#newName(plugin)), signal);
+    }
+    if (registered === undefined) return;
+    for (const [name, plugin] of Object.entries(registered.shipped)) {
+      if (this.#awaited.delete(name)) await orAborted(registered.add(name, plugin), signal);
     }
   }
 
@@ -110,7 +140,12 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
    * As {@linkcode add}, for a plugin that may still be in the making; rejects if that fails. The last call
    * for a name counts: a plugin that is removed or replaced before its turn is never set up.
    */
-  async addOnceMade(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {
+  addOnceMade(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {
+    this.#awaited.delete(name);
+    return this.#replace(making, name);
+  }
+
+  async #replace(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {
     const dropped = Promise.withResolvers<undefined>();
     const drop = () => dropped.resolve(undefined);
     const isLatest = () => this.#coming.get(name) === drop;
@@ -119,7 +154,9 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     let plugin: Plugin | undefined;
     try {
       plugin = making instanceof Promise ? await Promise.race([making, dropped.promise]) : making;
-      if (isLatest() && this.#plugins.has(name)) await this.#tearDown(name);
+      if (isLatest()) void this.#tearDown(name); // it is in `#leaving` until it is done
+      const before = this.#leaving.get(name);
+      if (isLatest() && before !== undefined) await this.#outwait(before.done, () => [before]);
       if (plugin === undefined || !isLatest()) return new RemovedEarly();
     } finally {
       if (isLatest()) this.#coming.delete(name);
@@ -149,6 +186,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
 
   /** Tears a plugin down. Returns what it threw; `undefined` if nothing. */
   remove(name: string): Promise<unknown> {
+    this.#awaited.delete(name);
     this.#drop(name);
     return this.#tearDown(name);
   }
@@ -163,10 +201,11 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     limit.promise.catch(() => {}); // a teardown that throws at once does not wait for it
     const tearDown = () => Promise.race([plugin.teardown?.(this.#host), limit.promise]);
     const done = this.#try(name, "tear down", tearDown);
-    const text = `It did not end within ${CLOSE_SECONDS} s: the ${this.#role} closes without waiting for it`;
-    this.#leaving.set(done, () => limit.reject(new Error(text)));
+    const text =
+      `It did not end within ${TEARDOWN_SECONDS} s: the ${this.#role} goes on without waiting for it`;
+    this.#leaving.set(name, { done, giveUp: () => limit.reject(new Error(text)) });
     const error = await done;
-    this.#leaving.delete(done);
+    this.#leaving.delete(name);
     return error;
   }
 
@@ -187,14 +226,15 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   /** Tears all plugins down, the last one first. It gives up on a teardown after 30 s. */
   async close(): Promise<void> {
     for (const name of [...this.#coming.keys()]) this.#drop(name);
-    for (const name of [...this.#plugins.keys()].reverse()) await this.#outwait(this.remove(name));
-    if (this.#leaving.size > 0) await this.#outwait(Promise.all(this.#leaving.keys()));
+    const all = () => [...this.#leaving.values()];
+    for (const name of [...this.#plugins.keys()].reverse()) await this.#outwait(this.remove(name), all);
+    if (this.#leaving.size > 0) await this.#outwait(Promise.all(all().map(({ done }) => done)), all);
   }
 
-  /** Waits for teardowns; when the time is over, gives up on all that run. */
-  async #outwait(teardowns: Promise<unknown>): Promise<void> {
-    const cancel = this.#clock.timer(CLOSE_SECONDS * 1000, () => {
-      for (const giveUp of this.#leaving.values()) giveUp();
+  /** Waits for teardowns; when the time is over, gives up on those that `late` returns. */
+  async #outwait(teardowns: Promise<unknown>, late: () => readonly Teardown[]): Promise<void> {
+    const cancel = this.#clock.timer(TEARDOWN_SECONDS * 1000, () => {
+      for (const teardown of late()) teardown.giveUp();
     });
     await teardowns;
     cancel();

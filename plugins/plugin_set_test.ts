@@ -159,6 +159,7 @@ Deno.test("PluginSet keeps the latest of plugins that come while one of their na
   await set.add({ name: "a", teardown: () => down.promise });
   const older = set.add(plugin("older"));
   const newer = set.add(plugin("newer"));
+  assertEquals(seen, [], "the one before may still hold a port");
   down.resolve();
   await Promise.all([older, newer]);
   await set.close();
@@ -170,4 +171,18 @@ Deno.test("PLUGIN accepts objects with an optional name", () => {
   for (const other of [null, "a", [], () => {}, { name: "" }, { name: 1 }]) {
     assertEquals(PLUGIN.accepts(other), false);
   }
+});
+
+Deno.test("PluginSet.start leaves out what was replaced or removed while it waited for an earlier plugin", async () => {
+  const { set } = makeSet();
+  const seen: string[] = [];
+  const plugin = (which: string): Plugin => ({ setup: () => void seen.push(which) });
+  const slow = Promise.withResolvers<void>();
+  const shipped = { a: plugin("old a"), b: plugin("b"), c: plugin("c") };
+  const add = (name: string, one: Plugin) => set.addOnceMade(one, name);
+  const starting = set.start([{ name: "c", setup: () => slow.promise }], undefined, { shipped, add });
+  await Promise.all([set.addOnceMade(plugin("new a"), "a"), set.remove("b")]);
+  slow.resolve();
+  await starting;
+  assertEquals(seen, ["new a", "c"]);
 });

@@ -51,7 +51,7 @@ export class SchedulerPlugins {
 
   /** Sets plugins up. `signal` ends the wait. */
   async start(plugins: readonly SchedulerPlugin[], signal?: AbortSignal): Promise<void> {
-    await this.#set.addAll(plugins, signal);
+    await this.#set.start(plugins, signal);
     passTransitions(this.#source, this.#set);
   }
 

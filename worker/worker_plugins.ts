@@ -6,7 +6,6 @@
 
 import { getLogger } from "../config/logging.ts";
 import type { Clock } from "../internal/clock.ts";
-import { orAborted } from "../internal/deadline.ts";
 import type { PluginReply } from "../messages/plugins.ts";
 import { PluginSet } from "../plugins/plugin_set.ts";
 import type { PluginWorker, WorkerPlugin } from "../plugins/plugins.ts";
@@ -35,8 +34,7 @@ export class WorkerPlugins {
     shipped: Readonly<Record<string, Uint8Array>>,
     signal: AbortSignal | undefined,
   ): Promise<void> {
-    await this.#set.addAll(own, signal);
-    for (const [name, plugin] of Object.entries(shipped)) await orAborted(this.add(name, plugin), signal);
+    await this.#set.start(own, signal, { shipped, add: (name, plugin) => this.add(name, plugin) });
     passTransitions(this.#source, this.#set);
   }
 
