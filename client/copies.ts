@@ -24,7 +24,10 @@ export interface RebalanceOptions extends WaitOptions {
 
 /** Options of {@linkcode Client.replicate}. */
 export interface ReplicateOptions extends RebalanceOptions {
-  /** Number of workers that hold each result afterwards. Default: all that may. */
+  /**
+   * Number of workers that are to hold each result. The active memory manager drops copies that no task
+   * needs, also while the call runs: stop it first if they are to stay. Default: all workers that may.
+   */
   n?: number;
 }
 

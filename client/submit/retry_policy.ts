@@ -45,7 +45,8 @@ export interface RetryPolicy {
   readonly jitter?: number;
   /**
    * Errors after which a task runs again: classes, or names such as `"ConnectionRefused"`, as `error.name`
-   * has them. After others it fails at once. Default: all errors.
+   * has them. A class is known by its name, and stands for those that extend it, too; a class of Python
+   * only for itself. After other errors it fails at once. Default: all errors.
    */
   readonly errors?: readonly (string | ErrorClass)[];
 }

@@ -8,6 +8,8 @@ import { assert } from "../../internal/assert.ts";
 import { Heap } from "../../internal/heap.ts";
 import type { RetryPolicy } from "../../messages/retry_policy.ts";
 import type { Key } from "../../messages/common.ts";
+import type { TaskErred } from "../../messages/worker_scheduler.ts";
+import { decodeError } from "../../protocol/remote_error.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { State, type TaskState } from "./task_state.ts";
 
@@ -85,15 +87,13 @@ export class Pauses {
 
 /**
  * Whether a task that failed runs again. If so, it is noted when.
- *
- * @param text The error as workers write it: `RangeError("Invalid array length")`.
  */
-export function mayRetry(m: SchedulerMachine, ts: TaskState, text: unknown): boolean {
+export function mayRetry(m: SchedulerMachine, ts: TaskState, failure: TaskErred): boolean {
   assert(ts.state === State.PROCESSING, "A task is to be tried again that did not run");
   if (ts.retries === 0) return false;
   const { retryPolicy: policy } = ts;
   if (policy !== null) {
-    if (policy.errors !== undefined && !policy.errors.includes(nameOf(text))) return false;
+    if (policy.errors !== undefined && !isAmong(policy.errors, failure)) return false;
     const seconds = pauseOf(policy, ts.key, ts.failures);
     if (seconds > 0) m.pauses.add(ts, m.now + seconds);
   }
@@ -108,8 +108,12 @@ export function endPauses(m: SchedulerMachine, now: number): void {
   m.recommendAll(due, State.PROCESSING);
 }
 
-function nameOf(text: unknown): string {
-  return typeof text === "string" ? text.slice(0, text.indexOf("(")) : "";
+/** Whether an error has one of the names, or is of a class that has, or of one below it. */
+function isAmong(names: readonly string[], { exception, exception_text: text }: TaskErred): boolean {
+  // The text is such as `RangeError("Invalid array length")`.
+  const name = typeof text === "string" ? text.slice(0, text.indexOf("(")) : "";
+  if (names.includes(name) || names.includes("Error")) return true;
+  return decodeError(exception).classNames?.some((one) => names.includes(one)) === true;
 }
 
 /** Seconds until a task runs again that failed for the time `failures`. */

@@ -150,7 +150,7 @@ function inputUnreadable(m: SchedulerMachine, ts: TaskState, ws: WorkerState, me
 function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): void {
   assert(ts.processingOn === ws, "A task fails on a worker that does not run it");
   ts.failures++;
-  if (mayRetry(m, ts, message.exception_text)) transition(m, ts, State.WAITING);
+  if (mayRetry(m, ts, message)) transition(m, ts, State.WAITING);
   else {
     // Unchecked fields: missing ones become null.
     const { exception = null, traceback = null } = message;

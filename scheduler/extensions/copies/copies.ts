@@ -8,7 +8,6 @@
 import { TextSet } from "../../../internal/text_map.ts";
 import type { Key } from "../../../messages/common.ts";
 import type { CopyReply } from "../../../messages/coordination.ts";
-import { keyText } from "../../../protocol/keys.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { LATER, RequestError } from "../../state/requests.ts";
@@ -239,7 +238,9 @@ function runningAmong(m: SchedulerMachine, names: readonly string[] | null): Wor
   const found = new Set<WorkerState>(names === null ? m.workers.values() : []);
   for (const name of names ?? []) {
     const named = m.workersByName.get(name);
-    if (named === undefined) throw new RequestError("KeyError", keyText(name));
+    if (named === undefined) {
+      throw new RequestError("KeyError", `No worker has the address, name or host "${name}"`);
+    }
     for (const ws of named) found.add(ws);
   }
   return [...found].filter((ws) => ws.pool.running.has(ws));

@@ -28,7 +28,10 @@ Deno.test("Copies has more workers hold a result, and answers when they do", () 
     fixture.answer("replicate", { keys: ["x"], n: 0 }),
     "ValueError: Can not use replicate to delete data",
   );
-  assertEquals(fixture.answer("replicate", { keys: ["x"], workers: ["?"] }), "KeyError: ?");
+  assertEquals(
+    fixture.answer("replicate", { keys: ["x"], workers: ["?"] }),
+    'KeyError: No worker has the address, name or host "?"',
+  );
   fixture.commands.length = 0;
   const ask = fixture.ask("replicate", { keys: ["x"] });
   assertEquals([fixture.commands, fixture.answers.has(ask)], [[`${B} acquire-replicas x`], false]);
