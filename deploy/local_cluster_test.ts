@@ -283,3 +283,11 @@ Deno.test("LocalCluster.adapt refuses limits that contradict each other, and wro
   await cluster.close();
   assertThrows(() => cluster.adapt(), DistributedError, "closed");
 });
+
+Deno.test("An adaptive LocalCluster without workers starts one for a value that is scattered", async () => {
+  await using cluster = await LocalCluster.start({ nWorkers: 0, security: false });
+  cluster.adapt({ minimum: 0, maximum: 2, interval: 10 });
+  await using client = await cluster.connectClient();
+  const future = await client.scatter([1, 2], { timeout: "30s" });
+  assertEquals(await future.result(), [1, 2]);
+});
