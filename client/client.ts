@@ -334,7 +334,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
 
   /**
    * Submits a graph of named tasks, as {@linkcode Client.compute} does. Their keys begin with these names,
-   * which are seen in logs, progress bars and errors.
+   * which are seen in logs, progress bars and errors. A task that is submitted under another name runs again.
    *
    * @throws {TypeError} If a task can't be sent. Then none is kept.
    */
@@ -345,6 +345,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   /**
    * Submits the delayed tasks in `value`, and returns `value` with tasks in their place that are computed
    * once: the cluster keeps the results as long as the program keeps these tasks. Use them in further graphs.
+   * {@linkcode Client.compute} gives their Futures, for `wait`, `gather` and datasets.
    *
    * @throws {TypeError} If a task can't be sent. Then none is kept.
    */

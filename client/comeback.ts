@@ -9,11 +9,16 @@ import type { Comm } from "../comm/comm.ts";
 import { CommAuthError, CommClosed } from "../comm/errors.ts";
 import { ClosedBeforeHandshake } from "../comm/handshake.ts";
 import { SchedulerSearch, type SearchOptions } from "../comm/scheduler_search.ts";
-import { Deadline } from "../internal/deadline.ts";
+import type { Platform } from "../comm/platform.ts";
+import { getLogger } from "../config/logging.ts";
+import { Deadline, orAborted } from "../internal/deadline.ts";
+import { messageOf, TimeoutError } from "../internal/errors.ts";
 import type { Ids } from "../internal/ids.ts";
 import type { Address } from "../messages/common.ts";
 import { TlsRefusedError } from "../security/verdict.ts";
 import { clientId, register, type RegisteredLink, type Registration } from "./register.ts";
+
+const logger = getLogger("distributed.client");
 
 /** Milliseconds before the next try, if the scheduler took a link and ended it. */
 const PAUSE_MS = 200;
@@ -87,4 +92,20 @@ function mayPass(error: unknown): boolean {
   const { cause } = error;
   if (cause instanceof ClosedBeforeHandshake && cause.afterTls) return false;
   return !(error instanceof CommAuthError && cause instanceof TlsRefusedError && cause.final);
+}
+
+/**
+ * Waits until the scheduler has the tasks that are to run on without a client that closes. The link may be
+ * broken, and nobody may know yet.
+ */
+export async function handOver(
+  session: { readonly platform: Platform; answered(): Promise<void> },
+  { reconnectMs: timeout }: Registration,
+): Promise<void> {
+  if (timeout === 0) return;
+  const late = () => new TimeoutError(`the scheduler did not answer within ${timeout} ms`);
+  using deadline = new Deadline({ timeout }, late, session.platform.clock);
+  await orAborted(session.answered(), deadline.signal).catch((error) => {
+    logger.warning(`The last tasks of fireAndForget may be lost: ${messageOf(error)}`);
+  });
 }

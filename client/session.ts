@@ -45,7 +45,7 @@ import type { Watchers } from "./futures/watchers.ts";
 import { follow } from "./fetch/follow.ts";
 import type { Fetched } from "./fetch/joint_fetches.ts";
 import { areHere, ResultFetcher, valuesOf } from "./fetch/results.ts";
-import { comeBack } from "./comeback.ts";
+import { comeBack, handOver } from "./comeback.ts";
 import { ClientUse } from "./lingering.ts";
 import { Performer } from "./performer.ts";
 import { openLink, type SessionOptions, type SessionTerms } from "./opening.ts";
@@ -57,16 +57,15 @@ import { DaskMessages } from "./submit/dask_graph.ts";
 import { KnownTasks } from "./submit/known_tasks.ts";
 import { LargeArguments } from "./submit/large_arguments.ts";
 import { SubmitSpans } from "./submit/submit_spans.ts";
+import { callLater } from "./later.ts";
 import { Wait } from "./wait.ts";
 import { Rounds } from "./fetch/rounds.ts";
-import { ClientState, type ClientStateOptions } from "./state/client_state.ts";
+import { ClientState } from "./state/client_state.ts";
+import type { ClientStateOptions } from "./state/options.ts";
 import { describeTasks, type KeyState } from "./state/key_state.ts";
 import type { Announce, FunctionBody, Say } from "./state/stimulus.ts";
 
 const logger = getLogger("distributed.client");
-
-/** Milliseconds for which things wait that would delay what was just sent, or the next tasks of a series. */
-const LATER_MS = 1000;
 
 /** Creates the machine; tests pass one that checks itself, or has a bug. */
 export type MakeState = (options: ClientStateOptions) => ClientState;
@@ -117,6 +116,8 @@ export class Session implements FutureOwner {
   #return: Promise<void> | undefined;
   /** Why the scheduler is lost, if it is. */
   #lost: Error | undefined;
+  /** Whether tasks were to run on without this client. */
+  #hasFired = false;
 
   private constructor(first: RegisteredLink, parts: SessionParts) {
     const { client, comm, start: { heard } } = first;
@@ -227,6 +228,7 @@ export class Session implements FutureOwner {
     row: TaskRow,
     annotations: GraphAnnotations,
     inputs: readonly KeyState[] = [],
+    canceller?: AbortSignal,
   ): KeyState {
     if (annotations.retry_policy !== undefined) {
       this.refusePython('runs failed tasks again at once, after all errors: give "retries" as a number');
@@ -234,7 +236,7 @@ export class Session implements FutureOwner {
     if (this.isPython && !(row[1] instanceof Pickled)) {
       this.#lookout.look(annotations.actor === true ? "Actors" : "Tasks");
     }
-    return this.#performer.want({ op: "submit", fn, row, annotations, inputs });
+    return this.#performer.want({ op: "submit", fn, row, annotations, inputs, canceller });
   }
 
   /** Gives up one Future of each of `states`. */
@@ -321,6 +323,7 @@ export class Session implements FutureOwner {
   runToEnd(states: readonly KeyState[]): void {
     const keys = states.map(({ key }) => key);
     this.say({ op: "client-desires-keys", keys, client: FIRE_AND_FORGET });
+    this.#hasFired = true;
   }
 
   /** Waits while the link to the scheduler is broken. */
@@ -347,24 +350,8 @@ export class Session implements FutureOwner {
     };
   }
 
-  /**
-   * Calls `act` when what was sent is on its way, or the session ends. The peer begins sooner if this thread
-   * has nothing to do behind a message: the system tends to wake it on the same core.
-   */
-  readonly later = (act: () => void): void => {
-    // There is no other core in a simulated cluster, and the same seed must set the same timers.
-    if (this.platform.isSimulated === true) return queueMicrotask(act);
-    const cancel = this.platform.clock.timer(LATER_MS, () => {
-      disown();
-      act();
-    });
-    const disown = this.own({
-      [Symbol.dispose]: () => {
-        cancel();
-        act();
-      },
-    });
-  };
+  /** Calls `act` when what was sent is on its way, or the session ends. */
+  readonly later = (act: () => void): void => callLater(this, act);
 
   /** Disposes of something when the session ends, unless the returned function is called before. */
   own(resource: Disposable): () => void {
@@ -391,11 +378,20 @@ export class Session implements FutureOwner {
   }
 
   /** Cancels keys, see `Future.cancel`. Resolves when the scheduler has done it, or is gone. */
-  async cancel(states: readonly KeyState[], options: CancelOptions = {}): Promise<void> {
+  async cancel(
+    states: readonly KeyState[],
+    options: CancelOptions = {},
+    sparesOthers = false,
+  ): Promise<void> {
     const { force = false, reason = "cancelled by the program" } = options;
-    const stimulus = { op: "cancel", wants: states, force, reason } as const;
+    const stimulus = { op: "cancel", wants: states, force, reason, sparesOthers } as const;
     using _wait = this.use.wait();
     await this.#performer.confirmed(this.#performer.handleNow([stimulus]));
+  }
+
+  /** Resolves when the scheduler has answered all that was said, or is gone. Dask's own does not tell. */
+  async answered(): Promise<void> {
+    if (!this.isPython) await this.cancel([]); // only cancellations are confirmed at once
   }
 
   /** Runs failed tasks again, see `Future.retry`. */
@@ -510,11 +506,16 @@ export class Session implements FutureOwner {
     this.#performer.handle([{ op: "unsendable", message, reason: error.message }]);
   }
 
+  /** Whether the end of a link is news. It is until {@linkcode Session.close} has handed all over. */
+  get #needsLink(): boolean {
+    return !this.#closed.signal.aborted && this.#lost === undefined;
+  }
+
   /** A link ended; both halves of it may tell. */
   #onEnd(link: SchedulerLink, cause: unknown): void {
     link.abort();
     if (link !== this.#link || this.#return !== undefined) return;
-    if (this.status === "running" && this.#mayReturn(link, cause)) this.#return = this.#comeBack(link, cause);
+    if (this.#needsLink && this.#mayReturn(link, cause)) this.#return = this.#comeBack(link, cause);
     else this.#end(cause);
   }
 
@@ -546,7 +547,7 @@ export class Session implements FutureOwner {
       logger.warning(`Connected again to the scheduler at "${address}"`);
       this.#performer.handleNow([{ op: "resume", heard: found.start.heard ?? 0 }]);
       for (const [topic, heard] of this.#performer.listeners.heard) {
-        this.say({ op: "subscribe-topic", topic, ...!isPython && { heard } });
+        if (this.status === "running") this.say({ op: "subscribe-topic", topic, ...!isPython && { heard } });
       }
       this.#reading = this.#read(this.#link, found);
     } catch (error) {
@@ -557,7 +558,7 @@ export class Session implements FutureOwner {
 
   /** The scheduler is lost for good, unless this client closes. `failure`: why it was not found again. */
   #end(cause: unknown, failure?: unknown): void {
-    if (this.status !== "closed") {
+    if (this.#needsLink) {
       const reason = cause === undefined ? "it said goodbye" : messageOf(cause);
       const why = failure === undefined ? "" : `. ${messageOf(failure)}`;
       this.#lost = new SchedulerClosed(
@@ -577,6 +578,7 @@ export class Session implements FutureOwner {
 
   async #close(reason: string): Promise<void> {
     using _wait = this.use.wait();
+    if (this.#hasFired && this.#needsLink) await handOver(this, this.#parts.registration);
     this.#link.stopPulse();
     this.#closed.abort(new SchedulerClosed(this.schedulerAddress, "This client is closed"));
     await this.#return;

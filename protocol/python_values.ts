@@ -14,6 +14,7 @@ import { dateValue } from "./python_dates.ts";
 import { PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { SerializationError, shownPath } from "./serialized.ts";
 import { isBuiltinView, stepTo, viewName } from "./structured_clone.ts";
+import { adviceFor } from "./unsendable.ts";
 
 const DEPTH_MAX = 500;
 
@@ -185,7 +186,10 @@ export function valueForPython(value: unknown, path: string, depth = 0): unknown
   if (value instanceof Date && !Number.isNaN(value.getTime())) {
     return new PyObject(DATETIME, [value.toISOString().replace("Z", "+00:00")]);
   }
-  if (!isPlainPrototype(prototype)) throw notForPython(path, "is an instance of a class");
+  if (!isPlainPrototype(prototype)) {
+    const advice = adviceFor(value);
+    throw notForPython(path, `is an instance of a class${advice === undefined ? "" : ` (${advice})`}`);
+  }
   return new Map(Object.entries(value).map(([name, entry]) => [name, inside(entry, `.${name}`)]));
 }
 

@@ -4,7 +4,8 @@
  * @module
  */
 
-import { DistributedError } from "../../internal/errors.ts";
+import { Deadline, orAborted } from "../../internal/deadline.ts";
+import { DistributedError, TimeoutError } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../../internal/options.ts";
 import { TextMap } from "../../internal/text_map.ts";
@@ -60,7 +61,9 @@ export class Dataset<T> {
   }
 
   /**
-   * Publishes a value. Futures can be in it at any depth.
+   * Publishes a value. Futures can be in it at any depth. The rest is stored as Python's values, and comes
+   * back as those do: `undefined` as `null`, a small `bigint` as a number, and a `Map` that has only texts as
+   * keys as a plain object. Scatter what has to keep its types, and publish its Future.
    *
    * @throws {RpcError} If there is a dataset of this name, and `override` is not set.
    * @throws {SerializationError} If Python has no equivalent of a part; the message has its path.
@@ -104,12 +107,32 @@ export class Dataset<T> {
    */
   async get(options?: WaitOptions): Promise<T> {
     checkOptions("Dataset.get", options, WAIT_OPTIONS);
-    const { publish_get: operation } = SCHEDULER_OPERATIONS;
-    const [found] = await this.#host.ask(operation, { names: [this.name as Key] }, options, "publish_get");
-    if (!(found?.data instanceof Serialized)) {
-      throw new DistributedError("NO_DATASET", `No dataset "${this.name}" is published`);
+    const what = `dataset "${this.name}"`;
+    const late = (ms: number) => new TimeoutError(`Gave up waiting for ${what} after ${ms} ms`);
+    using deadline = new Deadline(options, late, this.#host.platform.clock);
+    let lost: string | undefined;
+    for (;;) { // the dataset may be replaced before the scheduler hears that this client wants its results
+      using held = new DisposableStack();
+      const futures: Future<unknown>[] = [];
+      const value = deserializeValue(await this.#read(deadline, what), (name, [key]) => {
+        const future = held.use(this.#futureOf(name, key));
+        if (future !== undefined) futures.push(future);
+        return future;
+      });
+      if (futures.length > 0) await orAborted(this.#host.answered(), deadline.signal);
+      const before = lost;
+      lost = futures.find(({ status }) => status === "cancelled")?.key;
+      if (lost !== undefined && lost !== before) continue; // the same again: its task is really cancelled
+      held.move();
+      return value as T;
     }
-    return deserializeValue(found.data, (name, [key]) => this.#futureOf(name, key)) as T;
+  }
+
+  async #read(deadline: Deadline, what: string): Promise<Serialized> {
+    const { publish_get: operation } = SCHEDULER_OPERATIONS;
+    const [found] = await this.#host.ask(operation, { names: [this.name as Key] }, deadline, what);
+    if (found?.data instanceof Serialized) return found.data;
+    throw new DistributedError("NO_DATASET", `No dataset "${this.name}" is published`);
   }
 
   /** Removes the dataset. Results that no other client needs are dropped. */

@@ -43,6 +43,8 @@ export interface SharedHost {
   ): Promise<Reply>;
   /** Sends a message on the client's stream, after all that was said before. */
   say(message: CoordinationMessage): void;
+  /** Resolves when the scheduler has answered all that was said, or is gone. Dask's own does not tell. */
+  answered(): Promise<void>;
   /** Registers a Future of a key that is on the cluster. */
   desire(key: Key): KeyState;
   /** Returns a Future of `state`. */

@@ -15,6 +15,7 @@ import { Cancellations, reasonByInput } from "./cancellations.ts";
 import type { ClientEffects } from "./effects.ts";
 import { FunctionUses } from "./function_uses.ts";
 import { type FutureStatus, KeyRecord, type KeyState, Want, type WantRef } from "./key_state.ts";
+import type { ClientStateOptions } from "./options.ts";
 import { Outbox } from "./outbox.ts";
 import { SentLog } from "./sent_log.ts";
 import type {
@@ -27,31 +28,6 @@ import type {
   Unsendable,
 } from "./stimulus.ts";
 import { validate } from "./validate.ts";
-
-/** Options of a machine. */
-export interface ClientStateOptions {
-  /** The name under which the client is registered with the scheduler. */
-  readonly client: ClientId;
-  /**
-   * Time between two heartbeats, in the unit of `now`. With a heartbeat, unused function bodies are released.
-   */
-  readonly heartbeat: number;
-  /** Start of the first interval. */
-  readonly now: number;
-  /**
-   * Whether the scheduler says which messages it has handled (`docs/wire.md`). Python's does not: then news
-   * of a task that was given up can be taken for news of the same task that was submitted again. Default:
-   * true.
-   */
-  readonly tellsNumbers?: boolean;
-  /**
-   * Whether the scheduler keeps what this client wants if the link breaks: then messages are remembered until
-   * they were handled. Default: false.
-   */
-  readonly mayResume?: boolean;
-  /** Whether invariants are checked after each call of {@linkcode ClientState.handle}. Default: false. */
-  readonly validate?: boolean;
-}
 
 /** A copy of a machine's state. */
 export interface ClientSnapshot {
@@ -89,8 +65,10 @@ export class ClientState {
   /** Number of the last message that the scheduler has handled. */
   #heard: number;
   readonly #cancellations = new Cancellations();
-  /** Number of the last message that was sent, or that cancelled something: newer wants can be shared. */
+  /** The last message before a flush, a cancellation or another canceller: newer wants can be shared. */
   #fence = 0;
+  /** The `canceller` of the last task. */
+  #canceller: object | undefined = undefined;
   readonly #mayResume: boolean;
   /** What is sent again if the link breaks. */
   readonly #sent = new SentLog();
@@ -263,11 +241,16 @@ export class ClientState {
     this.#fence = this.#outbox.last;
   }
 
-  #submit({ fn, row, annotations, inputs = NONE }: Submit): void { // hot: per task
+  #submit({ fn, row, annotations, inputs = NONE, canceller }: Submit): void { // hot: per task
     const [key] = row;
     if (this.#disconnected !== undefined) return this.#refuse(key, this.#disconnected);
     for (const input of inputs) {
       if (!this.has(input)) return this.#refuse(key, reasonByInput(input.key, input.reason));
+    }
+    if (canceller !== this.#canceller) {
+      this.#canceller = canceller;
+      this.#outbox.endGraph();
+      this.#fence = this.#outbox.last;
     }
     if (this.#isShared(key)) return;
     // Of two tasks with one key, the first can be refused, and the second not. Numbers tell them apart.
@@ -370,9 +353,10 @@ export class ClientState {
   /**
    * The status changes at once. Waits end, with those for dependent tasks, when the scheduler confirms it.
    */
-  #cancelKeys({ wants, force, reason }: Cancel): void {
+  #cancelKeys({ wants, force, reason, sparesOthers = false }: Cancel): void {
     if (this.#disconnected !== undefined) return;
-    const keys = [...new Set(wants.map(({ key }) => key))];
+    const last = sparesOthers ? wants.filter((ref) => !this.#leaveToOthers(ref, reason)) : wants;
+    const keys = [...new Set(last.map(({ key }) => key))];
     const ended = keys.flatMap((key) => {
       const record = this.#keys.get(key);
       return record === undefined ? NONE : this.#drop(record, reason);
@@ -381,6 +365,15 @@ export class ClientState {
     this.#fence = this.#outbox.last;
     this.#cancellations.add(this.#outbox.last, ended);
     this.#tell(this.#cancellations.confirm(this.#heard)); // if the scheduler confirms nothing
+  }
+
+  /** Cancels a want alone if its key has others. Returns whether nothing else is left to do for it. */
+  #leaveToOthers(ref: WantRef, reason: string): boolean {
+    const want = this.#current(ref);
+    if (want === undefined || want.record.wants.length === 1) return want === undefined;
+    this.#giveUp(want);
+    this.#cancelAlone(want, reason);
+    return true;
   }
 
   #retry(wants: readonly WantRef[]): void {

@@ -39,6 +39,8 @@ export interface Submit {
   readonly annotations: GraphAnnotations;
   /** Wants whose results it takes. If one is cancelled, so is the new Future, for the same reason. */
   readonly inputs?: readonly (WantRef & { readonly reason?: string | undefined })[];
+  /** What may cancel the Future alone, such as a signal. Futures with different ones share no want. */
+  readonly canceller?: object | undefined;
 }
 
 /**
@@ -85,6 +87,8 @@ export interface Cancel {
   readonly wants: readonly WantRef[];
   /** Whether they are cancelled for other clients, too. */
   readonly force: boolean;
+  /** Whether a key that has other wants goes on for these, as when a signal is aborted. Default: false. */
+  readonly sparesOthers?: boolean;
   /** Reason in the errors of waits. */
   readonly reason: string;
 }

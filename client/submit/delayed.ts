@@ -9,6 +9,7 @@ import { showAs } from "../../internal/inspect.ts";
 import { FUNCTION } from "../../internal/kinds.ts";
 import { checkArgument } from "../../internal/options.ts";
 import type { WaitOptions } from "../../internal/wait_options.ts";
+import { adviseAgainstSending } from "../../protocol/unsendable.ts";
 import { functionBody } from "../functions/function_source.ts";
 import type { Future } from "../futures/future.ts";
 import { currentClient } from "./current.ts";
@@ -50,7 +51,7 @@ export interface DelayedCall {
   readonly args: readonly unknown[];
   /** Options of the task. */
   readonly options: TaskOptions;
-  /** End of its key if it is not pure, once it was submitted: as in Dask, it has one key everywhere. */
+  /** End of its key if it is not pure, once it was submitted: under one name it has one key everywhere. */
   token: string | undefined;
 }
 
@@ -114,11 +115,13 @@ export class Delayed<out T> {
 }
 
 showAs(Delayed.prototype, ({ name }) => ({ name }));
+adviseAgainstSending(Delayed.prototype, "a delayed task is no value; client.compute(task) gives its Future");
 
 /**
  * Returns a function whose calls are tasks of a graph. Nothing runs, and nothing is sent, until the graph is
  * given to {@linkcode Client.compute}, {@linkcode Client.graph} or {@linkcode Client.persist}. Arguments can
- * contain other delayed tasks and Futures at any depth; the function gets their results.
+ * contain other delayed tasks and Futures at any depth; the function gets their results. Other
+ * arguments are read when the graph is submitted, so don't change them before.
  *
  * ```ts
  * import { Client, delayed } from "jsr:@dask/distributed";

@@ -4,15 +4,16 @@
  * @module
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { wrongArgument } from "../../internal/errors.ts";
 import type { Reference } from "../../messages/run_spec.ts";
-import { type Future, isFuture, keyOfFuture, noteRun } from "../futures/future.ts";
+import { type Future, isFuture, keyOfFuture, noteRun, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { IN_ARGUMENTS, isFlat, referenceAt, referenceTo } from "./arguments.ts";
 import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
 import { type PathStep, replaceHandles } from "./structure.ts";
 import { type LinkedArguments, ownStates, refusalBy, type SubmitHost, TaskSubmitter } from "./submit.ts";
-import type { TaskOptions } from "./task_options.ts";
+import { type TaskOptions, withSignal } from "./task_options.ts";
 import { randomToken } from "./token.ts";
 
 /** Stands for a result in the arguments of a delayed task. */
@@ -50,6 +51,10 @@ export class GraphSubmission {
   readonly #submitters = new Map<TaskOptions, TaskSubmitter>();
   /** Tasks that are submitted; `null` while their inputs are. Few of them get a Future, which costs more. */
   readonly #states = new Map<Delayed<unknown>, KeyState | null>();
+  /** What the tasks do that have a key of the program, by that key. */
+  readonly #named = new Map<string, readonly unknown[]>();
+  /** Tasks with a signal of their own. */
+  readonly #signalled = new Set<KeyState>();
 
   /**
    * @param options Options of all tasks that don't say something else.
@@ -80,9 +85,36 @@ export class GraphSubmission {
     } finally {
       const unwanted: KeyState[] = [];
       this.#states.forEach((state, task) => state !== null && !found.has(task) && unwanted.push(state));
-      this.#host.release(unwanted);
+      this.#release(unwanted, found);
     }
     return found;
+  }
+
+  /**
+   * Releases the tasks inside of a graph. A signal can only cancel what the client wants, so those that have
+   * one are kept until they have ended, or all `results` have.
+   */
+  #release(inner: KeyState[], results: ReadonlyMap<unknown, Future<unknown>>): void {
+    const host = this.#host;
+    if (this.#signalled.size === 0) return host.release(inner);
+    const open = [...results.values()].map(stateOf).filter(({ ended }) => !ended);
+    const waits = (state: KeyState) => open.length > 0 && this.#signalled.has(state) && !state.ended;
+    const kept = new Set<KeyState>();
+    const others: KeyState[] = [];
+    for (const state of inner) {
+      if (waits(state) && !kept.has(state)) kept.add(state);
+      else others.push(state);
+    }
+    host.release(others);
+    for (const state of kept) host.watch(state, () => kept.delete(state) && host.release([state]));
+    let left = open.length;
+    const onResult = () => {
+      if (--left > 0) return;
+      const rest = [...kept];
+      kept.clear();
+      host.release(rest);
+    };
+    for (const state of open) host.watch(state, onResult);
   }
 
   /** A result that a Future holds is asked for again, so that each Future can be released alone. */
@@ -147,21 +179,39 @@ export class GraphSubmission {
   #submitCall(task: Delayed<unknown>, call: DelayedCall, args: LinkedArguments): KeyState { // hot: per task
     const { fn, options } = call;
     const hasKey = options.key !== undefined;
+    if (options.key !== undefined) this.#checkKey(options.key, [fn, args.args, args.references]);
     const name = hasKey ? undefined : this.#names.get(task);
     const submitter = name === undefined
       ? this.#submitterOf(options)
-      : new TaskSubmitter(this.#host, { ...this.#options, ...options, key: name });
+      : new TaskSubmitter(this.#host, { ...this.#optionsOf(options), key: name });
     const token = hasKey ? undefined : call.token ??= randomToken(this.#host.platform.ids);
     const state = submitter.submitPart(fn, args, token);
     if (!state.ended) noteRun(state);
+    if (options.signal !== undefined) this.#signalled.add(state);
     this.#states.set(task, state);
     return state;
+  }
+
+  /** One task would run for all that have its key. */
+  #checkKey(key: string, definition: readonly unknown[]): void {
+    const first = this.#named.get(key) ?? definition;
+    this.#named.set(key, first);
+    if (isDeepStrictEqual(first, definition)) return;
+    throw wrongArgument(
+      `Cannot submit the graph: two different tasks have the key "${key}". Call a delayed function that has ` +
+        "a key once, or name tasks by client.graph({ name: task })",
+    );
+  }
+
+  /** A task's own options count more than the client's, but both signals count. */
+  #optionsOf(own: TaskOptions): TaskOptions {
+    return { ...this.#options, ...withSignal(own, this.#options.signal) };
   }
 
   #submitterOf(options: TaskOptions): TaskSubmitter {
     let submitter = this.#submitters.get(options);
     if (submitter === undefined) {
-      submitter = new TaskSubmitter(this.#host, { ...this.#options, ...options });
+      submitter = new TaskSubmitter(this.#host, this.#optionsOf(options));
       this.#submitters.set(options, submitter);
     }
     return submitter;

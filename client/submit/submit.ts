@@ -99,12 +99,13 @@ export interface SubmitHost extends StreamHost {
   get(key: Key): KeyState | undefined;
   /** Calls a function when tasks that were just submitted are on their way, or the session ends. */
   readonly later: Later;
-  /** Registers a Future of a task that takes the results of `inputs`. */
+  /** Registers a Future of a task that takes the results of `inputs`, and that `signal` may cancel. */
   submit(
     fn: FunctionBody,
     row: TaskRow,
     annotations: GraphAnnotations,
     inputs: readonly KeyState[],
+    signal?: AbortSignal,
   ): KeyState;
   /** Takes back the registration of Futures that were never made. */
   release(states: readonly KeyState[]): void;
@@ -114,8 +115,8 @@ export interface SubmitHost extends StreamHost {
   future<T>(state: KeyState): Future<T>;
   /** Calls `watcher` once, when the task ends. The task must not have ended yet. */
   watch(state: KeyState, watcher: () => void): void;
-  /** Cancels keys. */
-  cancel(states: readonly KeyState[], options: CancelOptions): Promise<void>;
+  /** Cancels keys; with `sparesOthers` only those of which this client has no other Futures. */
+  cancel(states: readonly KeyState[], options: CancelOptions, sparesOthers?: boolean): Promise<void>;
 }
 
 /** Submits with one set of options. */
@@ -288,7 +289,7 @@ export class TaskSubmitter {
     const hasOptions = isNamed || this.#hasOptions;
     const before = hasOptions || !this.#host.knownTasks.isEmpty ? this.#host.get(key) : undefined;
     const annotations = this.#host.spans?.mark(fn.name, this.#annotations) ?? this.#annotations;
-    const state = this.#host.submit(fn, row, annotations, inputs);
+    const state = this.#host.submit(fn, row, annotations, inputs, this.#cancellation?.signal);
     if (hasOptions || before !== undefined) {
       const content = args instanceof Pickled ? pickleOf(args) : args;
       const token = isNamed ? taskToken(fn.hash, content, references) : undefined;
@@ -338,6 +339,6 @@ class Cancellation {
   #onAbort = (): void => {
     const { reason } = this.signal;
     const why = messageOf(reason).slice(0, REASON_MAX).toWellFormed();
-    void this.#host.cancel([...this.#pending], { reason: `its signal was aborted: ${why}` });
+    void this.#host.cancel([...this.#pending], { reason: `its signal was aborted: ${why}` }, true);
   };
 }

@@ -75,7 +75,10 @@ export interface TaskOptions {
   annotations?: Readonly<Record<string, unknown>>;
   /** What the tasks belong to; see {@linkcode span}. Default: nothing. */
   span?: TaskSpan;
-  /** When it is aborted, the tasks that have not ended are cancelled. */
+  /**
+   * When it is aborted, the tasks that have not ended are cancelled. One that was also submitted without this
+   * signal goes on for those Futures.
+   */
   signal?: AbortSignal;
 }
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { ClientState, type ClientStateOptions } from "../../client/state/client_state.ts";
+import { ClientState } from "../../client/state/client_state.ts";
 import type { ClientEffects } from "../../client/state/effects.ts";
 import type { ClientStimulus } from "../../client/state/stimulus.ts";
 import type { ClientStreamMessage } from "../../messages/client_scheduler.ts";
@@ -327,7 +327,7 @@ class HoardingClient extends ClientState {
 }
 
 class HoardingClients extends Parts {
-  override makeClient(options: ClientStateOptions): ClientState {
+  override makeClient(options: Parameters<Parts["makeClient"]>[0]): ClientState {
     return new HoardingClient(options);
   }
 }

@@ -5,7 +5,8 @@
  * @module
  */
 
-import { ClientState, type ClientStateOptions } from "../../client/state/client_state.ts";
+import { ClientState } from "../../client/state/client_state.ts";
+import type { ClientStateOptions } from "../../client/state/options.ts";
 import type { Config } from "../../config/config.ts";
 import type { ClientStreamMessage } from "../../messages/client_scheduler.ts";
 import type { ClientReport } from "../../messages/scheduler_client.ts";

@@ -101,3 +101,16 @@ Deno.test("Graphs of delayed tasks", async (t) => {
     assertEquals(error.code, "NOT_SUPPORTED");
   });
 });
+
+Deno.test("compute refuses different calls with one key", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  const load = delayed((x: number) => x + 1, { key: "load" });
+  assertThrows(
+    () => client.compute([load(1), load(2)]),
+    TypeError,
+    'two different tasks have the key "load"',
+  );
+  assertThrows(() => client.compute(load(load(1))), TypeError, '"load"');
+  assertEquals(await client.gather(client.compute([load(5), load(5)])), [6, 6]);
+});

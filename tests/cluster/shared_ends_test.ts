@@ -8,7 +8,15 @@ import { Queue } from "../../client/shared/values.ts";
 import { systemPlatform } from "../../comm/platform.ts";
 import { Deadline, type DeadlineOptions, orAborted } from "../../internal/deadline.ts";
 import type { RawMessage } from "../../messages/common.ts";
-import { DistributedError, SchedulerClosed, TimeoutError, workerClient } from "../../mod.ts";
+import {
+  delayed,
+  DistributedError,
+  type Future,
+  SchedulerClosed,
+  SerializationError,
+  TimeoutError,
+  workerClient,
+} from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 import { EndlessTasks } from "../../testing/endless_tasks.ts";
 import { waitForFile } from "../../testing/executor_harness.ts";
@@ -136,4 +144,32 @@ Deno.test("Queue.close leaves a put that is under way to the scheduler, which sa
   const queue = await cluster.client.queue<number>("q");
   await Promise.all([queue.put(1), queue.close()]);
   assertEquals(await open.size(), 1);
+});
+
+Deno.test("Dataset.get gives Futures that can be used while the dataset is replaced again and again", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  await using reader = await cluster.connect();
+  const publish = async (i: number) => {
+    using future = await cluster.client.scatter(`version ${i}`);
+    await cluster.client.dataset("d").publish(future, { override: true });
+  };
+  await publish(0);
+  let isDone = false;
+  const writing = (async () => {
+    for (let i = 1; i < 100; i++) await publish(i);
+  })().finally(() => isDone = true);
+  try {
+    while (!isDone) {
+      using future = await reader.dataset<Future<string>>("d").get();
+      assert((await future.result()).startsWith("version"));
+    }
+  } finally {
+    await writing;
+  }
+});
+
+Deno.test("Dataset.publish says what to do with a task that was persisted", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const task = cluster.client.persist(delayed((x: number) => x)(1));
+  await assertRejects(() => cluster.client.dataset("d").publish(task), SerializationError, "client.compute");
 });

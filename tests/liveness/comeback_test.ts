@@ -5,7 +5,16 @@ import { connect } from "../../comm/connect.ts";
 import { linkOptions } from "../../comm/secure.ts";
 import type { ClientId } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { Client, Config, Scheduler, SchedulerClosed, type Security, Worker } from "../../mod.ts";
+import {
+  Client,
+  Config,
+  fireAndForget,
+  Scheduler,
+  SchedulerClosed,
+  type Security,
+  Worker,
+  workerClient,
+} from "../../mod.ts";
 import { call } from "../../rpc/call.ts";
 import { LogWatch } from "../../testing/logs.ts";
 import { TestCa } from "../../testing/pki/pki.ts";
@@ -120,4 +129,15 @@ Deno.test("A client gives up after its time, and the scheduler lets go of what i
   await log.line(new RegExp(`Remove client ${client.id}`));
   assertEquals(scheduler.identity().nWorkers, 1);
   await client.close();
+});
+
+Deno.test("A client that closes while its link is broken first hands over what was fired and forgotten", async () => {
+  await using cluster = await start();
+  const { proxy, security, scheduler } = cluster;
+  await using client = await Client.connect(proxy.address, { security });
+  proxy.cut();
+  fireAndForget(client.submit(async () => await (await workerClient()).event("ran").set()));
+  await client.close();
+  await using other = await Client.connect(scheduler.address, { security });
+  await other.event("ran").wait({ timeout: "20s" });
 });

@@ -1,0 +1,61 @@
+/** Whose tasks a signal cancels. */
+
+import { assertEquals, assertRejects } from "@std/assert";
+import { CancelledError, delayed, type Future } from "../../mod.ts";
+import { startCluster } from "../../testing/clusters/cluster.ts";
+
+const inc = (x: number) => x + 1;
+
+Deno.test("A signal leaves a task to the callers of the same client that have another signal, or none", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const { client } = cluster;
+  const [aborted, kept]: [Future<number>[], Future<number>[]] = [[], []];
+  const end = new AbortController();
+  const submitters = [client.with({ signal: end.signal }), client];
+  for (const [x, [first, second]] of [[0, 1], [1, 0], [0, 1], [1, 0]].entries()) {
+    for (const which of [first, second] as (0 | 1)[]) {
+      (which === 0 ? aborted : kept).push((submitters[which] ?? client).submit(inc, x));
+      if (x >= 2) await client.schedulerInfo(); // in another turn
+    }
+  }
+  const alone = client.with({ signal: end.signal }).submit(inc, 9);
+  const dependent = client.submit(inc, alone);
+  end.abort();
+  for (const future of [...aborted, alone, dependent]) {
+    await assertRejects(() => future.result(), CancelledError, "its signal was aborted");
+  }
+  await cluster.addWorker();
+  assertEquals(await client.gather(kept), [1, 2, 3, 4]);
+});
+
+Deno.test("Signals in a graph", async (t) => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const { client } = cluster;
+  const patience = { timeout: "20s" };
+
+  await t.step("that of a task inside cancels what needs it", async () => {
+    const end = new AbortController();
+    const outer = client.compute(delayed(inc)(delayed(inc, { signal: end.signal })(1)));
+    await client.schedulerInfo();
+    end.abort();
+    await assertRejects(() => outer.result(patience), CancelledError);
+  });
+
+  await t.step("that of the client counts beside that of a task", async () => {
+    const end = new AbortController();
+    const task = delayed(inc, { signal: new AbortController().signal })(2);
+    const future = client.with({ signal: end.signal }).compute(task);
+    end.abort();
+    await assertRejects(() => future.result(patience), CancelledError);
+  });
+
+  await t.step("a task inside is given up with the graph, and its result is not kept", async () => {
+    const inner = delayed(inc, { signal: new AbortController().signal });
+    client.compute(delayed(inc)(inner(3))).release();
+    const kept = client.compute(delayed(inc)(inner(4)));
+    await cluster.addWorker();
+    assertEquals(await kept.result(), 6);
+    await client.cancel([]); // the scheduler has heard of all releases
+    assertEquals(Object.values(await client.hasWhat()).flat(), [kept.key]);
+  });
+});
