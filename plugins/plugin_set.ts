@@ -55,6 +55,8 @@ export interface Registered<Shipped> {
   add(name: string, plugin: Shipped): Promise<unknown>;
 }
 
+const NONE_REGISTERED: Registered<unknown> = { shipped: {}, add: () => Promise.resolve() };
+
 /** Plugins by name. */
 export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   readonly #role: string;
@@ -70,8 +72,8 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   readonly #coming = new Map<string, () => void>();
   /** Teardowns that run, by name. */
   readonly #leaving = new Map<string, Teardown>();
-  /** Names of the plugins that {@linkcode start} has yet to add, unless a later call is about them. */
-  #awaited = new Set<string>();
+  /** Names that were added or removed before {@linkcode start} has ended; undefined after that. */
+  #overtaken: Set<string> | undefined = new Set();
   #nameless = 0;
 
   /**
@@ -118,22 +120,23 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
 
   /**
    * Sets up the plugins with which a role starts, one after the other: its own, then those of the scheduler.
-   * `signal` ends the wait; {@linkcode close} then tears them down.
+   * It leaves out those that a later call has replaced or removed. `signal` ends the wait; {@linkcode close}
+   * then tears them down.
    */
   async start<Shipped>(
     own: readonly Plugin[],
     signal: AbortSignal | undefined,
-    registered?: Registered<Shipped>,
+    { shipped, add }: Registered<Shipped> = NONE_REGISTERED as Registered<Shipped>,
   ): Promise<void> {
-    this.#awaited = new Set(Object.keys(registered?.shipped ?? {}));
     for (const plugin of own) {
       signal?.throwIfAborted();
-      await orAborted(this.#replace(plugin, plugin.name ?? this.#newName(plugin)), signal);
+      const name = plugin.name ?? this.#newName(plugin);
+      if (this.#overtaken?.has(name) !== true) await orAborted(this.#replace(plugin, name), signal);
     }
-    if (registered === undefined) return;
-    for (const [name, plugin] of Object.entries(registered.shipped)) {
-      if (this.#awaited.delete(name)) await orAborted(registered.add(name, plugin), signal);
+    for (const [name, plugin] of Object.entries(shipped)) {
+      if (this.#overtaken?.has(name) !== true) await orAborted(add(name, plugin), signal);
     }
+    this.#overtaken = undefined;
   }
 
   /**
@@ -141,7 +144,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
    * for a name counts: a plugin that is removed or replaced before its turn is never set up.
    */
   addOnceMade(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {
-    this.#awaited.delete(name);
+    this.#overtaken?.add(name);
     return this.#replace(making, name);
   }
 
@@ -186,7 +189,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
 
   /** Tears a plugin down. Returns what it threw; `undefined` if nothing. */
   remove(name: string): Promise<unknown> {
-    this.#awaited.delete(name);
+    this.#overtaken?.add(name);
     this.#drop(name);
     return this.#tearDown(name);
   }

@@ -180,7 +180,8 @@ Deno.test("PluginSet.start leaves out what was replaced or removed while it wait
   const slow = Promise.withResolvers<void>();
   const shipped = { a: plugin("old a"), b: plugin("b"), c: plugin("c") };
   const add = (name: string, one: Plugin) => set.addOnceMade(one, name);
-  const starting = set.start([{ name: "c", setup: () => slow.promise }], undefined, { shipped, add });
+  const own = [{ name: "c", setup: () => slow.promise }, { ...plugin("own a"), name: "a" }];
+  const starting = set.start(own, undefined, { shipped, add });
   await Promise.all([set.addOnceMade(plugin("new a"), "a"), set.remove("b")]);
   slow.resolve();
   await starting;

@@ -427,8 +427,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     logStart(this, String(this.#memory ?? "no limit"));
     this.#scope.add(() => this.#read());
     this.#heartbeats.start(reply["heartbeat-interval"]);
-    const shipped = reply["worker-plugins"] ?? {};
-    if (plugins.length + Object.keys(shipped).length > 0) await this.plugins.start(plugins, shipped, signal);
+    await this.plugins.start(plugins, reply["worker-plugins"] ?? {}, signal);
     this.#tellStatus("running"); // from now on there are tasks
     this.#memory?.watch({
       hasNanny: this.#nanny !== null,
