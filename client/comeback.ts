@@ -97,15 +97,22 @@ function mayPass(error: unknown): boolean {
 /**
  * Waits until the scheduler has the tasks that are to run on without a client that closes. The link may be
  * broken, and nobody may know yet.
+ *
+ * @param whyLost Returns why the scheduler is lost, if it is.
  */
 export async function handOver(
   session: { readonly platform: Platform; answered(): Promise<void> },
   { reconnectMs: timeout }: Registration,
+  whyLost: () => Error | undefined,
 ): Promise<void> {
   if (timeout === 0) return;
   const late = () => new TimeoutError(`the scheduler did not answer within ${timeout} ms`);
   using deadline = new Deadline({ timeout }, late, session.platform.clock);
-  await orAborted(session.answered(), deadline.signal).catch((error) => {
-    logger.warning(`The last tasks of fireAndForget may be lost: ${messageOf(error)}`);
-  });
+  const failure: unknown = await orAborted(session.answered(), deadline.signal).then(
+    whyLost,
+    (error) => error,
+  );
+  if (failure !== undefined) {
+    logger.warning(`The last tasks of fireAndForget may be lost: ${messageOf(failure)}`);
+  }
 }

@@ -51,6 +51,7 @@ export class Performer {
   readonly #clock: Clock;
   /** Calls that wait until the scheduler has handled the message with this number, in order. */
   readonly #unheard = new Fifo<PromiseWithResolvers<void> & { readonly number: number }>();
+  #confirmation: Promise<void> | undefined;
   #isFlushQueued = false;
   /** Time at which this turn began, so that the clock is not read for each submit. */
   #turn = 0;
@@ -116,17 +117,24 @@ export class Performer {
     this.handle(reports);
   };
 
-  /** Resolves when the scheduler has handled all messages of these effects. */
-  confirmed({ last, heard }: ClientEffects): Promise<void> {
+  /** Resolves when the scheduler has handled all messages of these effects, or is gone. */
+  heard({ last, heard }: ClientEffects): Promise<void> {
     if (heard >= last) return Promise.resolve();
-    const confirmation = { number: last, ...Promise.withResolvers<void>() };
-    this.#unheard.push(confirmation);
-    return confirmation.promise;
+    const wait = { number: last, ...Promise.withResolvers<void>() };
+    this.#unheard.push(wait);
+    return wait.promise;
+  }
+
+  /** As {@linkcode Performer.heard}, for a cancellation. */
+  confirmed(effects: ClientEffects): Promise<void> {
+    const promise = this.heard(effects);
+    if (effects.heard < effects.last) this.#confirmation = promise;
+    return promise;
   }
 
   /** The last promise of {@linkcode Performer.confirmed}, while it is pending. */
   get confirmation(): Promise<void> | undefined {
-    return this.#unheard.at(-1)?.promise;
+    return this.#confirmation;
   }
 
   #tellHeard(heard: number): void {
@@ -137,6 +145,7 @@ export class Performer {
     ) {
       this.#unheard.drop();
       first.resolve();
+      if (first.promise === this.#confirmation) this.#confirmation = undefined;
     }
   }
 

@@ -116,8 +116,8 @@ export class Session implements FutureOwner {
   #return: Promise<void> | undefined;
   /** Why the scheduler is lost, if it is. */
   #lost: Error | undefined;
-  /** Whether tasks were to run on without this client. */
-  #hasFired = false;
+  /** Number of the last message about tasks that are to run on without this client. */
+  #lastFired = 0;
 
   private constructor(first: RegisteredLink, parts: SessionParts) {
     const { client, comm, start: { heard } } = first;
@@ -248,8 +248,8 @@ export class Session implements FutureOwner {
    * Registers a Future of a key that may already be on the cluster; {@linkcode KeyState.ended} tells whether
    * it has ended.
    */
-  desire(key: Key): KeyState {
-    return this.#performer.want({ op: "desire", key });
+  desire(key: Key, canceller?: AbortSignal): KeyState {
+    return this.#performer.want({ op: "desire", key, canceller });
   }
 
   /** Registers a Future of a value that was stored on `workers`, and tells the scheduler. */
@@ -323,7 +323,7 @@ export class Session implements FutureOwner {
   runToEnd(states: readonly KeyState[]): void {
     const keys = states.map(({ key }) => key);
     this.say({ op: "client-desires-keys", keys, client: FIRE_AND_FORGET });
-    this.#hasFired = true;
+    this.#lastFired = this.#performer.handle([]).last;
   }
 
   /** Waits while the link to the scheduler is broken. */
@@ -378,20 +378,22 @@ export class Session implements FutureOwner {
   }
 
   /** Cancels keys, see `Future.cancel`. Resolves when the scheduler has done it, or is gone. */
-  async cancel(
-    states: readonly KeyState[],
-    options: CancelOptions = {},
-    sparesOthers = false,
-  ): Promise<void> {
+  async cancel(states: readonly KeyState[], options: CancelOptions = {}): Promise<void> {
     const { force = false, reason = "cancelled by the program" } = options;
-    const stimulus = { op: "cancel", wants: states, force, reason, sparesOthers } as const;
+    const stimulus = { op: "cancel", wants: states, force, reason } as const;
     using _wait = this.use.wait();
     await this.#performer.confirmed(this.#performer.handleNow([stimulus]));
   }
 
   /** Resolves when the scheduler has answered all that was said, or is gone. Dask's own does not tell. */
   async answered(): Promise<void> {
-    if (!this.isPython) await this.cancel([]); // only cancellations are confirmed at once
+    using _wait = this.use.wait();
+    await this.#performer.heard(this.#performer.handleNow([{ op: "beat" }]));
+  }
+
+  /** Cancels some Futures, and no others of their keys; each for its reason. */
+  abort(wants: ReadonlyMap<KeyState, string>): void {
+    this.#performer.handleNow([{ op: "abort", wants }]);
   }
 
   /** Runs failed tasks again, see `Future.retry`. */
@@ -506,7 +508,7 @@ export class Session implements FutureOwner {
     this.#performer.handle([{ op: "unsendable", message, reason: error.message }]);
   }
 
-  /** Whether the end of a link is news. It is until {@linkcode Session.close} has handed all over. */
+  /** Whether it still needs a link: the scheduler is not lost, and `close` has not begun to say goodbye. */
   get #needsLink(): boolean {
     return !this.#closed.signal.aborted && this.#lost === undefined;
   }
@@ -545,7 +547,7 @@ export class Session implements FutureOwner {
       this.id = found.client;
       this.#return = undefined;
       logger.warning(`Connected again to the scheduler at "${address}"`);
-      this.#performer.handleNow([{ op: "resume", heard: found.start.heard ?? 0 }]);
+      this.#performer.handleNow([{ op: "resume", heard: found.start.heard ?? 0 }, { op: "beat" }]);
       for (const [topic, heard] of this.#performer.listeners.heard) {
         if (this.status === "running") this.say({ op: "subscribe-topic", topic, ...!isPython && { heard } });
       }
@@ -578,7 +580,8 @@ export class Session implements FutureOwner {
 
   async #close(reason: string): Promise<void> {
     using _wait = this.use.wait();
-    if (this.#hasFired && this.#needsLink) await handOver(this, this.#parts.registration);
+    const isUnheard = this.#performer.handle([]).heard < this.#lastFired;
+    if (isUnheard) await handOver(this, this.#parts.registration, () => this.#lost);
     this.#link.stopPulse();
     this.#closed.abort(new SchedulerClosed(this.schedulerAddress, "This client is closed"));
     await this.#return;

@@ -19,9 +19,11 @@ import type { ClientStateOptions } from "./options.ts";
 import { Outbox } from "./outbox.ts";
 import { SentLog } from "./sent_log.ts";
 import type {
+  Abort,
   Announce,
   Cancel,
   ClientStimulus,
+  Desire,
   Interrupt,
   RetryAnswer,
   Submit,
@@ -180,11 +182,15 @@ export class ClientState {
       case "cancelled-keys":
         return this.#cancelledKeys(stimulus);
       case "desire":
-        return this.#desire(stimulus.key);
+        return this.#desire(stimulus);
       case "announce":
         return this.#announce(stimulus);
       case "cancel":
         return this.#cancelKeys(stimulus);
+      case "abort":
+        return this.#abort(stimulus);
+      case "beat":
+        return this.#outbox.push({ op: "heartbeat-client" });
       case "retry":
         return this.#retry(stimulus.wants);
       case "retry-answer":
@@ -247,12 +253,7 @@ export class ClientState {
     for (const input of inputs) {
       if (!this.has(input)) return this.#refuse(key, reasonByInput(input.key, input.reason));
     }
-    if (canceller !== this.#canceller) {
-      this.#canceller = canceller;
-      this.#outbox.endGraph();
-      this.#fence = this.#outbox.last;
-    }
-    if (this.#isShared(key)) return;
+    if (this.#isShared(key, canceller)) return;
     // Of two tasks with one key, the first can be refused, and the second not. Numbers tell them apart.
     if (this.#isCancelling && this.#keys.get(key)?.last === this.#outbox.last) this.#outbox.endGraph();
     this.#outbox.addTask(fn, row, annotations, this.#functions.has(fn.hash));
@@ -265,9 +266,9 @@ export class ClientState {
     }
   }
 
-  #desire(key: Key): void {
+  #desire({ key, canceller }: Desire): void {
     if (this.#disconnected !== undefined) return this.#refuse(key, this.#disconnected);
-    if (this.#isShared(key)) return;
+    if (this.#isShared(key, canceller)) return;
     this.#outbox.pushNumbered({ op: "client-desires-keys", keys: [key] });
     this.#want(key, undefined);
   }
@@ -286,7 +287,12 @@ export class ClientState {
   }
 
   /** Adds a Future to a want that was made in this turn. Returns false if the key has to be asked for. */
-  #isShared(key: Key): boolean { // hot: per task
+  #isShared(key: Key, canceller: object | undefined): boolean { // hot: per task
+    if (canceller !== this.#canceller) {
+      this.#canceller = canceller;
+      this.#outbox.endGraph();
+      this.#fence = this.#outbox.last;
+    }
     const want = this.#isCancelling ? undefined : this.#keys.get(key)?.wants.at(-1);
     if (want === undefined || want.since <= this.#fence) return false;
     assert(want.futures > 0, "A want without Futures gets another one");
@@ -353,10 +359,9 @@ export class ClientState {
   /**
    * The status changes at once. Waits end, with those for dependent tasks, when the scheduler confirms it.
    */
-  #cancelKeys({ wants, force, reason, sparesOthers = false }: Cancel): void {
+  #cancelKeys({ wants, force, reason }: Cancel): void {
     if (this.#disconnected !== undefined) return;
-    const last = sparesOthers ? wants.filter((ref) => !this.#leaveToOthers(ref, reason)) : wants;
-    const keys = [...new Set(last.map(({ key }) => key))];
+    const keys = [...new Set(wants.map(({ key }) => key))];
     const ended = keys.flatMap((key) => {
       const record = this.#keys.get(key);
       return record === undefined ? NONE : this.#drop(record, reason);
@@ -367,13 +372,13 @@ export class ClientState {
     this.#tell(this.#cancellations.confirm(this.#heard)); // if the scheduler confirms nothing
   }
 
-  /** Cancels a want alone if its key has others. Returns whether nothing else is left to do for it. */
-  #leaveToOthers(ref: WantRef, reason: string): boolean {
-    const want = this.#current(ref);
-    if (want === undefined || want.record.wants.length === 1) return want === undefined;
-    this.#giveUp(want);
-    this.#cancelAlone(want, reason);
-    return true;
+  #abort({ wants }: Abort): void {
+    for (const [ref, reason] of wants) {
+      const want = this.#current(ref);
+      if (want === undefined) continue;
+      this.#giveUp(want);
+      this.#cancelAlone(want, reason);
+    }
   }
 
   #retry(wants: readonly WantRef[]): void {

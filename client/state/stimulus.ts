@@ -39,7 +39,7 @@ export interface Submit {
   readonly annotations: GraphAnnotations;
   /** Wants whose results it takes. If one is cancelled, so is the new Future, for the same reason. */
   readonly inputs?: readonly (WantRef & { readonly reason?: string | undefined })[];
-  /** What may cancel the Future alone, such as a signal. Futures with different ones share no want. */
+  /** The signal that may {@linkcode Abort} the Future. Futures with different ones share no want. */
   readonly canceller?: object | undefined;
 }
 
@@ -52,6 +52,8 @@ export interface Desire {
   readonly op: "desire";
   /** Key. */
   readonly key: Key;
+  /** See {@linkcode Submit.canceller}. */
+  readonly canceller?: object | undefined;
 }
 
 /** Creates a Future of a value that this client stored on workers. */
@@ -87,10 +89,25 @@ export interface Cancel {
   readonly wants: readonly WantRef[];
   /** Whether they are cancelled for other clients, too. */
   readonly force: boolean;
-  /** Whether a key that has other wants goes on for these, as when a signal is aborted. Default: false. */
-  readonly sparesOthers?: boolean;
   /** Reason in the errors of waits. */
   readonly reason: string;
+}
+
+/**
+ * A signal cancels wants, with all their Futures. Unlike {@linkcode Cancel} it leaves other wants of their
+ * keys alone, and a task goes on if something else needs it.
+ */
+export interface Abort {
+  /** Kind. */
+  readonly op: "abort";
+  /** Wants, each with the reason in the errors of waits. */
+  readonly wants: ReadonlyMap<WantRef, string>;
+}
+
+/** Sends a heartbeat now. Before its answer, the scheduler says which messages it has handled. */
+export interface Beat {
+  /** Kind. */
+  readonly op: "beat";
 }
 
 /** The program runs failed tasks again. They become pending, and are in the effects. */
@@ -187,6 +204,8 @@ export type ClientStimulus =
   | Announce
   | Release
   | Cancel
+  | Abort
+  | Beat
   | Retry
   | RetryAnswer
   | Lacking

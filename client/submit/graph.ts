@@ -7,7 +7,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { wrongArgument } from "../../internal/errors.ts";
 import type { Reference } from "../../messages/run_spec.ts";
-import { type Future, isFuture, keyOfFuture, noteRun, stateOf } from "../futures/future.ts";
+import { type Future, isFuture, noteRun, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { IN_ARGUMENTS, isFlat, referenceAt, referenceTo } from "./arguments.ts";
 import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
@@ -31,6 +31,7 @@ interface OpenTask extends LinkedArguments {
 }
 
 const NONE: readonly never[] = [];
+const NO_OPTIONS: TaskOptions = {};
 
 /** Returns all delayed tasks in `value`, each once. */
 export function delayedIn(value: unknown): Set<Delayed<unknown>> {
@@ -91,8 +92,8 @@ export class GraphSubmission {
   }
 
   /**
-   * Releases the tasks inside of a graph. A signal can only cancel what the client wants, so those that have
-   * one are kept until they have ended, or all `results` have.
+   * Releases the tasks inside of a graph. The client learns only of wanted tasks when they end. So those
+   * with a signal are kept until they have ended, or all `results` have.
    */
   #release(inner: KeyState[], results: ReadonlyMap<unknown, Future<unknown>>): void {
     const host = this.#host;
@@ -120,7 +121,9 @@ export class GraphSubmission {
   /** A result that a Future holds is asked for again, so that each Future can be released alone. */
   #stateOf(task: Delayed<unknown>): KeyState {
     const plan = planOf(task);
-    return isFuture(plan) ? this.#host.desire(keyOfFuture(plan)) : this.#states.get(task) as KeyState;
+    return isFuture(plan)
+      ? this.#submitterOf(NO_OPTIONS).desireAgain(plan)
+      : this.#states.get(task) as KeyState;
   }
 
   /** Depth first, so that results are used before more are computed. Chains are too long to recurse. */

@@ -54,7 +54,7 @@ class Host implements SubmitHost {
   }
   checkOpen(): void {}
   watch(): void {}
-  async cancel(): Promise<void> {}
+  abort(): void {}
 }
 
 function submit(named: Readonly<Record<string, Delayed<unknown>>>, ...wanted: Delayed<unknown>[]): Host {

@@ -18,14 +18,8 @@ import { extractFutures, type Refusal } from "./arguments.ts";
 import type { Later } from "../functions/call_sites.ts";
 import { functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
-import {
-  type CancelOptions,
-  type Future,
-  keyOfFuture,
-  ownerOf,
-  stateOf,
-  whyUnusable,
-} from "../futures/future.ts";
+import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";
+import { Cancellation, type CancellationHost, inheritedSignal, noteInputs } from "./cancellation.ts";
 import { isolated } from "./isolate.ts";
 import type { MessageLimits } from "../../protocol/message_limits.ts";
 import type { KnownTasks } from "./known_tasks.ts";
@@ -80,7 +74,7 @@ export interface LinkedArguments {
 }
 
 /** What a submitter needs from its client. */
-export interface SubmitHost extends StreamHost {
+export interface SubmitHost extends StreamHost, CancellationHost {
   /** Time, and the source of random keys. */
   readonly platform: Pick<Platform, "clock" | "ids">;
   /** Scheduler that gets the tasks. */
@@ -110,13 +104,9 @@ export interface SubmitHost extends StreamHost {
   /** Takes back the registration of Futures that were never made. */
   release(states: readonly KeyState[]): void;
   /** Registers a Future of a key that is on the cluster. */
-  desire(key: Key): KeyState;
+  desire(key: Key, signal?: AbortSignal): KeyState;
   /** Returns a Future of `state`. */
   future<T>(state: KeyState): Future<T>;
-  /** Calls `watcher` once, when the task ends. The task must not have ended yet. */
-  watch(state: KeyState, watcher: () => void): void;
-  /** Cancels keys; with `sparesOthers` only those of which this client has no other Futures. */
-  cancel(states: readonly KeyState[], options: CancelOptions, sparesOthers?: boolean): Promise<void>;
 }
 
 /** Submits with one set of options. */
@@ -167,6 +157,16 @@ export class TaskSubmitter {
     const body = functionBody(fn, this.#host.later);
     const isMapped = token !== undefined;
     return this.#register(body, this.#prepare(body, args, isMapped, token), isMapped);
+  }
+
+  /** Asks for the result that a Future holds once more. The caller makes a Future of it. */
+  desireAgain(future: Future<unknown>): KeyState {
+    const inputs = ownStates(this.#host, [future]);
+    const inherited = inheritedSignal(inputs);
+    const state = this.#host.desire(keyOfFuture(future), this.#cancellation?.signal ?? inherited);
+    if (inherited !== undefined) noteInputs(state, inputs, inherited);
+    this.#cancellation?.add(state);
+    return state;
   }
 
   /** Submits the call of a function to Python workers; see `Client.python`. */
@@ -289,7 +289,9 @@ export class TaskSubmitter {
     const hasOptions = isNamed || this.#hasOptions;
     const before = hasOptions || !this.#host.knownTasks.isEmpty ? this.#host.get(key) : undefined;
     const annotations = this.#host.spans?.mark(fn.name, this.#annotations) ?? this.#annotations;
-    const state = this.#host.submit(fn, row, annotations, inputs, this.#cancellation?.signal);
+    const inherited = inheritedSignal(inputs);
+    const state = this.#host.submit(fn, row, annotations, inputs, this.#cancellation?.signal ?? inherited);
+    if (inherited !== undefined) noteInputs(state, inputs, inherited);
     if (hasOptions || before !== undefined) {
       const content = args instanceof Pickled ? pickleOf(args) : args;
       const token = isNamed ? taskToken(fn.hash, content, references) : undefined;
@@ -310,35 +312,4 @@ export function ownStates(host: object, futures: readonly Future<unknown>[]): re
 /** Returns a check whether tasks of `host` can take a Future. */
 export function refusalBy(host: SubmitHost): Refusal {
   return (future) => whyUnusable(future, host.schedulerAddress);
-}
-
-/** Longer reasons of an abort are cut. */
-const REASON_MAX = 1000;
-
-/** Cancels tasks that have not ended when a signal is aborted. It listens only while there are such tasks. */
-class Cancellation {
-  readonly signal: AbortSignal;
-  #host: SubmitHost;
-  #pending = new Set<KeyState>();
-
-  constructor(host: SubmitHost, signal: AbortSignal) {
-    this.#host = host;
-    this.signal = signal;
-  }
-
-  add(state: KeyState): void {
-    if (state.ended || this.#pending.has(state)) return;
-    if (this.#pending.size === 0) this.signal.addEventListener("abort", this.#onAbort);
-    this.#pending.add(state);
-    this.#host.watch(state, () => {
-      this.#pending.delete(state);
-      if (this.#pending.size === 0) this.signal.removeEventListener("abort", this.#onAbort);
-    });
-  }
-
-  #onAbort = (): void => {
-    const { reason } = this.signal;
-    const why = messageOf(reason).slice(0, REASON_MAX).toWellFormed();
-    void this.#host.cancel([...this.#pending], { reason: `its signal was aborted: ${why}` }, true);
-  };
 }

@@ -76,8 +76,8 @@ export interface TaskOptions {
   /** What the tasks belong to; see {@linkcode span}. Default: nothing. */
   span?: TaskSpan;
   /**
-   * When it is aborted, the tasks that have not ended are cancelled. One that was also submitted without this
-   * signal goes on for those Futures.
+   * When it is aborted, the tasks that have not ended are cancelled, and those that were given their Futures.
+   * A task goes on for others that have submitted it without this signal.
    */
   signal?: AbortSignal;
 }

@@ -59,3 +59,28 @@ Deno.test("Signals in a graph", async (t) => {
     assertEquals(Object.values(await client.hasWhat()).flat(), [kept.key]);
   });
 });
+
+Deno.test("A signal cancels all that takes its Futures, and nothing of others that have the same tasks", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const { client } = cluster;
+  const end = new AbortController();
+  const job = client.with({ signal: end.signal });
+  const double = (x: number) => 2 * x;
+  const kept = [client.compute(delayed(double)(delayed(inc)(1))), client.submit(inc, 2)];
+  const persisted = job.persist(delayed(inc)(3));
+  await client.schedulerInfo();
+  const aborted = [
+    job.compute(delayed(inc)(1)),
+    client.compute(delayed(inc)(delayed(inc)(delayed(inc, { signal: end.signal })(1)))),
+    client.submit(double, job.submit(inc, 2)),
+    client.compute(persisted),
+    job.compute(persisted),
+  ];
+  kept.push(client.submit(double, client.submit(inc, 2)));
+  end.abort();
+  for (const future of aborted) {
+    await assertRejects(() => future.result({ timeout: "20s" }), CancelledError, "its signal was aborted");
+  }
+  await cluster.addWorker();
+  assertEquals(await client.gather(kept), [4, 3, 6]);
+});

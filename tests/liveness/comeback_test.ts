@@ -141,3 +141,29 @@ Deno.test("A client that closes while its link is broken first hands over what w
   await using other = await Client.connect(scheduler.address, { security });
   await other.event("ran").wait({ timeout: "20s" });
 });
+
+Deno.test("A client that closes does not look for a scheduler that has all that was fired", async () => {
+  using log = new LogWatch();
+  await using cluster = await start();
+  const { proxy, security } = cluster;
+  await using client = await Client.connect(proxy.address, { security, reconnect: "1h" });
+  const future = client.submit(() => 1);
+  fireAndForget(future);
+  await future.result();
+  proxy.turnTo("tls://127.0.0.1:9");
+  proxy.cut();
+  await log.line(/The link to the scheduler .* broke/);
+  await client.close();
+});
+
+Deno.test("A client that closes says that fired tasks may be lost if it finds no scheduler", async () => {
+  using log = new LogWatch();
+  await using cluster = await start();
+  const { proxy, security } = cluster;
+  await using client = await Client.connect(proxy.address, { security, reconnect: 500 });
+  proxy.turnTo("tls://127.0.0.1:9");
+  proxy.cut();
+  fireAndForget(client.submit(() => 1));
+  await client.close();
+  await log.line(/The last tasks of fireAndForget may be lost/);
+});

@@ -120,7 +120,7 @@ function wantedWorkers(m: SchedulerMachine, seconds: number): number {
   const wanted = Math.max(
     m.stranded.graphs.size > 0 ? workers.length + 1 : 0, // none of them can make their tasks
     isFull ? 2 * workers.length : 0,
-    // A scatter waits so. One and no more: those who may only look can wait, too.
+    // A scatter waits for any worker. Only one is wanted, as a client that may only observe can wait, too.
     m.waits.values().some(({ among }) => among === null) ? 1 : 0,
     workers.length === 0 && waiting > 0 ? Math.max(byWork, 1) : byWork,
   );
