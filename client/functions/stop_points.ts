@@ -23,6 +23,9 @@ const FUNCTIONS: ReadonlySet<string> = new Set([
   "FunctionExpression",
 ]);
 
+/** Types of nodes that may end without a semicolon. */
+const STATEMENT = /Statement$|^VariableDeclaration$|^PropertyDefinition$/;
+
 /**
  * Returns the stop points of a function.
  *
@@ -43,20 +46,39 @@ function hasStopPoint(node: SyntaxNode, index: number): boolean {
     lengthOfNewArray(node) !== undefined;
 }
 
-/** Adds the stop points in `node`. Of two that are at the same offset, the inner one comes first. */
-function visit(node: SyntaxNode, found: (readonly [offset: number, kind: StopPoint])[]): void {
+/**
+ * Adds the stop points in `node`. Of two that are at the same offset, the inner one comes first.
+ *
+ * @param around End of the statement that has the node.
+ */
+function visit(node: SyntaxNode, found: (readonly [offset: number, kind: StopPoint])[], around = -1): void {
+  const end = STATEMENT.test(node.type) ? node.end : around;
   const length = lengthOfNewArray(node);
   if (length !== undefined) found.push([length.start, StopPoint.beforeExpression]);
   const isLoop = LOOPS.has(node.type);
   const body = isLoop || FUNCTIONS.has(node.type) ? asNode(node["body"]) : undefined;
-  for (const child of childrenOf(node)) if (child !== body) visit(child, found);
+  for (const child of childrenOf(node)) if (child !== body) visit(child, found, end);
   if (length !== undefined) found.push([length.end, StopPoint.afterExpression]);
   if (body === undefined) return;
+  if (!isLoop && body.end === end && endsForGood(body)) return visit(body, found, end);
   const isBlock = body.type === "BlockStatement";
   if (isBlock) found.push([body.start + 1, StopPoint.inBlock]);
   else found.push([body.start, isLoop ? StopPoint.beforeStatement : StopPoint.beforeExpression]);
-  visit(body, found);
+  visit(body, found, end);
   if (!isBlock) found.push([body.end, isLoop ? StopPoint.afterStatement : StopPoint.afterExpression]);
+}
+
+/**
+ * Whether the body of an arrow function ends in `x++` or `() => {}`. A next line that begins with a bracket
+ * is then a statement of its own, also without a semicolon. After the `)` of a check it would not be.
+ */
+function endsForGood(body: SyntaxNode): boolean {
+  if (body.type === "BlockStatement") return false;
+  return nodesIn(body).some((node) =>
+    node.end === body.end &&
+    (node.type === "UpdateExpression" && node["prefix"] === false ||
+      node.type === "ArrowFunctionExpression" && asNode(node["body"])?.type === "BlockStatement")
+  );
 }
 
 /** The argument of `Array(n)` or `new Array(n)`. */

@@ -127,3 +127,12 @@ Deno.test("Functions without loops and inner functions have no checks, and error
     (error as Error).stack,
   );
 });
+
+Deno.test("Checks do not join lines that have no semicolon between them", () => {
+  for (const body of ["n++", "1 + n--", "() => {}"]) {
+    for (const line of ["[1].forEach(() => r++)", "(() => r++)()"]) {
+      const source = `() => { let n = 0, r = 0; const next = () => ${body}\n${line}\nreturn r }`;
+      assertEquals(withChecks(source, 0, 0, 0)(), 1, source);
+    }
+  }
+});

@@ -176,7 +176,7 @@ class Uses {
       case "NewExpression":
         return this.#isMakerReading(node);
       case "TaggedTemplateExpression": // a method could be called by it
-        return this.#isTargetOther(node["tag"]) && this.areReading(asNode(node["quasi"]));
+        return this.#isTargetOther(withoutChain(node["tag"])) && this.areReading(asNode(node["quasi"]));
       default:
         return childrenOf(node).every((child) => this.areReading(child));
     }
@@ -231,7 +231,7 @@ class Uses {
   }
 
   #isCallReading(node: SyntaxNode): boolean {
-    const callee = asNode(node["callee"]);
+    const callee = withoutChain(node["callee"]);
     const args = nodesOf(node["arguments"]);
     if (callee?.type !== "MemberExpression") {
       return this.areReading(callee) && args.every((arg) => this.areReading(arg));
@@ -271,4 +271,10 @@ class Uses {
     const name = node?.type === "Identifier" ? String(node["name"]) : "";
     return this.#globals.has(name) ? name : "";
   }
+}
+
+/** Returns the member in `(a?.b)`: a call of it still has `a` as `this`. */
+function withoutChain(value: unknown): SyntaxNode | undefined {
+  const node = asNode(value);
+  return node?.type === "ChainExpression" ? asNode(node["expression"]) : node;
 }

@@ -84,3 +84,9 @@ Deno.test("findReadParameters leaves out what is changed, handed on or unknown",
     ]
   ) assertEquals(readsOf(source), [], source);
 });
+
+Deno.test("findReadParameters sees the call of a method in an optional chain, and as a tag", () => {
+  for (const source of ['(a) => (a?.["fill"])(5)', '(a) => a["fill"]`5`', '(a) => (a?.["fill"])`5`']) {
+    assertEquals(readsOf(source), [], source);
+  }
+});
