@@ -28,6 +28,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
   ],
   "becomes an exit code or a status of HTTP": ["cli/flags.ts UsageError", "http/http1.ts BadRequest"],
   "is sent, and arrives as a TaskError or an RpcError": [
+    "plugins/plugin_set.ts RemovedEarly",
     "scheduler/state/errors.ts",
     "scheduler/state/requests.ts RequestError",
     "worker/executor/inside/load_function.ts FunctionLoadError",
