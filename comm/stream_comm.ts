@@ -9,6 +9,7 @@
  */
 
 import { FairTurns } from "../internal/fair_turns.ts";
+import { runtime } from "../internal/runtime.ts";
 import { pauseIfBusy } from "../internal/turns.ts";
 import type { Address } from "../messages/common.ts";
 import { encodeFrames, type FrameMemory, FrameReader } from "../protocol/frames.ts";
@@ -34,6 +35,7 @@ import {
 import { decodeFairly } from "./large_messages.ts";
 import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "./limits/limits.ts";
 import { type LinkMessageLimits, messageLimitsFor, NO_MESSAGE_LIMITS } from "./message_limits.ts";
+import { type Clear, Prefault } from "./prefault.ts";
 
 /** Maximum number of entries of one map in a request. Answers and graphs can have more. */
 const MAP_ENTRIES = 250_000;
@@ -64,6 +66,8 @@ export interface StreamCommOptions {
   readonly shardBytes?: number | undefined;
   /** See {@linkcode LinkOptions}. */
   readonly memory?: FrameMemory | undefined;
+  /** Faults in the pages of large frames. Default: the runtime's way, if it has one. */
+  readonly clear?: Clear | undefined;
   /** Replaces fields of this side's first message. */
   readonly handshake?: Partial<HandshakeInfo> | undefined;
   /** Aborted when it takes too long; the link is dropped then. */
@@ -184,6 +188,8 @@ class StreamComm implements Comm {
   #encoding: EncodeOptions;
   #decoding: DecodeLimits;
   #reading = false;
+  readonly #clear: Clear | undefined;
+  #prefault: Prefault | undefined = undefined;
   /** Number of bytes that were written to the stream so far. */
   #givenBytes: number;
   receivedBytes = 0;
@@ -193,7 +199,7 @@ class StreamComm implements Comm {
   constructor(
     stream: ByteStream,
     reader: FrameReader,
-    ends: Pick<StreamCommOptions, "localAddress" | "peerAddress" | "shardBytes">,
+    ends: Pick<StreamCommOptions, "localAddress" | "peerAddress" | "shardBytes" | "clear">,
     peerInfo: HandshakeInfo,
     compression: string | null,
     ours: LinkMessageLimits,
@@ -206,6 +212,7 @@ class StreamComm implements Comm {
     this.#stream = stream;
     this.#givenBytes = stream.sentBytes;
     this.#reader = reader;
+    this.#clear = ends.clear ?? runtime.clearInThread;
     this.#ours = ours;
     this.#theirs = peerInfo.javascript?.limits ?? NO_MESSAGE_LIMITS;
     reader.limits = ours.request;
@@ -270,6 +277,7 @@ class StreamComm implements Comm {
       if (this.#ended !== undefined) throw this.#ended;
       return decoded;
     } finally {
+      if (this.#prefault !== undefined) await this.#prefault.settled(); // the link broke within a frame
       this.#reading = false;
     }
   }
@@ -282,13 +290,17 @@ class StreamComm implements Comm {
     while (frames === undefined) {
       let chunk: Uint8Array | null;
       try {
-        chunk = await this.#stream.read(this.#reader.room);
+        chunk = await this.#stream.read(this.#room());
       } catch (error) {
         throw this.#fail(`Link to "${this.peerAddress}" broke: ${messageOf(error)}`, error);
       }
       if (chunk === null) {
         const where = this.#reader.isInside ? " in the middle of a message" : "";
         throw this.#fail(`Link to "${this.peerAddress}" was closed by the peer${where}`);
+      }
+      if (this.#prefault !== undefined) {
+        await this.#prefault.admit(chunk.length);
+        if (this.#prefault.isFull) this.#prefault = undefined;
       }
       frames = this.#framesOf(chunk);
       if (frames !== undefined) break;
@@ -300,6 +312,14 @@ class StreamComm implements Comm {
       last = performance.now();
     }
     return frames;
+  }
+
+  /** Returns memory to which the link may write its next bytes, if a big frame has begun. */
+  #room(): Uint8Array | undefined {
+    const { room } = this.#reader;
+    if (room === undefined || this.#clear === undefined) return room;
+    this.#prefault ??= Prefault.of(room, this.#clear);
+    return this.#prefault?.readyPart(room) ?? room;
   }
 
   #framesOf(chunk: Uint8Array | undefined): Uint8Array[] | undefined {

@@ -107,6 +107,11 @@ export interface Runtime {
    * matter.
    */
   readonly compile?: (text: string) => string;
+  /**
+   * Has another thread write zeros to `memory`, so that its pages are there. Does nothing without the
+   * permission, or where it would gain nothing.
+   */
+  readonly clearInThread?: (memory: Uint8Array) => Promise<void>;
   /** Connects; `signal` gives up. */
   connect(to: SocketPlace, signal?: AbortSignal): Promise<TcpConn>;
   /** Starts a thread that runs a module; `onError` is told why it ended by itself. */
@@ -165,6 +170,13 @@ const DENO: Runtime = {
   },
   isFolder: (path) => Deno.statSync(path).isDirectory,
   compile: (text) => modules.stripTypeScriptTypes(text, { mode: "transform", sourceMap: true }),
+  async clearInThread(memory) {
+    const path = "/dev/zero";
+    const gains = Deno.build.os === "linux" && navigator.hardwareConcurrency > 1;
+    if (!gains || !DENO.may({ name: "read", path })) return;
+    using zeros = Deno.openSync(path); // reads of one file would wait for each other
+    await zeros.read(memory);
+  },
   connect: ({ hostname, port }, signal) =>
     Deno.connect({ hostname, port, ...signal !== undefined && { signal } }),
   startThread(module, onError) {
