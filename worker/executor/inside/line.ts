@@ -90,7 +90,6 @@ class Tray {
     this.#room.set(this.#scratch.subarray(0, written), at + frames);
     this.#end = aligned(at + frames + written);
     add(cells, Cell.left, 1);
-    notify(cells, Cell.left);
     return true;
   }
 
@@ -145,12 +144,15 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   post(message: Sent, moved: ArrayBuffer[] = []): void {
     // A batch must not overtake what is still on its way through the port.
     const out = this.#out;
-    if (message.op !== this.#batchOps[0] || !out.isPortEmpty || !out.leave(message as unknown as Batch)) {
+    const isLeft = message.op === this.#batchOps[0] && out.isPortEmpty &&
+      out.leave(message as unknown as Batch);
+    if (!isLeft) {
       add(out.cells, Cell.posted, 1);
       this.#postMessage(message, moved);
     }
     add(out.cells, Cell.sent, 1);
-    notify(out.cells, Cell.sent);
+    // The reader is woken once. It may run at once, on this core; a second call would end its next wait.
+    if (notify(out.cells, Cell.sent) === 0 && isLeft) notify(out.cells, Cell.left);
   }
 
   /**
