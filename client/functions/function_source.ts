@@ -10,6 +10,12 @@ import { shortName } from "../../internal/short_names.ts";
 import type { SyntaxNode } from "../../internal/syntax/node.ts";
 import { type ParsedFunction, parseFunction } from "../../internal/syntax/parse_function.ts";
 import { changesNothing } from "../../internal/syntax/changes_nothing.ts";
+import {
+  findOwnProperties,
+  findStaticProperties,
+  type PropertyTest,
+} from "../../internal/syntax/own_properties.ts";
+import { findStrictDifference } from "../../internal/syntax/strict_mode.ts";
 import { findReadParameters } from "../../internal/syntax/read_parameters.ts";
 import type { FunctionHash } from "../../messages/common.ts";
 import { encodeMsgpack } from "../../protocol/msgpack.ts";
@@ -82,6 +88,10 @@ export interface NamedFunctionBody extends FunctionBody {
   readonly name: string;
   /** A call in it that depends on time or chance, if there is one. */
   readonly impurity?: string | undefined;
+  /** Tells the properties that it looks for on itself, if there are any. */
+  readonly usesProperty?: PropertyTest | undefined;
+  /** Code in it whose meaning depends on strict mode, if there is any. */
+  readonly strictDifference?: string | undefined;
 }
 
 /** Name of functions without one, as in Dask (`dask.utils.funcname`). */
@@ -107,7 +117,10 @@ export function functionBody( // hot: per submit
   later: Later = queueMicrotask,
 ): NamedFunctionBody {
   const known = bodies.get(fn);
-  if (known !== undefined) return known;
+  if (known !== undefined) {
+    if (known.usesProperty !== undefined) checkProperties(fn, known.usesProperty); // it may have new ones
+    return known;
+  }
   const name = shortName(fn.name, NAMELESS);
   if (pythonCalls.has(fn)) {
     throw refuse(name, "each call of it submits a task for Python", "call it: f(x), or xs.map((x) => f(x))");
@@ -120,9 +133,37 @@ export function functionBody( // hot: per submit
     if (bodiesByText.size >= TEXTS_MAX) bodiesByText.clear();
     if (text.length <= TEXT_LENGTH_MAX) bodiesByText.set(id, made);
   }
+  if (made.usesProperty !== undefined) checkProperties(fn, made.usesProperty);
+  if (made.strictDifference !== undefined && isSloppy(fn)) {
+    throw refuse(
+      name,
+      `it uses ${made.strictDifference}, which can mean something else in the strict mode of workers`,
+      'begin the function or its file with "use strict"',
+    );
+  }
   rememberSite(made.hash, text, functionBody, later);
   bodies.set(fn, made);
   return made;
+}
+
+/** Refuses a function or class that uses a property which the program gave to it. */
+function checkProperties(fn: (...args: never[]) => unknown, isUsed: PropertyTest): void {
+  const key = Reflect.ownKeys(fn).find(isUsed);
+  if (key === undefined) return;
+  throw refuse(
+    shortName(fn.name, NAMELESS),
+    `only its source is sent, and it would miss its property "${String(key)}"`,
+    "pass the value as an argument, or declare it inside",
+  );
+}
+
+/** Whether a function is known not to be strict. Only a plain `function` tells: others throw here. */
+function isSloppy(fn: (...args: never[]) => unknown): boolean {
+  try {
+    return fn.caller !== undefined;
+  } catch {
+    return false;
+  }
 }
 
 const makers = new WeakMap<object, (...args: never[]) => unknown>();
@@ -139,20 +180,21 @@ export function makerOf(make: (...args: never[]) => unknown): (...args: never[])
   if (bodies.has(make) || !/^class\b/.test(text)) return make;
   let maker = makers.get(make);
   if (maker === undefined) {
-    makers.set(make, maker = () => {});
     const name = shortName(make.name, NAMELESS);
     const made = makeBody(name, `${MAKER}${text})(...args)`);
+    makers.set(make, maker = () => {});
     registerBody(maker, made);
     rememberSite(made.hash, text, makerOf, queueMicrotask, MAKER.length);
   }
+  const parsed = Object.keys(make).length > 0 ? parseFunction(text) : undefined;
+  const usesProperty = parsed && findStaticProperties(parsed.node);
+  if (usesProperty !== undefined) checkProperties(make, usesProperty);
   return maker;
 }
 
 function makeBody(name: string, text: string): NamedFunctionBody {
-  const { source, stops, reads, changesNothing, isHarmless, isImmediate, impurity } = standaloneSource(
-    name,
-    text,
-  );
+  const standalone = standaloneSource(name, text);
+  const { source, stops, reads, changesNothing, isHarmless, isImmediate } = standalone;
   const body = encodeMsgpack({ // what is undefined is left out
     kind: "source",
     name,
@@ -164,7 +206,8 @@ function makeBody(name: string, text: string): NamedFunctionBody {
     immediate: isImmediate || undefined,
   });
   const hash = (shortBodyHash(body) ?? createHash("sha256").update(body).digest("hex")) as FunctionHash;
-  return { hash, body, name, impurity };
+  const { impurity, usesProperty, strictDifference } = standalone;
+  return { hash, body, name, impurity, usesProperty, strictDifference };
 }
 
 const pythonCalls = new WeakSet<(...args: never[]) => unknown>();
@@ -180,7 +223,7 @@ export function registerBody(fn: (...args: never[]) => unknown, made: NamedFunct
   bodies.set(fn, made);
 }
 
-interface Standalone {
+interface Standalone extends Pick<NamedFunctionBody, "impurity" | "usesProperty" | "strictDifference"> {
   /** An expression that evaluates to the function in any module. */
   readonly source: string;
   /** Where tasks can be stopped in it. */
@@ -193,8 +236,6 @@ interface Standalone {
   readonly isImmediate: boolean;
   /** Whether it changes nothing in its arguments. */
   readonly changesNothing: boolean;
-  /** See {@linkcode NamedFunctionBody.impurity}. */
-  readonly impurity: string | undefined;
 }
 
 function standaloneSource(name: string, source: string): Standalone {
@@ -239,6 +280,8 @@ function standaloneSource(name: string, source: string): Standalone {
     isHarmless: isHarmless(node),
     isImmediate: isImmediate(source, globals),
     impurity: findImpurity(node, globals),
+    usesProperty: findOwnProperties(node),
+    strictDifference: node.type === "FunctionExpression" ? findStrictDifference(node) : undefined,
   };
 }
 

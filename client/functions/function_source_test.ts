@@ -2,7 +2,7 @@ import { assert, assertEquals, assertStrictEquals, assertStringIncludes, assertT
 import { createHash } from "node:crypto";
 import { decodeMsgpack } from "../../protocol/msgpack.ts";
 import { loadFunction } from "../../worker/executor/inside/load_function.ts";
-import { functionBody, FunctionSourceError } from "./function_source.ts";
+import { functionBody, FunctionSourceError, makerOf } from "./function_source.ts";
 
 type AnyFunction = (...args: never[]) => unknown;
 
@@ -153,7 +153,7 @@ const STANDALONE: readonly string[] = [
   "() => `${Math.max(1, 2)}` + undefined + NaN + Infinity + globalThis.name",
   "() => /free/u.test('free')",
   "() => import('node:os')",
-  "function () { return function () { return this } }",
+  "function () { 'use strict'; return function () { return this } }",
   "function () { return new.target }",
   "({ a: { b = () => a2 } = {}, a2 }) => b",
   "() => { let x; [x, ...x] = []; ({ x } = {}); ({ y: x = 1 } = {}); return x }",
@@ -289,4 +289,51 @@ Deno.test("functionBody leaves out the helper by which esbuild keeps names, and 
   );
   assertEquals(loadFunction(body)(7), 35);
   assertEquals(refusal(of("() => __name")).variable, "__name");
+});
+
+Deno.test("functionBody refuses a function that would miss a property of its own", () => {
+  for (const use of ["f.by", "f['by']", "Object.values(f)[0]"]) {
+    const fn = of(`function f(x) { return x * (${use} ?? 1) }`);
+    assertEquals(call(fn, 2), 2);
+    assertStringIncludes(refusal(Object.assign(fn, { by: 3 })).message, 'its property "by"');
+    refusal(Object.defineProperty(of(String(fn)), "by", { value: 3 }));
+  }
+  for (const body of ["x && f(x - 1)", "f.name", "x.f.by", "x.map((f) => f.by)"]) {
+    functionBody(Object.assign(of(`function f(x) { return ${body} }`), { by: 3 }));
+  }
+});
+
+Deno.test("makerOf refuses a class that would miss a static property", () => {
+  for (const use of ["C.by", "this.constructor.by"]) {
+    const made = (more: string) => of(`class C { ${more} get() { return ${use} } }`);
+    assertThrows(() => makerOf(Object.assign(made(""), { by: 3 })), FunctionSourceError, 'its property "by"');
+    for (const more of ["static by = 3;", "static by() {}", "static { this.by = 3 }"]) makerOf(made(more));
+  }
+});
+
+Deno.test("makerOf refuses a class each time", () => {
+  const type = of("class { get() { return free } }");
+  for (let i = 0; i < 2; i++) assertThrows(() => makerOf(type), FunctionSourceError, '"free"');
+});
+
+Deno.test("functionBody refuses a function that would mean something else in strict mode", () => {
+  const differing = [
+    "x = 2; return arguments[0]",
+    "return (function () { return typeof this })()",
+    "var g = 1; { function g() {} } return typeof g",
+    "eval('var x = 2'); return x",
+  ];
+  for (const body of differing) {
+    const text = `function (x) { ${body} }`;
+    functionBody((0, eval)(`"use strict"; (${text})`));
+    assertStringIncludes(refusal(of(text)).message, '"use strict"');
+    functionBody(of(`function (x) { "use strict"; ${body} }`));
+  }
+  const same = [
+    "return arguments.length + x.arguments",
+    "return { m() { return this }, n: function () { return this } }",
+    "return class { m() { return function () { return this } } }",
+    "{ function g() {} g() }",
+  ];
+  for (const body of same) functionBody(of(`function (x) { ${body} }`));
 });
