@@ -337,3 +337,11 @@ Deno.test("functionBody refuses a function that would mean something else in str
   ];
   for (const body of same) functionBody(of(`function (x) { ${body} }`));
 });
+
+Deno.test("functionBody sends private methods as it would public ones", async () => {
+  const method = (text: string) => of(`class { static #x; static ${text} static m = this.#m }.m`);
+  assertEquals(call(method("#m(x) { return x + 1 }"), 1), 2);
+  assertEquals(await call(method("async #m(x) { return x + 1 }"), 1), 2);
+  assertStringIncludes(refusal(method("*#m() {}")).message, "it is a generator");
+  assertStringIncludes(refusal(method("#m(o) { return o.#x }")).message, "it uses #x");
+});

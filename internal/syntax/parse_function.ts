@@ -31,7 +31,7 @@ export function parseFunction(text: string): ParsedFunction | undefined {
     if (!(error instanceof SyntaxError)) throw error;
     failure = error;
   }
-  const method = methodOf(text);
+  const method = methodOf(text.replace(PRIVATE_NAME, "$1 "));
   const node = asNode(method?.["value"]);
   if (node !== undefined) {
     return { node, offset: 2, kind: method?.["kind"] === "init" ? "method" : "accessor" };
@@ -39,6 +39,9 @@ export function parseFunction(text: string): ParsedFunction | undefined {
   if (failure !== undefined) throw failure;
   return undefined;
 }
+
+/** The beginning of a private method. An object literal can have it only without the `#`. */
+const PRIVATE_NAME = /^((?:async|get|set)?[\s*]*)#/;
 
 const EXPRESSIONS: ReadonlySet<string> = new Set([
   "ArrowFunctionExpression",
