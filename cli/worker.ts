@@ -355,9 +355,10 @@ function threadsByCores(cores: number): number {
 function executorFromFlags({ text }: ParsedFlags): ExecutorChoice {
   const { executor, "task-permissions": taskPermissions, "tasks-per-process": tasksPerProcess } = text;
   const check = (name: keyof ExecutorChoice, flag: string, value: unknown) => {
-    const { accepts, wanted } = EXECUTOR_OPTIONS[name];
+    const { accepts, wanted, fault } = EXECUTOR_OPTIONS[name];
     if (value !== undefined && !accepts(value)) {
-      throw new UsageError(`--${flag} must be ${wanted}, got "${text[flag]}"`);
+      const given = fault?.(value) ?? `"${text[flag]}"`;
+      throw new UsageError(`--${flag} must be ${wanted}, got ${given}`);
     }
   };
   check("executor", "executor", executor);

@@ -33,6 +33,7 @@ export const PERMISSIONS: Kind = {
     `"none", a text such as "read=/data,net=example.com", or an object such as { read: ["/data"] }, with ` +
     `Deno's permissions ${PERMISSION_NAMES.join(", ")}`,
   accepts: (value) => permissionsFrom(value) !== undefined,
+  fault: faultOf,
 };
 
 /** Reads {@linkcode TaskPermissions}; equal ones are equal as JSON. Undefined if `given` is none. */
@@ -76,13 +77,33 @@ function recordFrom(text: string): Readonly<Record<string, unknown>> | undefined
   return record;
 }
 
-/**
- * Whether Deno takes a text as one value of a flag. A comma would begin another one, and ".." could lead out
- * of a folder.
- */
+/** Whether Deno takes a text as one value of a flag. */
 function isValue(value: unknown): boolean {
-  return typeof value === "string" && value !== "" && value.isWellFormed() && !/[,\p{Cc}]/u.test(value) &&
-    !value.split(/[/\\]/).includes("..");
+  return typeof value === "string" && faultOfValue(value) === undefined;
+}
+
+function faultOfValue(value: string): string | undefined {
+  if (value === "") return "it is empty";
+  if (!value.isWellFormed() || /\p{Cc}/u.test(value)) return "it has a character that can't be printed";
+  if (value.includes(",")) {
+    return "Deno would split it at the comma. List each value, or name a folder above it";
+  }
+  if (value.split(/[/\\]/).includes("..")) {
+    return '".." could lead out of a folder. Write the path without it';
+  }
+  return undefined;
+}
+
+/** Names the first value that is refused, and why; undefined if there is none. */
+function faultOf(given: unknown): string | undefined {
+  const record = typeof given === "string" ? recordFrom(given) : given;
+  for (const [name, values] of Object.entries(isRecord(record) ? record : {})) {
+    for (const value of Array.isArray(values) ? values : []) {
+      const fault = typeof value === "string" ? faultOfValue(value) : undefined;
+      if (fault !== undefined) return `${JSON.stringify(value)} for ${name}: ${fault}`;
+    }
+  }
+  return undefined;
 }
 
 /** Returns what `inner` allows and `outer` does not, such as `"net=example.com"`; undefined if nothing. */

@@ -1,5 +1,13 @@
-import { assertEquals } from "@std/assert";
-import { areSame, excessOf, permissionsFrom, permissionsText, type TaskPermissions } from "./permissions.ts";
+import { assertEquals, assertThrows } from "@std/assert";
+import { checkArgument } from "../internal/options.ts";
+import {
+  areSame,
+  excessOf,
+  PERMISSIONS,
+  permissionsFrom,
+  permissionsText,
+  type TaskPermissions,
+} from "./permissions.ts";
 
 Deno.test("permissionsFrom reads texts and records, equal ones alike", () => {
   const cases: readonly (readonly [TaskPermissions, string])[] = [
@@ -56,4 +64,15 @@ Deno.test("areSame holds only if neither allows more than the other", () => {
   const [folder, below] = [{ read: ["/data"] }, { read: ["/data/in"] }];
   assertEquals([areSame(folder, below), areSame(below, folder)], [false, false]);
   assertEquals(areSame(folder, { read: ["/data", "/data/in"] }), true);
+});
+
+Deno.test("PERMISSIONS names a value that it would not pass to Deno, and why", () => {
+  const cases = [
+    [{ read: ["/data/../etc"] }, '"/data/../etc" for read: ".." could lead out'],
+    ["net,write=../out", '"../out" for write: ".." could lead out'],
+    [{ read: ["/a,b"] }, '"/a,b" for read: Deno would split it at the comma'],
+  ] as const;
+  for (const [given, text] of cases) {
+    assertThrows(() => checkArgument("f", "p", given, PERMISSIONS), TypeError, text);
+  }
 });

@@ -173,5 +173,7 @@ function permissionsOf({ taskPermissions }: ExecutorChoice, config: Config): Per
   const given = config.get(name) ?? undefined;
   const permissions = permissionsFrom(given);
   if (given === undefined || permissions !== undefined) return permissions;
-  throw new ConfigError(`"${name}" must be ${PERMISSIONS.wanted} (${config.origin(name)})`);
+  const fault = PERMISSIONS.fault?.(given);
+  const not = fault === undefined ? "" : `, not ${fault}`;
+  throw new ConfigError(`"${name}" must be ${PERMISSIONS.wanted}${not} (${config.origin(name)})`);
 }
