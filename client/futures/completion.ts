@@ -5,7 +5,7 @@
  */
 
 import { type Clock, systemClock } from "../../internal/clock.ts";
-import { TimeoutError } from "../../internal/errors.ts";
+import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import { Deadline, orAborted, timeoutMs } from "../../internal/deadline.ts";
 import { oneOf } from "../../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../../internal/options.ts";
@@ -74,7 +74,7 @@ export interface AsCompleted<T> extends AsyncIterableIterator<Future<T>> {
    * Waits for more Futures. Source:
    * https://distributed.dask.org/en/stable/api.html#distributed.as_completed.add
    *
-   * @throws {TypeError} If one is no Future.
+   * @throws {TypeError} If one is no Future, or the loop has ended because no Future was left.
    */
   add(futures: Future<T> | Iterable<Future<T>>): void;
 }
@@ -108,7 +108,15 @@ export function asCompleted<F extends Future<unknown>>(
   const ends = new Ends(all);
   const steps = yieldEnded(ends, options.signal, until, clock);
   return {
-    add: (more) => ends.add(futuresOf("asCompleted.add", isFuture(more) ? [more] : more)),
+    add(more): void {
+      if (ends.ranDry) {
+        throw wrongArgument(
+          "asCompleted.add can't take more Futures: its loop has ended, as none was left. Add them inside " +
+            "the loop, or call asCompleted again",
+        );
+      }
+      ends.add(futuresOf("asCompleted.add", isFuture(more) ? [more] : more));
+    },
     next: () => steps.next(),
     return(): Promise<IteratorResult<Future<T>>> {
       ends[Symbol.dispose](); // a generator that never started would not
@@ -138,6 +146,7 @@ async function* yieldEnded<T>(
     using deadline = new Deadline({ signal, timeout }, () => gaveUp(watched.left, undefined), clock);
     await watched.next(deadline.signal);
   }
+  watched.ranDry = !watched.isDisposed;
   return undefined;
 }
 
@@ -145,12 +154,15 @@ async function* yieldEnded<T>(
 class Ends<T> implements Disposable {
   /** Number of Futures that have ended. */
   count = 0;
+  /** Whether a loop took them all, and ended for that reason. */
+  ranDry = false;
+  /** Whether it waits no longer. */
+  isDisposed = false;
   #queue: Future<T>[] = [];
   #taken = 0;
   #change: PromiseWithResolvers<void> | undefined;
   #watchers = new Map<Future<T>, () => void>();
   #total = 0;
-  #isDisposed = false;
 
   constructor(futures: readonly Future<T>[]) {
     this.add(futures);
@@ -163,7 +175,7 @@ class Ends<T> implements Disposable {
 
   /** Waits for more Futures, which can be among the others already. */
   add(futures: readonly Future<T>[]): void {
-    if (this.#isDisposed) return;
+    if (this.isDisposed) return;
     this.#total += futures.length;
     const pending = new Map<Future<T>, number>();
     for (const future of futures) {
@@ -198,7 +210,7 @@ class Ends<T> implements Disposable {
 
   /** Waits for none of them any longer. */
   [Symbol.dispose](): void {
-    this.#isDisposed = true;
+    this.isDisposed = true;
     this.#total = this.#taken;
     this.#change?.resolve();
     for (const [future, watcher] of this.#watchers) {

@@ -33,6 +33,9 @@ Deno.test("asCompleted yields a Future as often as it was given, and nothing for
   assertEquals((await Array.fromAsync(asCompleted([future, future]))).length, 2);
   assertEquals((await Array.fromAsync(asCompleted([future, future]))).length, 2);
   assertEquals(await Array.fromAsync(asCompleted([])), []);
+  const dry = asCompleted([future]);
+  await Array.fromAsync(dry);
+  assertThrows(() => dry.add(future), TypeError, "its loop has ended");
 });
 
 Deno.test("asCompleted gives up by time-out and by signal", async () => {
