@@ -10,6 +10,7 @@ import type { Clock } from "../internal/clock.ts";
 import type { Feed, FeedSource } from "../messages/feed.ts";
 import { errorReply } from "../protocol/remote_error.ts";
 import { charged, turnOf } from "../rpc/fairness/payer.ts";
+import type { ProgressReport } from "./extensions/diagnostics/progress.ts";
 import type { NewRuns } from "./extensions/diagnostics/task_stream.ts";
 import type { ExtensionRequest } from "./state/requests.ts";
 import { runsFor } from "./onlookers.ts";
@@ -35,6 +36,8 @@ type OpenedSource = Exclude<FeedSource, { readonly kind: "refused" }>;
 /** Something that can be asked again and again. */
 interface Source extends AsyncDisposable {
   next(): unknown;
+  /** Waits between two messages, if the next one can be due early. */
+  pause?(milliseconds: number): Promise<unknown>;
 }
 
 /** Sends messages until the link or the scheduler ends. */
@@ -55,7 +58,10 @@ export async function serveFeed(
       const message = await charged(comm, () => opened.next());
       await charged(comm, () => comm.prepare(message))();
       const taken = clock.now() - begin;
-      await clock.sleep(Math.max(interval * 1000, PAUSE_MIN, taken / SHARE_MAX), signal);
+      const least = Math.max(PAUSE_MIN, taken / SHARE_MAX);
+      await clock.sleep(least, signal);
+      const rest = interval * 1000 - least;
+      if (rest > 0) await (opened.pause?.(rest) ?? clock.sleep(rest, signal));
     }
   } catch (error) {
     if (!signal.aborted && !(error instanceof CommClosed)) throw error;
@@ -80,8 +86,13 @@ async function openProgress(
   host: FeedHost,
 ): Promise<Source> {
   const id = await host.request({ op: "progress_begin", keys, complete, by }, signal) as number;
+  let last: ProgressReport | undefined;
   return {
-    next: () => host.request({ op: "progress_read", id }, signal),
+    next: async () => last = await host.request({ op: "progress_read", id }, signal) as ProgressReport,
+    pause: (milliseconds) =>
+      last?.status === null
+        ? host.request({ op: "progress_wait", id, seconds: milliseconds / 1000 }, signal)
+        : host.clock.sleep(milliseconds, signal),
     [Symbol.asyncDispose]: async () => {
       const lasting = new AbortController().signal; // that of the link may be the reason for the end
       await host.request({ op: "progress_end", id }, lasting).catch(() => {}); // the scheduler closes

@@ -12,15 +12,18 @@ import { type DeadlineOptions, orAborted } from "../../internal/deadline.ts";
 import { type Address, isRecord, type Key } from "../../messages/common.ts";
 import { keyFromWire } from "../../messages/keys.ts";
 import { MessageTooLarge } from "../../protocol/message_limits.ts";
+import { type EndWatch, OutcomePause } from "../futures/outcome_pause.ts";
 import { type ProgressReport, reportOf, type TaskCounts } from "../futures/progress_report.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { Rounds } from "./rounds.ts";
 
 /** Tasks that a scheduler is asked about at once. With more, only what the client itself knows is told. */
 const FOLLOWED_MAX = 50_000;
+/** Maximum milliseconds between two looks whether tasks were given up. */
+const LOOK_MS = 250;
 
 /** What is needed of a client. */
-export interface FollowHost {
+export interface FollowHost extends EndWatch {
   /** Clock and network. */
   readonly platform: Platform;
   /** Address of the scheduler. */
@@ -79,11 +82,12 @@ export async function* follow(
       comm?.abort();
     }
   }
+  using pause = new OutcomePause(host, states);
   for (;;) {
     const report = checked(host, ownReport(states));
     yield report;
     if (report.status !== "running") return undefined;
-    await clock.sleep(intervalMs, signal);
+    await pause.sleep(clock, intervalMs, signal);
   }
 }
 
@@ -102,7 +106,7 @@ async function givenUp(
 ): Promise<void> {
   await host.waitFor(states, { signal });
   while (states.every(({ key }) => host.get(key) !== undefined)) {
-    await host.platform.clock.sleep(intervalMs, signal);
+    await host.platform.clock.sleep(Math.min(intervalMs, LOOK_MS), signal);
   }
 }
 

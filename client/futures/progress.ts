@@ -17,9 +17,6 @@ import type { ProgressReport } from "./progress_report.ts";
 
 const STDERR = 2;
 
-/** Maximum milliseconds between two looks. */
-const LOOK_MS = 250;
-
 /** Options of {@linkcode progress}. */
 export interface ProgressOptions extends WaitOptions {
   /**
@@ -61,19 +58,12 @@ export async function progress(
   const { terminal = isatty(STDERR), interval = terminal ? "100ms" : "5s", ...wait } = options;
   const { clock } = ownerOf(first).platform;
   const bars = new ProgressBars(terminal, clock);
-  const pause = timeoutMs(interval);
-  let next = 0;
-  // It looks more often than it writes lines, to see the end soon.
-  for await (const report of progressOf(all, { ...wait, interval: Math.min(pause, LOOK_MS) })) {
-    if (clock.now() < next && report.status === "running") continue;
-    next = clock.now() + pause;
-    bars.draw(report);
-  }
+  for await (const report of progressOf(all, { ...wait, interval })) bars.draw(report);
 }
 
 /**
  * Yields how far the tasks of `futures` are, and all that they need: at once, then whenever that has changed.
- * The last report says how it ended.
+ * The last report says how it ended, and does not wait for the `interval`.
  *
  * ```ts
  * import { Client, progressOf } from "jsr:@dask/distributed";

@@ -32,6 +32,16 @@ export interface AskProgress {
   readonly id: number;
 }
 
+/** Waits until the counted tasks are done, or one has failed. */
+export interface AwaitProgress {
+  /** Kind. */
+  readonly op: "progress_wait";
+  /** Answer to {@linkcode BeginProgress}. */
+  readonly id: number;
+  /** Maximum time to wait. */
+  readonly seconds: number;
+}
+
 /** Asks for the runs of tasks that ended since the last time. */
 export interface RunsSince {
   /** Kind. */
@@ -66,6 +76,7 @@ export type ExtensionRequest =
   | AskPicture
   | AskProgress
   | AskRunTotals
+  | AwaitProgress
   | BeginProgress
   | CoordinationRequest
   | RunsSince

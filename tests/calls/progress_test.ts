@@ -1,7 +1,8 @@
 /** `progress` and `progressOf` on a cluster. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { progress, progressOf, type ProgressReport } from "../../mod.ts";
+import { progress, progressOf, type ProgressReport, workerClient } from "../../mod.ts";
+import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 import { LogWatch } from "../../testing/logs.ts";
 
@@ -55,4 +56,25 @@ Deno.test("progress draws bars that replace each other in a terminal, and lines 
   assertMatch(bar, /^square {2}\[#{40}\] 4 of 4 {2}\d\.\d s$/);
   assertMatch(line, /^square 4 of 4 {2}\d\.\d s$/);
   assert(!log.lines.join("").includes("\x1b"), "nothing was there to be replaced");
+});
+
+Deno.test("progressOf ends with its tasks, where it would next report in an hour", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const { client } = cluster;
+  const stuck = client.with({ workers: ["absent"] }).submit(square, 1);
+  // Of more than 50,000 the scheduler is not asked.
+  for (
+    const [count, end] of [[1, "finished"], [1, "error"], [50_001, "finished"], [50_001, "error"]] as const
+  ) {
+    const name = `${count} ${end}`;
+    const task = client.submit(async (name: string) => {
+      await (await workerClient()).event(name).wait();
+      if (name.endsWith("error")) throw new Error(name);
+    }, name);
+    const futures = Array(count).fill(task).concat(end === "error" ? [stuck] : []);
+    const reports = progressOf(futures, { interval: "1h", timeout: "30s" });
+    assertEquals((await reports.next()).value?.status, "running");
+    const [rest] = await Promise.all([Array.fromAsync(reports), client.event(name).set()]);
+    assertEquals(rest.map(({ status }) => status), [end]);
+  }
 });

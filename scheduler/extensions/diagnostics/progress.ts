@@ -9,6 +9,7 @@ import type { Key } from "../../../messages/common.ts";
 import type { Grouping } from "../../../messages/feed.ts";
 import { keyFromWire } from "../../../messages/keys.ts";
 import { Arrivals } from "../coordination/shared_values.ts";
+import { goOn, wait } from "../coordination/waiters.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { type BeginProgress, RequestError } from "../../state/requests.ts";
@@ -37,6 +38,8 @@ interface Watch {
   /** Those that are not done. */
   readonly left: Set<TaskState>;
   end: Pick<ProgressReport, "status" | "key" | "exception"> | null;
+  /** Number of the request that waits for the end. */
+  waiter: number | null;
 }
 
 /** The progress bars of clients. */
@@ -52,6 +55,12 @@ export class Progress implements Extension {
       const watch = this.#watches.get(id);
       if (watch === undefined) throw new RequestError("KeyError", `${id}`);
       return reportOf(watch);
+    },
+    progress_wait: (m, { id, seconds }, ask) => {
+      const watch = this.#watches.get(id);
+      if (watch?.end !== null) return null;
+      watch.waiter = ask;
+      return wait(m, ask, seconds, () => watch.waiter = null);
     },
     progress_end: (m, { id }) => {
       const watch = this.#watches.get(id);
@@ -103,6 +112,7 @@ function begin(
     groups: new Map(Array.from(found, (ts) => [ts, groupOf(ts, by)])),
     left,
     end: null,
+    waiter: null,
   };
   for (const ts of found) m.watch(ts);
   for (const ts of failed) if (found.has(ts)) left.add(ts);
@@ -146,6 +156,7 @@ function note(m: SchedulerMachine, watch: Watch, ts: TaskState): void {
 function end(m: SchedulerMachine, watch: Watch, how: NonNullable<Watch["end"]>): void {
   if (watch.end !== null) return;
   watch.end = how;
+  if (watch.waiter !== null) goOn(m, watch.waiter, () => null);
   for (const ts of watch.groups.keys()) m.unwatch(ts);
 }
 
