@@ -6,6 +6,7 @@
  */
 
 import { CommClosed, CommTimeoutError } from "../comm/errors.ts";
+import { type DeadlineOptions, orAborted } from "../internal/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
 import { showAs } from "../internal/inspect.ts";
 import type { ActorReplies, ActorReply } from "../messages/actors.ts";
@@ -104,8 +105,9 @@ export async function actorOf<T>(
   session: Session,
   future: Future<unknown>,
   remakes: number,
+  limits: DeadlineOptions,
 ): Promise<Actor<T>> {
-  const actor = new RemoteActor(session, future, remakes);
+  const actor = new RemoteActor(session, future, remakes, limits);
   try {
     await actor.place();
   } catch (error) {
@@ -138,6 +140,8 @@ export async function actorOf<T>(
 interface Call {
   readonly method: string;
   readonly args: TaskArguments;
+  /** Aborted when the program no longer waits for it. */
+  readonly signal: AbortSignal | undefined;
   resolve(value: unknown): void;
   reject(reason: unknown): void;
 }
@@ -146,6 +150,8 @@ interface Call {
 export class RemoteActor {
   readonly #session: Session;
   readonly #future: Future<unknown>;
+  /** Limits of the wait for each call. */
+  readonly #limits: DeadlineOptions;
   /** How often it may be made again. */
   #remakes: number;
   /** Calls that were not sent, in their order. */
@@ -158,10 +164,11 @@ export class RemoteActor {
   /** Error that ended its thread. */
   #end: Error | undefined;
 
-  constructor(session: Session, future: Future<unknown>, remakes: number) {
+  constructor(session: Session, future: Future<unknown>, remakes: number, limits: DeadlineOptions) {
     this.#session = session;
     this.#future = future;
     this.#remakes = remakes;
+    this.#limits = limits;
   }
 
   get key(): Key {
@@ -179,8 +186,26 @@ export class RemoteActor {
     this.#session.checkOpen();
     extractFutures(given, () => "actors take values: await its result() first");
     const args = isolated(serializeArguments([method, ...given]));
+    const { signal, timeout } = this.#limits;
+    if (signal === undefined && timeout === undefined) return this.#enqueue(method, args, undefined);
+    return this.#callWithinLimits(method, args);
+  }
+
+  async #callWithinLimits(method: string, args: TaskArguments): Promise<unknown> {
+    this.#limits.signal?.throwIfAborted();
+    using deadline = this.#session.deadline(this.#limits, `"${method}" of actor "${this.key}"`);
+    this.#dropAbandoned(); // they would pile up behind a method that hangs
+    return await orAborted(this.#enqueue(method, args, deadline.signal), deadline.signal);
+  }
+
+  /** Forgets calls that were given up. They are the first ones, as all have the same limits. */
+  #dropAbandoned(): void {
+    while (this.#waiting[0]?.signal?.aborted === true) this.#waiting.shift();
+  }
+
+  #enqueue(method: string, args: TaskArguments, signal: AbortSignal | undefined): Promise<unknown> {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
-    this.#waiting.push({ method, args, resolve, reject });
+    this.#waiting.push({ method, args, signal, resolve, reject });
     if (!this.#isSending) void this.#sendAll();
     return promise;
   }
@@ -191,7 +216,8 @@ export class RemoteActor {
     while (this.#waiting.length > 0) {
       try {
         const worker = await this.place();
-        await this.#send(worker, this.#takeWaiting());
+        this.#dropAbandoned();
+        if (this.#waiting.length > 0) await this.#send(worker, this.#takeWaiting());
       } catch (cause) {
         const reason = isReleased(this.#future) ? this.#disposed() : cause;
         this.#waiting.shift()?.reject(reason); // the next one may find it made again

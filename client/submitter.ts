@@ -250,7 +250,8 @@ export class SessionSubmitter implements Submitter {
     checkArgument("Client.actor", "make", make, FUNCTION);
     const tasks = new TaskSubmitter(this.#session, { ...this.#options, pure: false }, true);
     const future = tasks.submit(makerOf(make as (...args: never[]) => unknown), args);
-    return await actorOf<T>(this.#session, future, timesOf(this.#options.retries));
+    const { retries, signal, timeout } = this.#options;
+    return await actorOf<T>(this.#session, future, timesOf(retries), { signal, timeout });
   }
 
   python<R = unknown>(fn: string, keywords: Readonly<Record<string, unknown>> = {}): PythonFunction<R> {

@@ -20,7 +20,7 @@ import { SPAN, type TaskSpan } from "./span.ts";
  *
  * `scatter` uses `key`, `pure` (as its `hash`), `signal`, and `workers` unless other workers are allowed.
  * `gather` uses `signal`. `run` uses `workers`, `timeout` and `signal`. For `actor` they apply to the task
- * that makes it; only `permissions` count for its calls, too.
+ * that makes it; `permissions` count for its calls, too, and `timeout` and `signal` end the wait for each.
  */
 export interface TaskOptions {
   /**

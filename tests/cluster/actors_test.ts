@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertInstanceOf, assertRejects, assertThrows } from "@std/assert";
-import { ActorLostError, CancelledError, Client, remoteModule, TaskError } from "../../mod.ts";
+import { ActorLostError, CancelledError, Client, remoteModule, TaskError, TimeoutError } from "../../mod.ts";
+import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
 class Counter {
@@ -165,4 +166,27 @@ Deno.test("An actor whose thread ended says why, also to later calls", async () 
     const error = await assertRejects(call, ActorLostError, "must not call Deno.exit");
     assertInstanceOf(error.cause, Error);
   }
+});
+
+Deno.test("An actor's calls end by signal, and those that would be sent later never run", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const shared = cluster.client.with({ key: "counter" });
+  const controller = new AbortController();
+  using counter = await shared.with({ signal: controller.signal }).actor(Counter);
+  using same = await shared.actor(Counter);
+  assertEquals(await counter.add(1), 1);
+  const waiting = counter.add(10);
+  controller.abort(new RangeError("enough"));
+  await assertRejects(() => waiting, RangeError, "enough");
+  await assertRejects(() => counter.add(100), RangeError, "enough");
+  await cluster.advance("1s");
+  assertEquals(await same.add(0), 1);
+});
+
+Deno.test("An actor's calls that would never be answered end by timeout", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1, realWait: 0 });
+  using actor = await cluster.client.with({ timeout: "5s" }).actor(() => ({
+    hang: () => new Promise(() => {}),
+  }));
+  for (let i = 0; i < 2; i++) await assertRejects(() => actor.hang(), TimeoutError, '"hang" of actor');
 });
