@@ -122,6 +122,11 @@ Deno.test("LocalCluster refuses options that contradict each other, and numbers 
     TypeError,
     "no security",
   );
+  await assertRejects(
+    () => LocalCluster.start({ protocol: "inproc", security: true }),
+    TypeError,
+    "no security",
+  );
   await assertRejects(() => LocalCluster.start({ nWorkers: -1 }), RangeError, "nWorkers");
   await assertRejects(() => LocalCluster.start({ threadsPerWorker: 0 }), RangeError, "threadsPerWorker");
   await assertRejects(() => LocalCluster.start({ threadsPerWorker: 1.5 }), RangeError, "threadsPerWorker");

@@ -133,8 +133,10 @@ export function planOf(options: LocalClusterOptions): LocalPlan {
   if (protocol === "tls" && security === false) {
     throw wrongArgument('A LocalCluster over "tls" needs security: leave it out for throw-away certificates');
   }
-  if (protocol === "tcp" && security === true) {
-    throw wrongArgument('A LocalCluster over "tcp" has no security: leave the protocol out, or say "tls"');
+  if (protocol !== "tls" && security === true) {
+    throw wrongArgument(
+      `A LocalCluster over "${protocol}" has no security: leave the protocol out, or say "tls"`,
+    );
   }
   if (protocol === "inproc" && processes) {
     throw wrongArgument(
