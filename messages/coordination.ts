@@ -286,9 +286,10 @@ export const COORDINATION = {
   }), nothing),
   get_metadata: question(
     "get_metadata",
-    (message): { readonly keys: readonly Key[]; readonly default?: unknown } => ({
+    (message): { readonly keys: readonly Key[]; readonly default?: unknown; readonly boxed?: true } => ({
       keys: checkKeys(message, "keys"),
       default: message["default"],
+      ...message["boxed"] === true && { boxed: true },
     }),
     (value) => value,
   ),

@@ -387,7 +387,11 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   publish_get: [{ names: KEYS }, UNREAD],
   publish_list: [{}, KEY_LIST],
   set_metadata: [{ keys: KEYS, value: ANYTHING }, NOTHING],
-  get_metadata: [{ keys: KEYS, default: kind([[1, 1], [ABSENT, undefined]]) }, UNREAD],
+  get_metadata: [{
+    keys: KEYS,
+    default: kind([[1, 1], [ABSENT, undefined]]),
+    boxed: kind([[true, true], [false, ABSENT], [ABSENT, ABSENT]]),
+  }, UNREAD],
   log_event: [{ topic: TOPICS, msg: ANYTHING }, NOTHING],
   events: [{ topic: or(null, NAME) }, UNREAD],
 

@@ -52,9 +52,11 @@ export class Metadata<T extends PlainValue> {
   /** Returns the value; undefined if there is none. */
   async get(options?: WaitOptions): Promise<T | undefined> {
     checkOptions("Metadata.get", options, WAIT_OPTIONS);
-    const request = { keys: this.path as readonly Key[] };
+    const boxed = !this.#host.isPython; // a bare value can look like an error, or like a sign of life
+    const request = { keys: this.path as readonly Key[], ...boxed && { boxed } };
     try {
-      return await this.#host.ask(SCHEDULER_OPERATIONS.get_metadata, request, options, "get_metadata") as T;
+      const reply = await this.#host.ask(SCHEDULER_OPERATIONS.get_metadata, request, options, "get_metadata");
+      return boxed ? (reply as [T])[0] : reply as T;
     } catch (error) {
       if (error instanceof RpcError && error.remote.name === "KeyError") return undefined;
       throw error;

@@ -157,6 +157,10 @@ Deno.test("Client.metadata keeps plain data under a path of names", async () => 
   assertEquals(await other.metadata("model").get(), { loss: 0.5 });
   const deeper = cluster.client.metadata("model", "loss", "deeper");
   await assertRejects(() => deeper.get(), RpcError, "There is no deeper");
+  for (const [name, text] of [["status", "uncaught-error"], ["op", "keep-alive"]] as const) {
+    await other.metadata(name).set({ [name]: text });
+    assertEquals(await other.metadata(name).get(), { [name]: text });
+  }
   const odd = cluster.client.metadata("x") as Metadata<never>;
   await assertRejects(() => odd.set(new Date() as never), SerializationError, "Cannot share value");
 });

@@ -52,7 +52,7 @@ export class Metadata implements Extension {
       items.set(last, branched(kept(value)));
       return null;
     },
-    get_metadata: (_m, { keys, default: fallback }) => {
+    get_metadata: (_m, { keys, default: fallback, boxed }) => {
       let found: unknown = this.#root;
       for (const key of keys) {
         if (found instanceof Branch && found.items.has(key)) {
@@ -63,9 +63,9 @@ export class Metadata implements Extension {
           throw new RequestError("TypeError", `There is no ${shown(key)} in what is no map`);
         }
         if (isNone(fallback)) throw new RequestError("KeyError", shown(key));
-        return fallback;
+        return boxed ? [fallback] : fallback;
       }
-      return plain(found);
+      return boxed ? [plain(found)] : plain(found);
     },
   };
 
