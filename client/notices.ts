@@ -52,11 +52,11 @@ export class TopicListeners {
   }
 
   /** Passes an event on. A warning is logged, too. */
-  tell({ topic, event }: TopicReport): void {
+  tell({ topic, event, refused }: TopicReport): void {
     const [, text] = event;
-    if (topic === "warn" && typeof text === "string") logger.warning(text);
+    if (topic === "warn" && !refused && typeof text === "string") logger.warning(text);
     const heard = this.#heard.get(topic);
     if (heard !== undefined) this.#heard.set(topic, heard + 1);
-    for (const listener of this.#byTopic.get(topic) ?? []) listener(event);
+    for (const listener of this.#byTopic.get(topic) ?? []) listener(event, refused === true);
   }
 }

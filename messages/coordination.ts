@@ -535,10 +535,17 @@ export interface TopicReport {
   readonly topic: string;
   /** The event. */
   readonly event: TopicEvent;
+  /** Set if the client may not subscribe; the event says why. Not Dask's. */
+  readonly refused?: true;
 }
 
 /** Parses a {@linkcode TopicReport}. Throws {@linkcode MessageError}. */
 export function parseTopicReport(message: RawMessage): TopicReport {
   const event = checkArray(message, "event") as unknown as TopicEvent;
-  return { op: "event", topic: checkName(message, "topic"), event };
+  return {
+    op: "event",
+    topic: checkName(message, "topic"),
+    event,
+    ...message["refused"] === true && { refused: true },
+  };
 }

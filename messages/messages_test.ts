@@ -112,7 +112,11 @@ const TO_CLIENT: Rows<typeof CLIENT_REPORTS> = {
   "adjust-heartbeat-interval": { interval: NUMBER },
   "stream-closed": {},
   "close-stream": {},
-  "event": { topic: NAME, event: kind(same([1, "x"]), [ABSENT, 1]) },
+  "event": {
+    topic: NAME,
+    event: kind(same([1, "x"]), [ABSENT, 1]),
+    refused: kind([[true, true], [false, ABSENT], [ABSENT, ABSENT]]),
+  },
   "restart": {},
   "still-wanted": { status: kind(same("pending", "finished", "error"), [ABSENT, "lost", 1]), keys: KEYS },
   "resumed": {},

@@ -8,7 +8,7 @@
  */
 
 import { MessageError, type RawMessage } from "./common.ts";
-import { type ClientAccess, type Grant, includes } from "./grant.ts";
+import { type ClientAccess, type Grant, grantText, includes } from "./grant.ts";
 import type { Parts } from "./parts.ts";
 
 /** Peers that may use an operation, if `authorization` is configured. */
@@ -36,6 +36,14 @@ export const EVERYBODY: Access = { client: "observe", roles: ["scheduler", "work
 export function mayUse({ client, roles }: Access, grant: Grant): boolean {
   if (grant.role === "client") return client !== undefined && includes(grant.access, client);
   return roles !== undefined && roles.includes(grant.role);
+}
+
+/** Says what the certificate `name` is, and what it would have to be for an access that it lacks. */
+export function whyDenied({ client, roles = [] }: Access, name: string, grant: Grant): string {
+  const needed = roles.map((role) => `a ${role}`);
+  if (client !== undefined) needed.unshift(grantText({ role: "client", access: client }));
+  return `by "authorization" the certificate "${name}" is ${grantText(grant)}, ` +
+    `and this needs ${needed.join(", or ")}`;
 }
 
 /**

@@ -5,8 +5,7 @@
  */
 
 import { getLogger } from "../config/logging.ts";
-import { grantText } from "../messages/grant.ts";
-import { type Access, mayUse } from "../messages/operations.ts";
+import { type Access, mayUse, whyDenied } from "../messages/operations.ts";
 import type { TlsContext } from "../security/live/context.ts";
 import type { Comm } from "../comm/comm.ts";
 import { wireFault } from "../comm/handshake.ts";
@@ -42,7 +41,7 @@ export function accessGuard({ role, context }: AccessGuardOptions): AccessGuard 
     const peer = comm.tls?.peer; // hot: per request
     if (peer?.grant === undefined || mayUse(access, peer.grant)) return undefined;
     if (context !== undefined) context.refusals.operation++;
-    const reason = `by "authorization" the certificate "${peer.name}" is ${grantText(peer.grant)}`;
+    const reason = whyDenied(access, peer.name, peer.grant);
     peers.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
     return `The ${role} refuses "${op}": ${reason}`;
   };

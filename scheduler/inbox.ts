@@ -16,8 +16,7 @@ import {
   parseClientStreamMessage,
 } from "../messages/client_scheduler.ts";
 import type { Address, ClientId, MessageError, RawMessage } from "../messages/common.ts";
-import { grantText } from "../messages/grant.ts";
-import { mayUse } from "../messages/operations.ts";
+import { mayUse, whyDenied } from "../messages/operations.ts";
 import { isOfTasks, PYTHON_TOPICS } from "../messages/scheduler_worker.ts";
 import { parseWorkerStreamMessage } from "../messages/worker_scheduler.ts";
 import { type OnMessages, parseBatch } from "../rpc/stream.ts";
@@ -103,7 +102,7 @@ function permitted(
 ): ClientStreamMessage[] {
   const peer = comm.tls?.peer;
   const grant = peer?.grant;
-  if (grant === undefined || grant.access === "administer") return messages;
+  if (peer === undefined || grant === undefined || grant.access === "administer") return messages;
   return messages.filter((message) => {
     const op = ruleFor(message);
     if (mayUse(CLIENT_STREAM[op].access, grant)) return true;
@@ -111,14 +110,20 @@ function permitted(
     const isUnasked = message.op === "subscribe-topic" && PYTHON_TOPICS.includes(message.topic);
     if (isUnasked && isPython(comm.peerInfo)) return false;
     countRefusal();
-    const reason = `by "authorization" the certificate "${peer?.name}" is ${grantText(grant)}`;
+    const reason = whyDenied(CLIENT_STREAM[op].access, peer.name, grant);
     log.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
+    if (message.op === "subscribe-topic") { // before the confirmation, which the client takes for a yes
+      const event = [clock.time(), `Not subscribed: ${reason}`] as const;
+      stream.send({
+        op: "event",
+        topic: message.topic,
+        event,
+        ...!isPython(comm.peerInfo) && { refused: true },
+      });
+    }
     confirm(message, stream);
     const keys = awaitedKeys(message);
     if (keys.length > 0) stream.send({ op: "cancelled-keys", keys, reason, msg: null });
-    if (message.op === "subscribe-topic") {
-      stream.send({ op: "event", topic: message.topic, event: [clock.time(), `Not subscribed: ${reason}`] });
-    }
     return false;
   });
 }

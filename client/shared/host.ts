@@ -17,8 +17,8 @@ import { SchedulerClosed } from "../futures/errors.ts";
 import { type Future, keyOfFuture, whyUnusable } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 
-/** Gets the events of a topic. */
-export type TopicListener = (event: TopicEvent) => void;
+/** Gets the events of a topic, or one that says why the client may not have them. */
+export type TopicListener = (event: TopicEvent, isRefusal: boolean) => void;
 
 /** A client's session, as far as this folder uses it. */
 export interface SharedHost {

@@ -5,11 +5,13 @@
  * @module
  */
 
-import { DistributedError } from "../../internal/errors.ts";
+import { Deadline, orAborted } from "../../internal/deadline.ts";
+import { DistributedError, TimeoutError } from "../../internal/errors.ts";
 import { checkOptions } from "../../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import type { TopicEvent } from "../../messages/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
+import { RpcError } from "../../rpc/errors.ts";
 import { caughtUp, type SharedHost } from "./host.ts";
 import { type PlainValue, takePlain } from "./plain.ts";
 
@@ -109,6 +111,7 @@ export class Topic<T extends PlainValue> {
    * the wait for the subscription, not the loop.
    *
    * @throws {DistributedError} With code `TOO_MANY_TOPICS`, if the client listens to 100 other topics.
+   * @throws {RpcError} If `authorization` does not let this client read the topic.
    * @throws {SchedulerClosed} In the loop, if the scheduler is gone or the client is closed.
    * @throws {DistributedError} In the loop, with code `TOPIC_BEHIND`, if it reads too slowly.
    */
@@ -116,12 +119,23 @@ export class Topic<T extends PlainValue> {
     checkOptions("Topic.subscribe", options, WAIT_OPTIONS);
     const news = new News<T>(this.#host, this.name);
     try {
-      await caughtUp(this.#host, options);
+      await this.#subscribed(options);
+      if (news.refusal !== undefined) throw news.refusal;
       return news;
     } catch (error) {
       await news.return();
       throw error;
     }
+  }
+
+  /** Waits until the scheduler has taken or refused the subscription. */
+  async #subscribed(options: WaitOptions | undefined): Promise<void> {
+    const host = this.#host;
+    if (host.isPython) return await caughtUp(host, options);
+    const gaveUp = (ms: number) => new TimeoutError(`Gave up waiting for the scheduler after ${ms} ms`);
+    using deadline = new Deadline(options, gaveUp, host.platform.clock);
+    await orAborted(host.answered(), deadline.signal);
+    host.checkOpen();
   }
 }
 
@@ -131,6 +145,8 @@ function entryOf<T>([time, message]: TopicEvent): TopicEntry<T> {
 
 /** Events that were not read yet, and reads that wait for events. */
 class News<T> implements Subscription<T> {
+  /** Why the scheduler refused the subscription, if it did. */
+  refusal: RpcError | undefined;
   readonly #entries: TopicEntry<T>[] = [];
   readonly #reads: PromiseWithResolvers<IteratorResult<TopicEntry<T>>>[] = [];
   readonly #use: SharedHost["use"];
@@ -141,7 +157,12 @@ class News<T> implements Subscription<T> {
 
   constructor(host: SharedHost, topic: string) {
     this.#use = host.use;
-    this.#stop = host.listen(topic, (event) => this.#add(topic, entryOf<T>(event)));
+    this.#stop = host.listen(topic, (event, isRefusal) => {
+      if (!isRefusal) return this.#add(topic, entryOf<T>(event));
+      const remote = { name: "PermissionError", message: `${event[1]} (topic "${topic}")` };
+      this.refusal = new RpcError(host.schedulerAddress, "subscribe-topic", remote);
+      this.#finish(this.refusal);
+    });
     this.#disown = host.own({ [Symbol.dispose]: () => this.#finish(reasonOfEnd(host)) });
   }
 

@@ -297,6 +297,18 @@ Deno.test("authorization hides from an observer what tasks of others print, and 
   assertMatch(JSON.stringify(await comm.read()), /"console".*Not subscribed: .*a client that may observe/);
   await comm.write([{ op: "subscribe-topic", topic: "print" }]);
   assertMatch(JSON.stringify(await comm.read()), /"print".*Not subscribed: .*a client that may observe/);
+  const watchers = await cluster.client("watchers");
+  const needs = "is a client that may observe, and this needs a client that may";
+  await Promise.all(
+    [1, 2].map(() => assertRejects(() => watchers.consoleLines(), RpcError, `${needs} submit`)),
+  );
+  await assertRejects(() => watchers.restart(), RpcError, `${needs} administer`);
+  const refusals = () => cluster.scheduler.identity().security?.refused.operation;
+  const before = refusals();
+  await using news = await watchers.topic("open").subscribe();
+  await users.topic("open").log("Not subscribed: an event like others");
+  assertEquals((await news.next()).value?.message, "Not subscribed: an event like others");
+  assertEquals(refusals(), before);
   const ofTopics = topics.map((topic) => ({ op: "events", topic }));
   for (const request of [{ op: "events" }, ...ofTopics, { op: "get_task_stream" }]) {
     assertEquals((await look(request)).includes("hunter2"), false, JSON.stringify(request));
