@@ -39,6 +39,15 @@ const SLOW_SECONDS = 10;
 /** Seconds that a role that ends, or a plugin of the same name, waits for a teardown. */
 const TEARDOWN_SECONDS = 30;
 
+/** A plugin whose setup has begun. */
+interface Member<Plugin> {
+  readonly plugin: Plugin;
+  /** Hooks that have thrown: each is logged once, or a log would be full of it. */
+  readonly failed: Set<string>;
+  /** Ends the wait for its setup, if that still runs. */
+  giveUp(): void;
+}
+
 /** A teardown that runs. */
 interface Teardown {
   /** Resolves to what it threw. */
@@ -63,12 +72,9 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   readonly #host: Host;
   readonly #logger: Logger;
   readonly #clock: Clock;
-  readonly #plugins = new Map<string, Plugin>();
-  /** Hooks that have thrown: each is logged once, or a log would be full of it. */
-  readonly #failed = new WeakMap<Plugin, Set<string>>();
-  /** Plugins that are being set up. What they have here ends the wait for that. */
-  readonly #starting = new Map<Plugin, () => void>();
-  /** The same by name, for the latest plugin that is being made, or waits for the one that it replaces. */
+  /** In the order in which their setups began. */
+  readonly #plugins = new Map<string, Member<Plugin>>();
+  /** By name, what drops the latest plugin that is being made, or waits for the one that it replaces. */
   readonly #coming = new Map<string, () => void>();
   /** Teardowns that run, by name. */
   readonly #leaving = new Map<string, Teardown>();
@@ -101,21 +107,13 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
 
   /** Returns a plugin by its name. */
   get(name: string): Plugin | undefined {
-    return this.#plugins.get(name);
+    return this.#plugins.get(name)?.plugin;
   }
 
   /** Whether a plugin has a method. */
   has(hook: Hook<Plugin>): boolean {
-    for (const plugin of this.#plugins.values()) if (plugin[hook] !== undefined) return true;
+    for (const { plugin } of this.#plugins.values()) if (plugin[hook] !== undefined) return true;
     return false;
-  }
-
-  /**
-   * Sets a plugin up. It takes the place of one with the same name. Returns what it threw; `undefined` if
-   * nothing.
-   */
-  add(plugin: Plugin, name: string = plugin.name ?? this.#newName(plugin)): Promise<unknown> {
-    return this.addOnceMade(plugin, name);
   }
 
   /**
@@ -140,10 +138,11 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   }
 
   /**
-   * As {@linkcode add}, for a plugin that may still be in the making; rejects if that fails. The last call
-   * for a name counts: a plugin that is removed or replaced before its turn is never set up.
+   * Sets a plugin up, in place of one with the same name. Returns what it threw; `undefined` if nothing.
+   * Rejects if `making` does. The last call for a name counts: a plugin that is removed or replaced before
+   * its turn is never set up.
    */
-  addOnceMade(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {
+  add(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {
     this.#overtaken?.add(name);
     return this.#replace(making, name);
   }
@@ -174,17 +173,14 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   }
 
   async #setUp(plugin: Plugin, name: string): Promise<unknown> {
-    this.#plugins.set(name, plugin);
     this.#logger.info(`Starting ${this.#role} plugin ${name}`);
     const removal = Promise.withResolvers<never>();
     removal.promise.catch(() => {}); // a setup that throws at once does not wait for it
     const giveUp = () => removal.reject(new RemovedEarly());
-    this.#starting.set(plugin, giveUp);
+    this.#plugins.set(name, { plugin, failed: new Set(), giveUp });
     // A plugin that never finishes must not keep its role from ending.
     const setUp = () => Promise.race([plugin.setup?.(this.#host), removal.promise]);
-    const error = await this.#try(name, "set up", setUp);
-    if (this.#starting.get(plugin) === giveUp) this.#starting.delete(plugin);
-    return error;
+    return await this.#try(name, "set up", setUp);
   }
 
   /** Tears a plugin down. Returns what it threw; `undefined` if nothing. */
@@ -195,14 +191,14 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   }
 
   async #tearDown(name: string): Promise<unknown> {
-    const plugin = this.#plugins.get(name);
-    if (plugin === undefined) return undefined;
+    const member = this.#plugins.get(name);
+    if (member === undefined) return undefined;
     this.#plugins.delete(name);
-    this.#starting.get(plugin)?.();
+    member.giveUp();
     this.#logger.info(`Removing ${this.#role} plugin ${name}`);
     const limit = Promise.withResolvers<never>();
     limit.promise.catch(() => {}); // a teardown that throws at once does not wait for it
-    const tearDown = () => Promise.race([plugin.teardown?.(this.#host), limit.promise]);
+    const tearDown = () => Promise.race([member.plugin.teardown?.(this.#host), limit.promise]);
     const done = this.#try(name, "tear down", tearDown);
     const text =
       `It did not end within ${TEARDOWN_SECONDS} s: the ${this.#role} goes on without waiting for it`;
@@ -214,14 +210,14 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
 
   /** Calls a method of all plugins that have it, in the order in which they were added. */
   call(hook: Hook<Plugin>, ...args: unknown[]): void {
-    for (const [name, plugin] of this.#plugins) {
+    for (const [name, { plugin, failed }] of this.#plugins) {
       const method = plugin[hook] as ((...args: unknown[]) => unknown) | undefined;
       if (method === undefined) continue;
       try {
         const result = method.apply(plugin, args);
-        if (result instanceof Promise) result.catch((error) => this.#onThrown(name, plugin, hook, error));
+        if (result instanceof Promise) result.catch((error) => this.#onThrown(name, failed, hook, error));
       } catch (error) {
-        this.#onThrown(name, plugin, hook, error);
+        this.#onThrown(name, failed, hook, error);
       }
     }
   }
@@ -248,11 +244,9 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     return `${classNameOf(plugin)}-${++this.#nameless}`;
   }
 
-  #onThrown(name: string, plugin: Plugin, hook: string, error: unknown): void {
-    const hooks = this.#failed.get(plugin) ?? new Set();
-    this.#failed.set(plugin, hooks);
-    if (hooks.has(hook)) return;
-    hooks.add(hook);
+  #onThrown(name: string, failed: Set<string>, hook: string, error: unknown): void {
+    if (failed.has(hook)) return;
+    failed.add(hook);
     this.#logger.error(
       `${this.#role} plugin ${name} failed at "${hook}": ${
         textOf(error)

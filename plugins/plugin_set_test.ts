@@ -36,8 +36,8 @@ Deno.test("PluginSet sets plugins up, calls them in order, and tears them down t
     happen: (what) => void seen.push(`${name} ${what}`),
   });
   assertEquals([set.size, set.has("happen")], [0, false]);
-  assertEquals(await set.add(plugin("a")), undefined);
-  await set.add(plugin("b"));
+  assertEquals(await set.add(plugin("a"), "a"), undefined);
+  await set.add(plugin("b"), "b");
   set.call("happen", "x");
   assertEquals([set.size, set.has("happen"), set.get("a")?.name], [2, true, "a"]);
   await set.close();
@@ -48,11 +48,10 @@ Deno.test("PluginSet sets plugins up, calls them in order, and tears them down t
 Deno.test("PluginSet replaces a plugin by one with the same name, and keeps those without a name apart", async () => {
   const { set } = makeSet();
   const seen: string[] = [];
-  await set.add({ name: "a", teardown: () => void seen.push("old down") });
-  await set.add({ name: "a", setup: () => void seen.push("new up") });
+  await set.add({ teardown: () => void seen.push("old down") }, "a");
+  await set.add({ setup: () => void seen.push("new up") }, "a");
   assertEquals(seen, ["old down", "new up"]);
-  await set.add({});
-  await set.add({});
+  await set.start([{}, {}], undefined);
   assertEquals(set.size, 3);
   assertEquals(await set.remove("unknown"), undefined);
 });
@@ -63,10 +62,10 @@ Deno.test("PluginSet logs what a plugin throws with its name, a repeated call on
   const fail = () => {
     throw new RangeError("no");
   };
-  const error = await set.add({ name: "bad", setup: fail, teardown: fail, happen: fail });
+  const error = await set.add({ setup: fail, teardown: fail, happen: fail }, "bad");
   assertEquals((error as Error).message, "no");
-  await set.add({ name: "late", happen: () => Promise.reject(new Error("later")) as unknown as void });
-  await set.add({ name: "good", happen: () => void calls++ });
+  await set.add({ happen: () => Promise.reject(new Error("later")) as unknown as void }, "late");
+  await set.add({ happen: () => void calls++ }, "good");
   for (let i = 0; i < 3; i++) set.call("happen");
   await Promise.resolve();
   await set.close();
@@ -86,10 +85,10 @@ Deno.test("PluginSet warns of a plugin that does not finish its setup, and of no
     return () => void timers.delete(callback);
   };
   const { set, log } = makeSet({ ...systemClock, timer });
-  await set.add({ name: "quick", setup: () => Promise.resolve() });
+  await set.add({ setup: () => Promise.resolve() }, "quick");
   assertEquals(timers.size, 0);
   const { promise, resolve } = Promise.withResolvers<void>();
-  const adding = set.add({ name: "slow", setup: () => promise });
+  const adding = set.add({ setup: () => promise }, "slow");
   for (const callback of timers) callback();
   assertMatch(log.at(-1) ?? "", /^warning: Still waiting .* for Test plugin slow to set up/);
   resolve();
@@ -99,8 +98,8 @@ Deno.test("PluginSet warns of a plugin that does not finish its setup, and of no
 Deno.test("PluginSet.add waits no longer for a plugin that is removed before it is set up", async () => {
   const { set } = makeSet();
   const endless = () => new Promise<void>(() => {});
-  const first = set.add({ name: "a", setup: endless });
-  const second = set.add({ name: "a", setup: endless });
+  const first = set.add({ setup: endless }, "a");
+  const second = set.add({ setup: endless }, "a");
   assertEquals((await first as Error).message, "It was removed before it was set up");
   await set.close();
   assertEquals((await second as Error).message, "It was removed before it was set up");
@@ -115,9 +114,9 @@ Deno.test("PluginSet.close gives up on teardowns that never end, and tears the o
   const { set, log } = makeSet({ ...systemClock, timer });
   const seen: string[] = [];
   const endless = () => new Promise<void>(() => {});
-  await set.add({ name: "good", teardown: () => void seen.push("good down") });
-  await set.add({ name: "stuck", teardown: endless });
-  await set.add({ name: "leaving", teardown: endless });
+  await set.add({ teardown: () => void seen.push("good down") }, "good");
+  await set.add({ teardown: endless }, "stuck");
+  await set.add({ teardown: endless }, "leaving");
   const removing = set.remove("leaving");
   const closing = set.close();
   for (const callback of [...timers]) callback();
@@ -127,16 +126,16 @@ Deno.test("PluginSet.close gives up on teardowns that never end, and tears the o
   assertMatch(log.join("\n"), /error: Test plugin stuck failed to tear down: .*did not end within 30 s/);
 });
 
-Deno.test("PluginSet.addOnceMade sets up no plugin that is removed, replaced or closed meanwhile", async () => {
+Deno.test("PluginSet.add sets up no plugin that is removed, replaced or closed meanwhile", async () => {
   const ends: readonly ((set: PluginSet<string, Plugin>) => Promise<unknown>)[] = [
     (set) => set.remove("a"),
-    (set) => set.add({ name: "a" }),
+    (set) => set.add({}, "a"),
     (set) => set.close(),
   ];
   for (const end of ends) {
     const { set } = makeSet();
     const making = Promise.withResolvers<Plugin>();
-    const adding = set.addOnceMade(making.promise, "a");
+    const adding = set.add(making.promise, "a");
     assertEquals(set.isEmpty, false);
     await end(set);
     assertMatch(String(await adding), /removed before it was set up/);
@@ -156,9 +155,9 @@ Deno.test("PluginSet keeps the latest of plugins that come while one of their na
     teardown: () => void seen.push(`${which} down`),
   });
   const down = Promise.withResolvers<void>();
-  await set.add({ name: "a", teardown: () => down.promise });
-  const older = set.add(plugin("older"));
-  const newer = set.add(plugin("newer"));
+  await set.add({ teardown: () => down.promise }, "a");
+  const older = set.add(plugin("older"), "a");
+  const newer = set.add(plugin("newer"), "a");
   assertEquals(seen, [], "the one before may still hold a port");
   down.resolve();
   await Promise.all([older, newer]);
@@ -179,10 +178,10 @@ Deno.test("PluginSet.start leaves out what was replaced or removed while it wait
   const plugin = (which: string): Plugin => ({ setup: () => void seen.push(which) });
   const slow = Promise.withResolvers<void>();
   const shipped = { a: plugin("old a"), b: plugin("b"), c: plugin("c") };
-  const add = (name: string, one: Plugin) => set.addOnceMade(one, name);
+  const add = (name: string, one: Plugin) => set.add(one, name);
   const own = [{ name: "c", setup: () => slow.promise }, { ...plugin("own a"), name: "a" }];
   const starting = set.start(own, undefined, { shipped, add });
-  await Promise.all([set.addOnceMade(plugin("new a"), "a"), set.remove("b")]);
+  await Promise.all([set.add(plugin("new a"), "a"), set.remove("b")]);
   slow.resolve();
   await starting;
   assertEquals(seen, ["new a", "c"]);

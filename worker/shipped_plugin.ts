@@ -35,7 +35,7 @@ export async function addShipped<Host, Plugin extends AnyPlugin<Host>>(
     if (refusal !== undefined) {
       throw Object.assign(new Error(`Plugin ${name} is refused: ${refusal}`), { name: "PermissionError" });
     }
-    return replyOf(await plugins.addOnceMade(makePlugin(bytes) as Promise<Plugin>, name));
+    return replyOf(await plugins.add(makePlugin(bytes) as Promise<Plugin>, name));
   } catch (error) {
     return replyOf(error);
   }
