@@ -164,8 +164,7 @@ export class TaskSubmitter {
     const inputs = ownStates(this.#host, [future]);
     const inherited = inheritedSignal(inputs);
     const state = this.#host.desire(keyOfFuture(future), this.#cancellation?.signal ?? inherited);
-    if (inherited !== undefined) noteInputs(state, inputs, inherited);
-    this.#cancellation?.add(state);
+    this.#obeySignals(state, inputs, inherited);
     return state;
   }
 
@@ -291,15 +290,21 @@ export class TaskSubmitter {
     const annotations = this.#host.spans?.mark(fn.name, this.#annotations) ?? this.#annotations;
     const inherited = inheritedSignal(inputs);
     const state = this.#host.submit(fn, row, annotations, inputs, this.#cancellation?.signal ?? inherited);
-    if (inherited !== undefined) noteInputs(state, inputs, inherited);
     if (hasOptions || before !== undefined) {
       const content = args instanceof Pickled ? pickleOf(args) : args;
       const token = isNamed ? taskToken(fn.hash, content, references) : undefined;
       const definition = { hash: fn.hash, token, annotations: this.#annotations };
       this.#host.knownTasks.check(state, before, fn, definition, hasOptions);
     }
-    this.#cancellation?.add(state);
+    this.#obeySignals(state, inputs, inherited);
     return state;
+  }
+
+  /** Has a task be cancelled by this submitter's signal, and with its inputs. */
+  // hot: per task
+  #obeySignals(state: KeyState, inputs: readonly KeyState[], inherited: AbortSignal | undefined): void {
+    if (inherited !== undefined) noteInputs(state, inputs, inherited);
+    this.#cancellation?.add(state);
   }
 }
 
