@@ -53,10 +53,10 @@ export type GetDataReply =
     readonly status: "OK";
     readonly data: Readonly<Record<string, Serialized>>;
     /**
-     * Not in Dask, between workers of this package: for each key of the request, its result if that is small
-     * plain data, else null. These are not in `data`.
+     * Not in Dask, between workers of this package: for each key of the request, its result as an inline
+     * value if it is small, else null. These are not in `data`.
      */
-    readonly plain?: readonly (Uint8Array | null)[];
+    readonly inline?: readonly (Uint8Array | null)[];
   }
   | { readonly status: "busy" };
 
@@ -171,10 +171,10 @@ export function parseGetData(message: RawMessage): GetData {
 export function getDataReply(value: unknown): GetDataReply | undefined {
   if (!isRecord(value)) return undefined;
   if (value["status"] === "busy") return { status: "busy" };
-  const { plain } = value;
+  const { inline } = value;
   const reply = dataOf(value);
-  if (plain === undefined || reply === undefined) return reply;
-  return isFrames(plain) ? { ...reply, plain } : undefined;
+  if (inline === undefined || reply === undefined) return reply;
+  return isFrames(inline) ? { ...reply, inline } : undefined;
 }
 
 const isFrames = listOf((frame): frame is Uint8Array | null => frame === null || frame instanceof Uint8Array);

@@ -21,8 +21,8 @@ import { keyFromWire } from "./keys.ts";
 
 /**
  * Arguments of a task, serialized by the client: the array of arguments, with `null` in place of each Future.
- * A single MessagePack frame (`Uint8Array`, the usual case) is part of the message; values of other families,
- * or with separate buffers, are a `Serialized`.
+ * Plain data and other small values are inline (`Uint8Array`, the usual case): part of the message. The rest
+ * is a `Serialized`.
  */
 export type TaskArguments = Uint8Array | Serialized;
 

@@ -51,7 +51,7 @@ export interface KeyInMemory {
   readonly type?: Uint8Array | null;
   /** Holders of the result; Python's scheduler usually leaves it out. */
   readonly workers?: readonly Address[];
-  /** The result itself as a MessagePack frame, if it is small and was just computed (see `docs/wire.md`). */
+  /** The result itself as an inline value, if it is small and was just computed (see `docs/wire.md`). */
   readonly result?: Uint8Array;
 }
 

@@ -77,7 +77,7 @@ export interface TaskFinished {
   /** What caused it. */
   readonly stimulus_id: string;
   /**
-   * Not in Dask: the result as one MessagePack frame, if {@linkcode ComputeTask.inline_result} asked for it
+   * Not in Dask: the result as an inline value, if {@linkcode ComputeTask.inline_result} asked for it
    * and it is small.
    */
   readonly result?: Uint8Array;

@@ -7,10 +7,10 @@
 import { messageOf } from "../internal/errors.ts";
 import { nameOn } from "../internal/named_views.ts";
 import { classNameOf } from "../internal/short_names.ts";
-import { Slab } from "../internal/slab.ts";
 import { decodeMsgpack } from "./msgpack_decode.ts";
-import { ndarrayHeader, typedArrayOf } from "./numpy.ts";
+import { typedArrayOf } from "./numpy.ts";
 import { joinBytes, joinFrames, ownBytes, sharedBytes } from "./payload.ts";
+import { fromInline, isMarked, kindOfArray, PayloadKind, payloadOfKind } from "./payload_kinds.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { encodePickle } from "./pickle_encode.ts";
 import { encodePlain } from "./plain_encode.ts";
@@ -21,26 +21,9 @@ import { decodeClone } from "./structured_clone_decode.ts";
 
 export { SerializationError };
 
-const MSGPACK_HEADER: SerializedHeader = Object.freeze({ "serializer": "msgpack", "num-sub-frames": 1 });
-
-/** Pickle of Python's class `bytes`. */
-const BYTES_CLASS = Uint8Array.from([
-  ...[0x80, 5, 0x95, 0x16, 0, 0, 0, 0, 0, 0, 0],
-  ...[0x8c, 8, 0x62, 0x75, 0x69, 0x6c, 0x74, 0x69, 0x6e, 0x73, 0x94], // builtins
-  ...[0x8c, 5, 0x62, 0x79, 0x74, 0x65, 0x73, 0x94, 0x93, 0x94, 0x2e], // bytes
-]);
-
-const BYTES_HEADER: SerializedHeader = Object.freeze({
-  "sub-header": Object.freeze({}),
-  "type": "bytes",
-  "type-serialized": BYTES_CLASS,
-  "serializer": "dask",
-  "num-sub-frames": 1,
-});
-
 /** Returns a payload that Python reads as `bytes`. Makes no copy. */
 export function bytesPayload(bytes: Uint8Array): Serialized {
-  return new Serialized(BYTES_HEADER, [bytes]);
+  return payloadOfKind(PayloadKind.bytes, bytes);
 }
 
 /**
@@ -52,7 +35,7 @@ export function bytesPayload(bytes: Uint8Array): Serialized {
  */
 export function serializeValue(value: unknown, path = "value"): Serialized {
   const frame = encodePlain(value);
-  if (frame !== undefined) return new Serialized(MSGPACK_HEADER, [frame]);
+  if (frame !== undefined) return payloadOfKind(PayloadKind.plain, frame);
   if (ArrayBuffer.isView(value)) {
     const payload = viewPayload(value);
     if (payload !== undefined) return payload;
@@ -64,14 +47,13 @@ function viewPayload(view: ArrayBufferView): Serialized | undefined {
   if (!(view.buffer instanceof ArrayBuffer) || view.buffer.detached || !isBuiltinView(view)) return undefined;
   if (nameOn(view) !== undefined) return undefined;
   const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
-  const name = viewName(view);
-  if (name === "Uint8Array") return bytesPayload(bytes);
-  const header = ndarrayHeader(name, bytes.byteLength);
-  return header === undefined ? undefined : new Serialized(header, [bytes]);
+  const kind = kindOfArray(viewName(view));
+  return kind === undefined ? undefined : payloadOfKind(kind, bytes);
 }
 
 function clonePayload(value: unknown, path: string): Serialized {
   const { body, buffers } = encodeClone(value, path);
+  if (buffers.length === 0) return payloadOfKind(PayloadKind.clone, body);
   return new Serialized({ "serializer": "javascript", "num-sub-frames": 1 + buffers.length }, [
     body,
     ...buffers,
@@ -102,23 +84,9 @@ export function deserializeShared(payload: Serialized): ArrayBufferView | undefi
   return daskValue(header, joinFrames(payload), sharedBytes);
 }
 
-/** Maximum bytes of a result that is sent in the body of a message (`docs/wire.md`). */
-const SMALL_BYTES = 1024;
-
-/** Returns the only frame of a small result of plain data; undefined for other results. */
-export function smallFrame({ nbytes, frames, header }: Serialized): Uint8Array | undefined { // hot: per task
-  if (nbytes > SMALL_BYTES || frames.length !== 1) return undefined;
-  if (header === MSGPACK_HEADER) return frames[0];
-  const isWhole = header["compression"] === undefined && header["is-collection"] !== true;
-  return isWhole && header["serializer"] === "msgpack" ? frames[0] : undefined;
-}
-
-/** Memory for small results. Its blocks are small, as results may be kept for long. */
-const slab = new Slab(1024);
-
-/** Returns the payload of plain data. It has a copy of the frame, so it does not keep a whole message. */
-export function plainPayload(frame: Uint8Array): Serialized { // hot: per task
-  return new Serialized(MSGPACK_HEADER, [slab.copy(frame, frame.length)]);
+/** Deserializes a value from the body of a message. It shares no memory with `inline`. */
+export function deserializeInline(inline: Uint8Array): unknown { // hot: per task
+  return isMarked(inline) ? deserializeValue(fromInline(inline)) : decodeMsgpack(inline);
 }
 
 /** Deserializes the only frame of a payload of the family `msgpack`. */
@@ -296,12 +264,12 @@ export function serializeArguments(args: readonly unknown[], name = "args"): Uin
 }
 
 /**
- * Deserializes the output of {@linkcode serializeArguments}.
+ * Deserializes the output of {@linkcode serializeArguments}, also as an inline value.
  *
  * @throws {SerializationError} If it is not an array of arguments.
  */
 export function deserializeArguments(args: Uint8Array | Serialized): unknown[] {
-  const value = args instanceof Uint8Array ? decodeMsgpack(args) : deserializeValue(args);
+  const value = args instanceof Uint8Array ? deserializeInline(args) : deserializeValue(args);
   if (Array.isArray(value)) return value;
   throw new SerializationError(
     `Cannot read the arguments of a task: they are no array, but ${typenameOf(value)}`,

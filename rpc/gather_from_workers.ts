@@ -12,7 +12,7 @@ import type { Address, Key } from "../messages/common.ts";
 import type { GetDataReply } from "../messages/results.ts";
 import { inParts, isTooLarge } from "./in_parts.ts";
 import { Serialized } from "../protocol/serialized.ts";
-import { plainPayload } from "../protocol/values.ts";
+import { fromInline } from "../protocol/payload_kinds.ts";
 
 /** Milliseconds until a busy worker is asked again: the first and the longest wait. */
 const BUSY_MS = 150;
@@ -131,12 +131,12 @@ export async function getDataInParts(
 function addResults(
   results: Map<Key, Serialized>,
   asked: readonly Key[],
-  { data, plain }: Extract<GetDataReply, { readonly status: "OK" }>,
+  { data, inline }: Extract<GetDataReply, { readonly status: "OK" }>,
 ): void {
   for (let i = 0; i < asked.length; i++) { // hot: per result
     const key = asked[i] as Key;
-    const frame = plain?.[i];
-    const value = frame ? plainPayload(frame) : Object.hasOwn(data, key) ? data[key] : undefined;
+    const frame = inline?.[i];
+    const value = frame ? fromInline(frame) : Object.hasOwn(data, key) ? data[key] : undefined;
     if (value instanceof Serialized) results.set(key, value);
   }
 }

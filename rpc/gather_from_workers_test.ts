@@ -54,8 +54,8 @@ Deno.test("gatherFromWorkers takes nothing for lacking that a worker out of reac
 
 Deno.test("getDataInParts takes what is no serialized value for lacking, and nothing that was not asked for", async () => {
   const data = { [X]: 7 as never, other: VALUE };
-  const plain = [null, VALUE.frames[0] ?? null, Uint8Array.of(2)];
-  const results = await getDataInParts([X, Y], () => Promise.resolve({ status: "OK", data, plain }));
+  const inline = [null, VALUE.frames[0] ?? null, Uint8Array.of(2)];
+  const results = await getDataInParts([X, Y], () => Promise.resolve({ status: "OK", data, inline }));
   assertEquals([...results], [[Y, VALUE]]);
 });
 

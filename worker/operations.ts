@@ -21,7 +21,8 @@ import type { Run, RunReply, WORKER_OPERATIONS } from "../messages/worker_operat
 import { tooLarge } from "../protocol/message_limits.ts";
 import { errorReply } from "../protocol/remote_error.ts";
 import type { Serialized } from "../protocol/serialized.ts";
-import { payloadForPython, smallFrame } from "../protocol/values.ts";
+import { toInline } from "../protocol/payload_kinds.ts";
+import { payloadForPython } from "../protocol/values.ts";
 import { DONT_REPLY, type Handlers, ReadAhead } from "../rpc/handlers.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { TRANSFER_SHARE } from "./memory/memory_pressure.ts";
@@ -40,7 +41,7 @@ const PONG = new TextEncoder().encode("pong");
 const READ_AT_ONCE = 50_000_000;
 
 /** Maximum bytes of results in the body of a reply. They are copied in one go, and a key can be repeated. */
-const PLAIN_BYTES = 2 ** 20;
+const INLINE_BYTES = 2 ** 20;
 
 /** What the handlers need from their worker. */
 export interface ServedWorker {
@@ -191,7 +192,7 @@ class DataServer {
     const isForPython = serializers === undefined
       ? isPython(comm.peerInfo)
       : !serializers.includes("javascript");
-    const { plain, others } = who === null || isForPython ? { others: held.values } : pickPlain(keys, held);
+    const { inline, others } = who === null || isForPython ? { others: held.values } : pickInline(keys, held);
     for (const [key, value] of others) {
       const sent = isForPython ? payloadForPython(value) : value;
       // A value that Python can't read makes the whole message unreadable, so it is sent alone.
@@ -199,7 +200,7 @@ class DataServer {
       data[key] = sent;
     }
     using _transfer = this.#transfers.begin(sum(held.values, (result) => result[1].nbytes));
-    await comm.write({ status: "OK", data, ...plain && { plain } } satisfies GetDataReply);
+    await comm.write({ status: "OK", data, ...inline && { inline } } satisfies GetDataReply);
     const answer = await comm.read();
     return answer === CONFIRMATION ? DONT_REPLY : new ReadAhead(answer);
   }
@@ -212,22 +213,22 @@ class DataServer {
 }
 
 /**
- * Returns the frames of small results of plain data, each in the place of its key, and the other results. As
+ * Returns small results as inline values, each in the place of its key, and the other results. As
  * payloads, they would take several times as long to send and to read.
  */
-function pickPlain(
+function pickInline(
   keys: readonly Key[],
   { values }: Held,
-): { readonly plain?: readonly (Uint8Array | null)[]; readonly others: Held["values"] } {
-  const plain = new Array<Uint8Array | null>(keys.length).fill(null);
+): { readonly inline?: readonly (Uint8Array | null)[]; readonly others: Held["values"] } {
+  const inline = new Array<Uint8Array | null>(keys.length).fill(null);
   let [place, bytes] = [-1, 0];
   const others = values.filter(([key, value]) => { // hot: per result
-    const frame = smallFrame(value);
-    if (frame === undefined || (bytes += frame.length) > PLAIN_BYTES) return true;
+    const frame = toInline(value);
+    if (frame === undefined || (bytes += frame.length) > INLINE_BYTES) return true;
     place = keys.indexOf(key, place + 1);
     assert(place >= 0, "Results are not in the order of their keys");
-    plain[place] = frame;
+    inline[place] = frame;
     return false;
   });
-  return others.length === values.length ? { others } : { plain, others };
+  return others.length === values.length ? { others } : { inline, others };
 }

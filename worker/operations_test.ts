@@ -133,7 +133,7 @@ Deno.test("workerOperations: a peer that can't read a result asks for the next o
   await call(comm, WORKER_OPERATIONS.ping, {});
 });
 
-Deno.test("workerOperations: get_data gives workers small plain data in the body, and only so much of it", async () => {
+Deno.test("workerOperations: get_data gives workers small results in the body, and only so many", async () => {
   const values = { small: 1, bytes: Uint8Array.of(1), long: "x".repeat(2000), full: "x".repeat(1000) };
   const store = new MemoryStore();
   for (const [key, value] of Object.entries(values)) store.set(key as Key, serializeValue(value));
@@ -150,16 +150,16 @@ Deno.test("workerOperations: get_data gives workers small plain data in the body
     return reply;
   };
   const keys = ["absent", "bytes", "small", "long", "full"] as Key[];
-  const { plain, data } = await ask(keys);
-  assertEquals(plain?.map((frame) => frame !== null), [false, false, true, false, true]);
-  assertEquals(Object.keys(data), ["bytes", "long"]);
+  const { inline, data } = await ask(keys);
+  assertEquals(inline?.map((frame) => frame !== null), [false, true, true, false, true]);
+  assertEquals(Object.keys(data), ["long"]);
   const results = await getDataInParts(keys, ask);
   assert(results !== "busy");
   assertEquals(
     Object.fromEntries([...results].map(([key, value]) => [key, deserializeValue(value)])),
     values,
   );
-  assertEquals((await ask(keys, null)).plain, undefined, "a client gets payloads");
+  assertEquals((await ask(keys, null)).inline, undefined, "a client gets payloads");
   const again = await ask(new Array(5000).fill("full"));
-  assertEquals(again.plain?.filter((frame) => frame !== null).length, Math.floor(2 ** 20 / 1003));
+  assertEquals(again.inline?.filter((frame) => frame !== null).length, Math.floor(2 ** 20 / 1003));
 });

@@ -18,7 +18,7 @@ import type { Address, Key } from "../messages/common.ts";
 import { isNative, type NativeSpec, type OpaqueSpec } from "../messages/run_spec.ts";
 import type { KeepResults } from "../messages/scheduler_worker.ts";
 import type { Serialized } from "../protocol/serialized.ts";
-import { plainPayload, smallFrame } from "../protocol/values.ts";
+import { fromInline, toInline } from "../protocol/payload_kinds.ts";
 import { encodeError, exceptionText } from "../protocol/remote_error.ts";
 import { encodePickle } from "../protocol/pickle_encode.ts";
 import { gatherFault } from "../rpc/gather_fault.ts";
@@ -308,7 +308,7 @@ export class Performer {
 
   /** Stores results that the scheduler sent, and tells it of each whether it was taken. */
   keepResults({ results, stimulus_id }: KeepResults): void {
-    const { nbytes } = this.takeData(new TextMap(results.map(([key, frame]) => [key, plainPayload(frame)])));
+    const { nbytes } = this.takeData(new TextMap(results.map(([key, frame]) => [key, fromInline(frame)])));
     const keys: Key[] = [];
     for (const [key] of results) {
       if (key in nbytes) keys.push(key);
@@ -405,7 +405,7 @@ export class Performer {
       start,
       stop,
       thread,
-      result: smallFrame(result),
+      result: toInline(result),
       stimulus_id: stimulusId,
     };
   }

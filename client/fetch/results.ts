@@ -18,7 +18,7 @@ import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
 import type { GetDataReply } from "../../messages/results.ts";
 import { Serialized } from "../../protocol/serialized.ts";
-import { deserializeFrame, deserializeValue } from "../../protocol/values.ts";
+import { deserializeInline, deserializeValue } from "../../protocol/values.ts";
 import { isolated, sharesMemory } from "../submit/isolate.ts";
 import { type Fetch, type Fetched, JointFetches } from "./joint_fetches.ts";
 import { whilePresent } from "./presence.ts";
@@ -248,7 +248,7 @@ export function valuesOf(states: readonly KeyState[], fetched: Fetched): unknown
   const lastUse = new Map<Serialized | undefined, number>();
   if (fetched.size > 0) states.forEach((state, i) => lastUse.set(fetched.get(state), i));
   return states.map((state, i) => {
-    if (state.result !== undefined) return deserializeFrame(state.result);
+    if (state.result !== undefined) return deserializeInline(state.result);
     const serialized = fetched.get(state);
     if (serialized === undefined) throw new Error(`The result of "${state.key}" is not here`);
     return deserializeValue(lastUse.get(serialized) === i ? serialized : isolated(serialized));

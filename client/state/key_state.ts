@@ -32,7 +32,7 @@ export interface KeyState extends WantRef {
   readonly ends: number;
   /** Workers that were reported to hold the result. */
   readonly workers: readonly Address[];
-  /** The result's MessagePack frame, if the report contained it. */
+  /** The result as an inline value, if the report contained it. */
   readonly result: Uint8Array | undefined;
   /** Error payload of a failed task. */
   readonly exception: unknown;

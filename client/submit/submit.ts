@@ -12,6 +12,7 @@ import type { Platform } from "../../comm/platform.ts";
 import type { GraphAnnotations, TaskRow } from "../../messages/client_scheduler.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
+import { toInline } from "../../protocol/payload_kinds.ts";
 import { Pickled, SerializationError } from "../../protocol/serialized.ts";
 import { serializeArguments } from "../../protocol/values.ts";
 import { extractFutures, type Refusal } from "./arguments.ts";
@@ -260,7 +261,8 @@ export class TaskSubmitter {
     isMapped: boolean,
     impureToken?: string,
   ): PreparedTask {
-    const packed = serializeArguments(args);
+    const serialized = serializeArguments(args);
+    const packed = serialized instanceof Uint8Array ? serialized : toInline(serialized) ?? serialized;
     this.#host.largeArguments.note(fn, packed instanceof Uint8Array ? packed.byteLength : packed.nbytes);
     if (fn.impurity !== undefined && this.#warnsOfImpurity) warnOfImpurity(fn, fn.impurity);
     const name = this.#key ?? fn.name;

@@ -21,7 +21,7 @@ import type { Address, ClientId, Key } from "../../messages/common.ts";
 import type { Runtime } from "../../messages/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { decodeError } from "../../protocol/remote_error.ts";
-import { deserializeFrame } from "../../protocol/values.ts";
+import { deserializeInline } from "../../protocol/values.ts";
 import { Member } from "./commons.ts";
 import { PythonClientSpeech } from "./python_client.ts";
 import type { Role } from "../../simulation/world/role.ts";
@@ -455,7 +455,7 @@ export class Program {
     if (this.#isClosed || this.#isCutOff) return;
     if (state.status === "finished") {
       check(!this.#setting.catalogue.isDoomed(definition), () => `${name} finished, and can't`);
-      if (state.result !== undefined) this.#checkValue(definition, deserializeFrame(state.result));
+      if (state.result !== undefined) this.#checkValue(definition, deserializeInline(state.result));
     } else if (state.status === "error") {
       check(isRightError(definition, state, this.#setting), () => {
         return `${name} failed wrongly: ${errorText(state.exception)}`;
@@ -545,7 +545,7 @@ export class Program {
   #checkReport(key: Key, result: Uint8Array | undefined): void {
     const definition = this.#setting.catalogue.get(key);
     if (definition !== undefined && result !== undefined) {
-      this.#checkValue(definition, deserializeFrame(result));
+      this.#checkValue(definition, deserializeInline(result));
     }
   }
 

@@ -74,3 +74,15 @@ Deno.test("Workers send each other nothing for a task that takes many small resu
   const each = (traffic.bytes["scheduler to worker"] ?? Infinity) / TASKS;
   assert(each < 8, `${each} bytes per input`);
 });
+
+Deno.test("Small values that are no plain data travel without headers, and nobody fetches them", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 2, seed: 1 });
+  const { client } = cluster;
+  const kinds = [() => undefined, BigInt, (i: number) => new Date(i), (i: number) => Float64Array.of(i)];
+  const values = Array.from({ length: TASKS }, (_, i) => kinds[i % kinds.length]?.(i));
+  using traffic = new Traffic();
+  assertEquals(await client.gather(client.with({ pure: false }).map((x: unknown) => x, values)), values);
+  assertEquals(traffic.bytes["client to worker"], undefined);
+  const each = (traffic.bytes["client to scheduler"] ?? Infinity) / TASKS;
+  assert(each < 80, `${each} bytes per task`);
+});

@@ -97,7 +97,7 @@ async function _asks(pool: ConnectionPool, address: Address, keys: readonly Key[
   const { workers } = await pool.call(address, SCHEDULER_OPERATIONS.identity, {});
   const _types: "Worker"[] = Object.values(workers).map(({ type }) => type);
   const results = await pool.call(address, WORKER_OPERATIONS.get_data, { keys, who: null });
-  if (results.status === "OK") sameType<keyof typeof results, "status" | "data" | "plain">(true);
+  if (results.status === "OK") sameType<keyof typeof results, "status" | "data" | "inline">(true);
   // @ts-expect-error: a worker that is busy has no data
   if (results.status === "busy") void results.data;
   // @ts-expect-error: the keys are left out

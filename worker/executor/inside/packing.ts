@@ -17,8 +17,8 @@ import type { LineLevel } from "../executor.ts";
 import type { LinkMessage } from "../links.ts";
 import type { TaskRules } from "./task_rules.ts";
 import { sharedMemory } from "../../../internal/shared_memory.ts";
+import { copiedPayload, kindOf, PayloadKind, payloadOfKind } from "../../../protocol/payload_kinds.ts";
 import { Serialized, type SerializedHeader } from "../../../protocol/serialized.ts";
-import { plainPayload, serializeValue } from "../../../protocol/values.ts";
 
 /** Minimum bytes of a frame that gets its own buffer. */
 const LARGE_FRAME_BYTES = 64 * 1024;
@@ -26,10 +26,8 @@ const ARENA_BYTES_START = 64 * 1024;
 /** Above this an arena is not kept for the next batch. */
 const ARENA_BYTES_KEPT = 4 * 2 ** 20;
 
-/** Header of plain data in one MessagePack frame; said by {@linkcode PLAIN}. */
-const PLAIN_HEADER: SerializedHeader = serializeValue(null).header;
-/** In place of an index of a header: {@linkcode PLAIN_HEADER}. */
-const PLAIN = -1;
+/** In place of the index of its header, a payload of a kind has `-1 - kind`. This is plain data. */
+export const PLAIN: number = -1 - PayloadKind.plain;
 
 /**
  * Where a frame is: an offset in the arena, or `-1 - i` for buffer `i`; and its bytes. Two numbers per frame.
@@ -124,7 +122,7 @@ export interface PackedBytes<Large = ArrayBufferLike> {
   readonly arena: ArrayBuffer;
   /** Large frames. */
   readonly buffers: readonly Large[];
-  /** Headers of payloads that are not plain. */
+  /** Headers of payloads that are of no kind (`protocol/payload_kinds.ts`). */
   readonly headers: readonly SerializedHeader[];
 }
 
@@ -310,7 +308,8 @@ export class Packer<Large = ArrayBuffer> {
       const frame = frames[i] as Uint8Array;
       row.push(this.frame(frame), frame.byteLength);
     }
-    return isPlain(payload) ? PLAIN : this.#headers.push(header) - 1;
+    const kind = kindOf(payload);
+    return kind === undefined ? this.#headers.push(header) - 1 : -1 - kind;
   }
 
   /** The bytes of the batch, to be moved with {@linkcode transferList}. Begins the next batch. */
@@ -332,15 +331,6 @@ export class Packer<Large = ArrayBuffer> {
     arena.set(this.#arena.subarray(0, this.#used));
     this.#arena = arena;
   }
-}
-
-/** Whether a payload is plain data, so that its frame is sufficient. */
-function isPlain(payload: Serialized): boolean {
-  const { frames, header } = payload;
-  return header === PLAIN_HEADER || (
-    frames.length === 1 && header["serializer"] === "msgpack" && header["compression"] === undefined &&
-    header["split-num-sub-frames"] === undefined && header["is-collection"] !== true
-  );
 }
 
 /** Buffers that are moved with a message about a link. */
@@ -384,8 +374,8 @@ export function unpackPayload(
   first: number,
   copied: typeof Copied[keyof typeof Copied],
 ): Serialized { // hot: per task
-  if (header === PLAIN && (row[first] as number) >= 0) {
-    return plainPayload(frameView(bytes, row[first] as number, row[first + 1] as number));
+  if (header < 0 && (row[first] as number) >= 0) {
+    return copiedPayload(-1 - header, frameView(bytes, row[first] as number, row[first + 1] as number));
   }
   const frames: Uint8Array[] = [];
   for (let i = first; i < row.length; i += 2) {
@@ -395,7 +385,7 @@ export function unpackPayload(
       (copied === Copied.shared && isShared(view.buffer));
     frames.push(isCopied ? view.slice() : view);
   }
-  if (header === PLAIN) return new Serialized(PLAIN_HEADER, frames);
+  if (header < 0 && frames[0] !== undefined) return payloadOfKind(-1 - header, frames[0]);
   const found = bytes.headers[header];
   if (found === undefined) throw new RangeError(`A batch has no header ${header}`);
   return new Serialized(found, frames);

@@ -22,6 +22,7 @@ import {
   isShared,
   type PackedReference,
   type PackedValue,
+  PLAIN,
   unpackPayload,
 } from "./packing.ts";
 import { placeAt, placeCarried } from "./references.ts";
@@ -78,7 +79,7 @@ function decodeDependency(job: Job, position: number, index: number, validate: b
   const { batch } = job;
   const row = batch.values[index];
   if (row === undefined) throw noValue(index);
-  const lent = row[0] < 0 ? undefined : lendDependency(job, position, row, validate);
+  const lent = row[0] === PLAIN ? undefined : lendDependency(job, position, row, validate);
   if (lent !== undefined) return lent;
   const isSmall = row.length === 4 && (row[3] as number) < KEPT_BYTES_MIN; // most have one frame
   if (isSmall || !changesNothing(functionOf(job))) return decodeOwn(batch, row, index);
@@ -90,7 +91,7 @@ function decodeDependency(job: Job, position: number, index: number, validate: b
 
 /** Returns a value that no other task has. */
 function decodeOwn(batch: Batch, row: PackedValue, index: number): unknown { // hot: per input
-  if (row[0] >= 0) return deserializeValue(unpackValue(batch, index));
+  if (row[0] !== PLAIN) return deserializeValue(unpackValue(batch, index));
   // Plain data: decoding copies.
   return batch.lists.decode(row, frameView(batch.bytes, row[2] as number, row[3] as number));
 }
