@@ -234,9 +234,6 @@ export class Session implements FutureOwner {
       this.refusePython('runs failed tasks again at once, after all errors: give "retries" as a number');
     }
     if (this.isPython && !(row[1] instanceof Pickled)) {
-      if (annotations.allow_other_workers === true) {
-        this.refusePython('would give this task to workers of Python: leave "allowOtherWorkers" out');
-      }
       this.#lookout.look(annotations.actor === true ? "Actors" : "Tasks");
     }
     return this.#performer.want({ op: "submit", fn, row, annotations, inputs, canceller });

@@ -17,6 +17,12 @@ import type { Reference, TaskArguments } from "./run_spec.ts";
 export const RUNTIME_ANNOTATION: Readonly<{ runtime: "deno" }> = { runtime: "deno" };
 
 /**
+ * Replaces `allow_other_workers` in TypeScript tasks on Dask's scheduler. Only the workers' plugin reads it:
+ * without the plugin, Dask would give such a task to a Python worker.
+ */
+export const LOOSE_ANNOTATION = "allow_other_deno_workers";
+
+/**
  * Python's function `deno_task`, which describes a task that calls `eval` with the source of a JavaScript
  * function: the source, the other arguments without the results of tasks in them, and their places.
  */

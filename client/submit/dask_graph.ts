@@ -7,7 +7,7 @@
 
 import type { ClientStreamMessage, GraphAnnotations, UpdateGraph } from "../../messages/client_scheduler.ts";
 import { type FunctionHash, isRecord, MessageError, type RawMessage } from "../../messages/common.ts";
-import { packTask, RUNTIME_ANNOTATION } from "../../messages/packed_task.ts";
+import { LOOSE_ANNOTATION, packTask, RUNTIME_ANNOTATION } from "../../messages/packed_task.ts";
 import type { Reference, TaskArguments } from "../../messages/run_spec.ts";
 import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
 import { encodePickle } from "../../protocol/pickle_encode.ts";
@@ -94,6 +94,16 @@ function withTuples(own: GraphAnnotations["own"]): GraphAnnotations["own"] {
   return { ...own, span: { name: new PyTuple(span["name"]), ids: new PyTuple(span["ids"]) } };
 }
 
+/** Returns the annotations that keep a task on workers of this package. */
+function nativeOptions({ allow_other_workers: isLoose, ...options }: GraphAnnotations): object {
+  return {
+    ...options,
+    ...RUNTIME_ANNOTATION,
+    ...isLoose === true && { [LOOSE_ANNOTATION]: true },
+    resources: { ...options.resources, ...NEEDED },
+  };
+}
+
 function graphOf(
   tasks: ReadonlyMap<unknown, PyObject>,
   { own, actor = false, ...options }: GraphAnnotations,
@@ -112,8 +122,7 @@ function graphOf(
     code: pickled(new PyTuple([])),
     annotations: pickled({
       ...withTuples(own),
-      ...options,
-      ...isNative && { ...RUNTIME_ANNOTATION, resources: { ...options.resources, ...NEEDED } },
+      ...isNative ? nativeOptions(options) : options,
     }),
     span_metadata: pickled({ collections: [] }),
   };

@@ -29,6 +29,7 @@ import {
   startDaskScheduler,
   startDaskWorker,
 } from "../../testing/python.ts";
+import { keepsLanguages } from "./placement_cases.ts";
 
 /** Time for everything that a test waits for. */
 const LONG = { timeout: "60s" } as const;
@@ -93,6 +94,7 @@ Deno.test("with Dask 2025.4, programs of both languages call functions of TypeSc
   await using client = await Client.connect(address);
   const doubled = client.submit((x: number) => 2 * x, client.python<number>("lambda: 4")());
   assertEquals(await client.python("lambda x: x + 1")(doubled).result(LONG), 9);
+  await keepsLanguages(client);
 });
 
 Deno.test("client explain says that Dask's own scheduler can't, and what can", async () => {
@@ -165,7 +167,7 @@ Deno.test("Client works on Dask's own scheduler as on ours, with functions of bo
   await assertRejects(() => client.python("decimal:Decimal")("1.5").result(LONG), Error, '"decimal.Decimal"');
 });
 
-Deno.test("Client.run refuses where there are only workers of Python, on both schedulers", async () => {
+Deno.test("Client.run refuses and tasks wait where there are only workers of Python, on both schedulers", async () => {
   const [dask, ofDask] = await startDaskScheduler();
   await using _ = dask;
   await using own = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
@@ -174,6 +176,13 @@ Deno.test("Client.run refuses where there are only workers of Python, on both sc
     await using client = await Client.connect(address);
     await client.waitForWorkers(1, LONG);
     await assertRejects(() => client.run(() => 1), DistributedError, "no worker for functions of TypeScript");
+    const loose = client.with({ workers: ["tcp://127.0.0.1:1"], allowOtherWorkers: true });
+    for (const round of [1, 2]) { // before any TypeScript worker has joined, and after the last has left
+      using waiting = loose.submit((x: number) => x, round);
+      assertEquals(await loose.python("builtins:abs")(round).result(LONG), round);
+      await using _joined = await Worker.start(address, { nthreads: 1 });
+      assertEquals(await waiting.result(LONG), round);
+    }
   }
 });
 
@@ -217,6 +226,7 @@ Deno.test("Client cancels, retries and places tasks on Dask's own scheduler", as
   assert(deno !== undefined);
   const misplaced = client.with({ workers: [deno] }).python("lambda: 1")();
   await assertRejects(() => misplaced.result(LONG), TaskError, "for workers of Python");
+  await keepsLanguages(client);
 });
 
 Deno.test("Worker shares, moves and gives back tasks under Dask's own scheduler, and comes back", async () => {

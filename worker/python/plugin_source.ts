@@ -6,14 +6,17 @@
  * @module
  */
 
-import { DENO_TASK } from "../../messages/packed_task.ts";
+import { DENO_TASK, LOOSE_ANNOTATION } from "../../messages/packed_task.ts";
 
 /**
  * Each task could be restricted to workers of its runtime. But Dask gives all restricted tasks out at once:
  * it holds back tasks at the root of a graph, so that workers don't run out of memory, only if they may run
- * anywhere. So the plugin changes the three places where Dask chooses a worker, and tasks of Python are
+ * anywhere. So the plugin changes the places where Dask chooses a worker, and tasks of Python are
  * placed as if workers of this package were not there. What is for all workers and written in Python, such as
  * `Client.run`, is for Python's.
+ *
+ * For a task with `allow_other_workers`, Dask falls back on all workers, both to place it and to steal it.
+ * The plugin leaves it only those that can run it.
  *
  * A shuffle gives partitions to all workers, unless its barrier is restricted.
  */
@@ -33,6 +36,12 @@ OF_PYTHON = {
 def is_deno(ws):
     return ws.extra.get("runtime") == "deno"
 
+def can_run(ws, ts):
+    needed = ts.resource_restrictions or {}
+    if RESOURCE not in needed:
+        return not is_deno(ws)
+    return all(name in ws.resources and ws.resources[name] >= amount for name, amount in needed.items())
+
 class DenoTask(Task):
     # Workers get it as the pickle of bytes.
     __slots__ = ()
@@ -50,6 +59,17 @@ def packed(ts):
     except Exception as error:  # told by the worker: here it would fail the whole graph
         return msgpack.dumps({"error": str(error), "references": []})
 
+def limit_thieves(stealing):
+    get_thief = stealing._get_thief
+
+    @functools.wraps(get_thief)
+    def own_get_thief(scheduler, ts, thieves, **options):
+        if ts.loose_restrictions:
+            thieves = {ws for ws in thieves if can_run(ws, ts)}
+        return get_thief(scheduler, ts, thieves, **options) if thieves else None
+
+    stealing._get_thief = own_get_thief
+
 class DenoWorkers(SchedulerPlugin):
     name = "deno-workers"
 
@@ -58,17 +78,23 @@ class DenoWorkers(SchedulerPlugin):
         broadcast = scheduler.broadcast
         valid_workers = scheduler.valid_workers
         check_idle_saturated = scheduler.check_idle_saturated
+        decide_other = scheduler.decide_worker_non_rootish
         decide_root = scheduler.decide_worker_rootish_queuing_disabled
 
         @functools.wraps(valid_workers)
         def own_valid_workers(ts):
             valid = valid_workers(ts)
-            if len(self.python) == len(scheduler.workers) or RESOURCE in (ts.resource_restrictions or ()):
+            if len(self.python) == len(scheduler.workers):
                 return valid
-            if valid is None or (not valid and ts.loose_restrictions):
-                valid = scheduler.running
-            own = {ws for ws in valid if not is_deno(ws)}
+            own = {ws for ws in (scheduler.running if valid is None else valid) if can_run(ws, ts)}
+            if not own and ts.loose_restrictions:
+                return {ws for ws in scheduler.running if can_run(ws, ts)}
             return own if own or not ts.worker_restrictions else valid  # a worker that is named says why it can't
+
+        @functools.wraps(decide_other)
+        def own_decide_other(ts):
+            ws = decide_other(ts)
+            return None if ws is not None and ts.loose_restrictions and not can_run(ws, ts) else ws
 
         @functools.wraps(check_idle_saturated)
         def own_check_idle_saturated(ws, occ=-1.0):
@@ -87,6 +113,9 @@ class DenoWorkers(SchedulerPlugin):
                 workers = list(self.python)
             return await broadcast(msg=msg, workers=workers, hosts=hosts, **options)
 
+        if "stealing" in scheduler.extensions:
+            limit_thieves(scheduler.extensions["stealing"])
+        scheduler.decide_worker_non_rootish = own_decide_other
         scheduler.broadcast = scheduler.handlers["broadcast"] = own_broadcast
         scheduler.valid_workers = own_valid_workers
         scheduler.check_idle_saturated = own_check_idle_saturated
@@ -104,6 +133,8 @@ class DenoWorkers(SchedulerPlugin):
                 inputs = [Alias(dependency) for dependency in ts.run_spec.dependencies]
                 ts.run_spec = DenoTask(ts.key, eval, packed(ts), *inputs)
                 ts.resource_restrictions = {**(ts.resource_restrictions or {}), RESOURCE: 1}
+                if ts.annotations.get("${LOOSE_ANNOTATION}"):
+                    ts.loose_restrictions = True
             elif type(ts.run_spec).__name__ == "P2PBarrierTask" and not ts.worker_restrictions:
                 ts.worker_restrictions = self.python
 

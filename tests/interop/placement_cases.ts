@@ -1,0 +1,31 @@
+/**
+ * Checks of where tasks run, for clusters with Dask's own scheduler that tests have started.
+ *
+ * @module
+ */
+
+import { assertEquals } from "@std/assert";
+import type { Client } from "../../mod.ts";
+
+const LONG = { timeout: "60s" } as const;
+
+/** Has the scheduler look for tasks to steal, while the other tasks wait on this worker. */
+const BALANCE = `
+def balance(x):
+    from distributed import get_client
+    get_client().run_on_scheduler(lambda dask_scheduler: dask_scheduler.extensions["stealing"].balance())
+    return x
+`;
+
+/** Tasks that allow other workers run on workers of their own language, whichever worker they name. */
+export async function keepsLanguages(client: Client): Promise<void> {
+  const numbers = Array.from({ length: 12 }, (_, i) => i);
+  const workers = Object.keys((await client.schedulerInfo()).workers);
+  for (const [round, worker] of workers.entries()) {
+    const loose = client.with({ workers: [worker], allowOtherWorkers: true });
+    const balance = loose.python<number>(BALANCE);
+    const inputs = numbers.map((x) => x + 100 * round);
+    assertEquals(await client.gather(inputs.map((x) => balance(x)), LONG), inputs);
+    assertEquals(await client.gather(loose.map((x: number) => x, inputs), LONG), inputs);
+  }
+}
