@@ -192,11 +192,8 @@ class DataServer {
       ? isPython(comm.peerInfo)
       : !serializers.includes("javascript");
     const { plain, others } = who === null || isForPython ? { others: held.values } : pickPlain(keys, held);
-    for (const [key, value] of others) {
-      const sent = isForPython ? payloadForPython(value) : value;
-      // A value that Python can't read makes the whole message unreadable, so it is sent alone.
-      if (sent.header["serializer"] === "error" && keys.length > 1) continue;
-      data[key] = sent;
+    for (const [key, value] of isForPython ? resultsForPython(others, keys.length) : others) {
+      data[key] = value;
     }
     using _transfer = this.#transfers.begin(sum(held.values, (result) => result[1].nbytes));
     await comm.write({ status: "OK", data, ...plain && { plain } } satisfies GetDataReply);
@@ -209,6 +206,16 @@ class DataServer {
     using _transfer = this.#transfers.begin(0);
     return await taken;
   }
+}
+
+/**
+ * Converts results for Python. One that it can't read fails all `asked` keys of the request. So such results
+ * are left out until the peer asks for no others.
+ */
+function resultsForPython(results: Held["values"], asked: number): Held["values"] {
+  const all = results.map(([key, value]) => [key, payloadForPython(value)] as const);
+  const readable = all.filter(([, { header }]) => header["serializer"] !== "error");
+  return all.length - readable.length === asked ? all : readable;
 }
 
 /**

@@ -30,6 +30,7 @@ import {
   startDaskWorker,
 } from "../../testing/python.ts";
 import { keepsLanguages } from "./placement_cases.ts";
+import { failsOnUnreadable } from "./value_cases.ts";
 
 /** Time for everything that a test waits for. */
 const LONG = { timeout: "60s" } as const;
@@ -165,6 +166,7 @@ Deno.test("Client works on Dask's own scheduler as on ours, with functions of bo
   const aware = client.python("datetime:datetime.fromisoformat")("2026-01-02T03:04:05+01:00");
   assertEquals(await aware.result(LONG), new Date("2026-01-02T02:04:05Z"));
   await assertRejects(() => client.python("decimal:Decimal")("1.5").result(LONG), Error, '"decimal.Decimal"');
+  await failsOnUnreadable(client);
 });
 
 Deno.test("Client.run refuses and tasks wait where there are only workers of Python, on both schedulers", async () => {

@@ -19,6 +19,7 @@ import {
 import { runToEnd } from "../../testing/processes.ts";
 import { pythonProgram, startDaskScheduler, startDaskWorker } from "../../testing/python.ts";
 import { SilentProxy } from "../../testing/silent_proxy.ts";
+import { failsOnUnreadable } from "./value_cases.ts";
 
 /** A scheduler with a worker of each language. */
 class MixedCluster extends AsyncDisposableStack {
@@ -87,9 +88,7 @@ Deno.test("what Python can't do fails the task that asked for it, and no other",
     const error = await assertRejects(() => client.python(fn)().result({ timeout: "30s" }), Error, reason);
     assertInstanceOf(error, TaskError);
   }
-  const expression = client.submit(() => /x/);
-  const unreadable = client.python("lambda x: x")(expression);
-  await assertRejects(() => unreadable.result({ timeout: "30s" }), Error, "an instance of a class");
+  await failsOnUnreadable(client);
   const object = client.submit((x: unknown) => typeof x, client.python("builtins:object")());
   await assertRejects(() => object.result({ timeout: "30s" }), Error, '"builtins.object"');
   assertThrows(

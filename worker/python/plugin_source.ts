@@ -25,6 +25,7 @@ import functools
 import msgpack
 from dask._task_spec import Alias, Task
 from distributed.diagnostics.plugin import SchedulerPlugin
+from distributed.worker_state_machine import RUN_ID_SENTINEL
 ${DENO_TASK}
 RESOURCE = "deno"
 # What all workers are asked for, and only those of Python have.
@@ -69,6 +70,24 @@ def limit_thieves(stealing):
         return get_thief(scheduler, ts, thieves, **options) if thieves else None
 
     stealing._get_thief = own_get_thief
+
+def fail_on_unreadable_inputs(scheduler):
+    # A Python worker reports an input that it can't read as failed. Dask ignores that, and tasks wait for ever.
+    task_erred = scheduler.stream_handlers["task-erred"]
+
+    @functools.wraps(task_erred)
+    def own_task_erred(*, key, run_id, **report):
+        ts = scheduler.tasks.get(key)
+        if run_id != RUN_ID_SENTINEL or ts is None or not any(map(is_deno, ts.who_has or ())):
+            return task_erred(key=key, run_id=run_id, **report)
+        worker = report["worker"]
+        stuck = [dts for dts in ts.waiters or () if dts.processing_on and dts.processing_on.address == worker]
+        keys = [dts.key for dts in stuck] + [key]
+        scheduler.worker_send(worker, {"op": "free-keys", "keys": keys, "stimulus_id": report["stimulus_id"]})
+        for dts in stuck:
+            task_erred(key=dts.key, run_id=dts.run_id, **report)
+
+    scheduler.stream_handlers["task-erred"] = own_task_erred
 
 class DenoWorkers(SchedulerPlugin):
     name = "deno-workers"
@@ -115,6 +134,7 @@ class DenoWorkers(SchedulerPlugin):
 
         if "stealing" in scheduler.extensions:
             limit_thieves(scheduler.extensions["stealing"])
+        fail_on_unreadable_inputs(scheduler)
         scheduler.decide_worker_non_rootish = own_decide_other
         scheduler.broadcast = scheduler.handlers["broadcast"] = own_broadcast
         scheduler.valid_workers = own_valid_workers
