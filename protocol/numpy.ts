@@ -6,7 +6,7 @@
  */
 
 import { ownBytes } from "./payload.ts";
-import { PyObject, PyTuple } from "./pickle.ts";
+import { PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { SerializationError, type SerializedHeader } from "./serialized.ts";
 import { viewClass } from "./structured_clone_decode.ts";
 
@@ -161,7 +161,10 @@ export function numpyValue(callable: string, args: readonly unknown[]): unknown 
       return shape.items.length === 1 ? arrayOf(dtype, Number(shape.items[0]), bytes) : undefined;
     }
     case "numpy.frombuffer": { // as this package writes it
-      const [bytes, dtype] = args;
+      const [buffer, dtype] = args;
+      const isWritable = buffer instanceof PyObject && buffer.callable instanceof PyGlobal &&
+        buffer.callable.path === "builtins.bytearray";
+      const bytes = isWritable ? buffer.args[0] : buffer;
       if (!(bytes instanceof Uint8Array) || typeof dtype !== "string") return undefined;
       const itemBytes = Number(dtype.slice(2));
       const fields = { dtype: [0, dtype], shape: [bytes.byteLength / itemBytes], strides: [itemBytes] };

@@ -149,6 +149,7 @@ class Converter {
 
 const SET = new PyGlobal("builtins", "set");
 const DATETIME = new PyGlobal("datetime", "datetime.fromisoformat");
+const BYTEARRAY = new PyGlobal("builtins", "bytearray");
 const FROM_BUFFER = new PyGlobal("numpy", "frombuffer");
 
 /**
@@ -222,7 +223,7 @@ function viewForPython(view: ArrayBufferView, path: string): unknown {
   if (name === "Uint8Array") return bytes;
   const dtype = dtypeOf(name);
   if (dtype === undefined) throw notForPython(path, "is a view that numpy does not know");
-  return new PyObject(FROM_BUFFER, [bytes, dtype]);
+  return new PyObject(FROM_BUFFER, [new PyObject(BYTEARRAY, [bytes]), dtype]); // read-only with `bytes`
 }
 
 function notForPython(path: string, why: string): SerializationError {

@@ -50,6 +50,9 @@ export interface RemoteErrorInfo {
   readonly python?: boolean;
 }
 
+/** Attribute in which a task of `Client.python` stores `str(exception)`. */
+export const TEXT_ATTRIBUTE = "_dask_text";
+
 const NAME_MAX = 200;
 /** Most characters that stand in place of what was cut. */
 const CUT_TEXT = 50;
@@ -436,23 +439,41 @@ function decodeFrames(frames: unknown, rest: Rest): unknown {
 /** Decodes an exception that was written by `pickle`, or by `tblib.pickling_support`, which Dask installs. */
 function fromException(exception: PyObject, depth: number): RemoteErrorInfo {
   const [first, second, third] = exception.args;
+  const text = exception.state instanceof Map ? exception.state.get(TEXT_ATTRIBUTE) as unknown : undefined;
   switch (pythonNameOf(exception)) {
     case "tblib.pickling_support.unpickle_exception":
     case "tblib.pickling_support.unpickle_exception_with_attrs":
     case "distributed._tblib_compat.unpickle_exception": {
-      const args = second instanceof Map ? second.get("args") as unknown : second;
-      const info = pythonError(classNameOf(first), args instanceof PyTuple ? args.items : [], third, depth);
+      const info = pythonError(classNameOf(first), argumentsIn(second), text, third, depth);
       const frames = tracebackIn(exception.args);
       if (frames === undefined) return info;
       return { ...info, stack: cut(`${info.name}: ${info.message}\n${frames}`, stackMax) };
     }
     default:
-      return pythonError(classNameOf(exception.callable), exception.args, undefined, depth);
+      return pythonError(classNameOf(exception.callable), exception.args, text, undefined, depth);
   }
 }
 
-function pythonError(name: string, args: readonly unknown[], cause: unknown, depth: number): RemoteErrorInfo {
-  const message = cut(messageOf(name, args), messageMax);
+/** Returns the arguments of an exception. Among attributes, `tblib` keeps an `OSError`'s file names apart. */
+function argumentsIn(pickled: unknown): readonly unknown[] {
+  if (!(pickled instanceof Map)) return pickled instanceof PyTuple ? pickled.items : [];
+  if (pickled.has("filename")) {
+    return ["errno", "strerror", "filename", "winerror", "filename2"].map((name): unknown =>
+      pickled.get(name)
+    );
+  }
+  const args: unknown = pickled.get("args");
+  return args instanceof PyTuple ? args.items : [];
+}
+
+function pythonError(
+  name: string,
+  args: readonly unknown[],
+  text: unknown,
+  cause: unknown,
+  depth: number,
+): RemoteErrorInfo {
+  const message = cut(typeof text === "string" ? text : messageOf(name, args), messageMax);
   if (!(cause instanceof PyObject) || depth >= CAUSES_MAX) return { name, message, python: true };
   return { name, message, python: true, cause: fromPython(cause, depth + 1) };
 }
@@ -481,8 +502,11 @@ function messageOf(name: string, args: readonly unknown[]): string {
   if (args.length === 0) return "";
   if (args.length === 1) return typeof args[0] === "string" && name !== "KeyError" ? args[0] : repr(args[0]);
   const isOsError = OS_ERRORS.test(name) && typeof args[0] === "number" && typeof args[1] === "string" &&
-    args.length <= 3;
-  if (isOsError) return `[Errno ${args[0]}] ${args[1]}${args[2] === undefined ? "" : `: ${repr(args[2])}`}`;
+    args.length <= 5;
+  if (isOsError) {
+    const files = [args[2], args[4]].filter((file) => file !== undefined).map((file) => repr(file));
+    return `[Errno ${args[0]}] ${args[1]}${files.length === 0 ? "" : `: ${files.join(" -> ")}`}`;
+  }
   return `(${reprItems(args, args.length, messageMax, -1)})`;
 }
 

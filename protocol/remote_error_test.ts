@@ -308,7 +308,7 @@ Deno.test("decodeError says what Python's str() says of an exception", () => {
   assertEquals(str("KeyError", "k"), "'k'");
   assertEquals(str("OSError", 2, "No such file"), "[Errno 2] No such file");
   assertEquals(str("OSError", 2, "No such file", "/a"), "[Errno 2] No such file: '/a'");
-  assertEquals(str("OSError", 2, "a", "b", "c"), "(2, 'a', 'b', 'c')");
+  assertEquals(str("OSError", 2, "a", "b", "c"), "[Errno 2] a: 'b'");
   assertEquals(str("FileNotFoundError", 2, "No such file"), "[Errno 2] No such file");
   assertEquals(str("MyError", 1, "two"), "(1, 'two')");
   assertEquals(str("ValueError", "2", "text"), "('2', 'text')");

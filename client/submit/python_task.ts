@@ -9,6 +9,7 @@ import type { OpaqueSpec } from "../../messages/run_spec.ts";
 import { PERSISTENT, PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
 import { encodePickle } from "../../protocol/pickle_encode.ts";
 import { pythonKey, valueForPython } from "../../protocol/python_values.ts";
+import { TEXT_ATTRIBUTE } from "../../protocol/remote_error.ts";
 import { Pickled } from "../../protocol/serialized.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 
@@ -19,16 +20,24 @@ const PARSE_INPUT = new PyGlobal("dask._task_spec", "parse_input");
 /** The class of Dask's tasks. */
 export const TASK: PyGlobal = new PyGlobal("dask._task_spec", "Task");
 
-/** Reads a pickle of function and arguments, in which results stand by their index, and makes the call. */
+/**
+ * Reads a pickle of function and arguments, in which results stand by their index, and makes the call. An
+ * exception takes its text along, because only Python can run its `__str__`.
+ */
 const SOURCE = `
 def run(call, results):
-    import asyncio, inspect, io, pickle
+    import asyncio, contextlib, inspect, io, pickle
     class Reader(pickle.Unpickler):
         def persistent_load(self, index):
             return results[index]
-    function, args = Reader(io.BytesIO(call)).load()
-    value = function(*args)
-    return asyncio.run(value) if inspect.iscoroutine(value) else value
+    try:
+        function, args = Reader(io.BytesIO(call)).load()
+        value = function(*args)
+        return asyncio.run(value) if inspect.iscoroutine(value) else value
+    except Exception as error:
+        with contextlib.suppress(Exception):
+            vars(error)["${TEXT_ATTRIBUTE}"] = str(error)
+        raise
 `;
 
 /**

@@ -19,7 +19,7 @@ import {
 import { runToEnd } from "../../testing/processes.ts";
 import { pythonProgram, startDaskScheduler, startDaskWorker } from "../../testing/python.ts";
 import { SilentProxy } from "../../testing/silent_proxy.ts";
-import { failsOnUnreadable } from "./value_cases.ts";
+import { changesArrays, failsOnUnreadable, keepsErrorTexts } from "./value_cases.ts";
 
 /** A scheduler with a worker of each language. */
 class MixedCluster extends AsyncDisposableStack {
@@ -70,6 +70,7 @@ Deno.test("Client.python runs functions of Python, with results of both language
     awaited: 5,
     halfOfPair: ["a\ud800x", [97, 0xd800, 120]],
   });
+  await changesArrays(client);
 });
 
 Deno.test("what Python can't do fails the task that asked for it, and no other", async () => {
@@ -88,6 +89,7 @@ Deno.test("what Python can't do fails the task that asked for it, and no other",
     const error = await assertRejects(() => client.python(fn)().result({ timeout: "30s" }), Error, reason);
     assertInstanceOf(error, TaskError);
   }
+  await keepsErrorTexts(client);
   await failsOnUnreadable(client);
   const object = client.submit((x: unknown) => typeof x, client.python("builtins:object")());
   await assertRejects(() => object.result({ timeout: "30s" }), Error, '"builtins.object"');
