@@ -11,7 +11,7 @@ import { ClosedBeforeHandshake } from "../comm/handshake.ts";
 import { SchedulerSearch, type SearchOptions } from "../comm/scheduler_search.ts";
 import type { Platform } from "../comm/platform.ts";
 import { getLogger } from "../config/logging.ts";
-import { Deadline, orAborted } from "../internal/deadline.ts";
+import { Deadline } from "../internal/deadline.ts";
 import { messageOf, TimeoutError } from "../internal/errors.ts";
 import type { Ids } from "../internal/ids.ts";
 import type { Address } from "../messages/common.ts";
@@ -101,17 +101,14 @@ function mayPass(error: unknown): boolean {
  * @param whyLost Returns why the scheduler is lost, if it is.
  */
 export async function handOver(
-  session: { readonly platform: Platform; answered(): Promise<void> },
+  session: { readonly platform: Platform; answered(deadline: Deadline): Promise<void> },
   { reconnectMs: timeout }: Registration,
   whyLost: () => Error | undefined,
 ): Promise<void> {
   if (timeout === 0) return;
   const late = () => new TimeoutError(`the scheduler did not answer within ${timeout} ms`);
   using deadline = new Deadline({ timeout }, late, session.platform.clock);
-  const failure: unknown = await orAborted(session.answered(), deadline.signal).then(
-    whyLost,
-    (error) => error,
-  );
+  const failure: unknown = await session.answered(deadline).then(whyLost, (error) => error);
   if (failure !== undefined) {
     logger.warning(`The last tasks of fireAndForget may be lost: ${messageOf(failure)}`);
   }

@@ -90,7 +90,7 @@ export class Performer {
     if (effects.nextDeadline !== this.#deadline) this.#setTimer(effects.nextDeadline);
     this.watchers.tell(effects.ended);
     if (effects.changed.length > 0) this.changes.tell(effects.changed);
-    if (this.#unheard.size > 0) this.#tellHeard(effects.heard);
+    if (this.#unheard.size > 0) this.#tellHeard(effects.answered);
     return effects;
   }
 
@@ -118,18 +118,17 @@ export class Performer {
   };
 
   /** Resolves when the scheduler has handled all messages of these effects, or is gone. */
-  heard({ last, heard }: ClientEffects): Promise<void> {
-    if (heard >= last) return Promise.resolve();
+  heard({ last, answered }: ClientEffects): Promise<void> {
+    if (answered >= last) return Promise.resolve();
     const wait = { number: last, ...Promise.withResolvers<void>() };
     this.#unheard.push(wait);
     return wait.promise;
   }
 
-  /** As {@linkcode Performer.heard}, for a cancellation. */
+  /** As {@linkcode Performer.heard}, for a cancellation. Dask's own scheduler confirms none. */
   confirmed(effects: ClientEffects): Promise<void> {
-    const promise = this.heard(effects);
-    if (effects.heard < effects.last) this.#confirmation = promise;
-    return promise;
+    if (effects.heard >= effects.last) return Promise.resolve();
+    return this.#confirmation = this.heard(effects);
   }
 
   /** The last promise of {@linkcode Performer.confirmed}, while it is pending. */

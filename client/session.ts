@@ -385,10 +385,10 @@ export class Session implements FutureOwner {
     await this.#performer.confirmed(this.#performer.handleNow([stimulus]));
   }
 
-  /** Resolves when the scheduler has answered all that was said, or is gone. Dask's own does not tell. */
-  async answered(): Promise<void> {
-    using _wait = this.use.wait();
-    await this.#performer.heard(this.#performer.handleNow([{ op: "beat" }]));
+  /** Resolves when the scheduler has answered all that was said, or is gone. */
+  async answered(options: DeadlineOptions | undefined): Promise<void> {
+    using deadline = this.deadline(options, "the scheduler");
+    await orAborted(this.#performer.heard(this.#performer.handleNow([{ op: "beat" }])), deadline.signal);
   }
 
   /** Cancels some Futures, and no others of their keys; each for its reason. */

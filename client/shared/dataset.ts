@@ -4,7 +4,7 @@
  * @module
  */
 
-import { Deadline, orAborted } from "../../internal/deadline.ts";
+import { Deadline } from "../../internal/deadline.ts";
 import { DistributedError, TimeoutError } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../../internal/options.ts";
@@ -18,7 +18,7 @@ import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
 import { pythonKey } from "../../protocol/python_values.ts";
 import { Serialized } from "../../protocol/serialized.ts";
 import { deserializeValue, pickledPayload } from "../../protocol/values.ts";
-import type { Future } from "../futures/future.ts";
+import { type Future, keyOfFuture } from "../futures/future.ts";
 import { replaceFutures } from "../submit/structure.ts";
 import { said, type SharedHost, sharedKey } from "./host.ts";
 
@@ -119,13 +119,30 @@ export class Dataset<T> {
         if (future !== undefined) futures.push(future);
         return future;
       });
-      if (futures.length > 0) await orAborted(this.#host.answered(), deadline.signal);
+      if (futures.length > 0) await this.#host.answered(deadline);
+      if (this.#host.isPython && !await this.#stillHas(futures, deadline, what)) continue;
       const before = lost;
       lost = futures.find(({ status }) => status === "cancelled")?.key;
       if (lost !== undefined && lost !== before) continue; // the same again: its task is really cancelled
       held.move();
       return value as T;
     }
+  }
+
+  /**
+   * Whether the dataset still has the pending ones of `futures`. Dask's own scheduler cancels no Future
+   * whose task it has dropped.
+   */
+  async #stillHas(futures: readonly Future<unknown>[], deadline: Deadline, what: string): Promise<boolean> {
+    const pending = futures.filter(({ status }) => status === "pending");
+    if (pending.length === 0) return true;
+    const published = new TextMap<Key, true>();
+    deserializeValue(await this.#read(deadline, what), (name, [described]) => {
+      const key = keyOf(name, described);
+      if (key !== undefined) published.set(key, true);
+      return key;
+    });
+    return pending.every((future) => published.has(keyOfFuture(future)));
   }
 
   async #read(deadline: Deadline, what: string): Promise<Serialized> {
@@ -144,9 +161,14 @@ export class Dataset<T> {
 
   /** Returns a Future in place of a description of one of Python's. */
   #futureOf(name: string, described: unknown): Future<unknown> | undefined {
-    const key = name === FUTURE.path ? keyFromWire(wireKey(described)) : undefined;
+    const key = keyOf(name, described);
     return key === undefined ? undefined : this.#host.future(this.#host.desire(key));
   }
+}
+
+/** Returns the key of a pickled Future; undefined for objects of other classes. */
+function keyOf(name: string, described: unknown): Key | undefined {
+  return name === FUTURE.path ? keyFromWire(wireKey(described)) : undefined;
 }
 
 function wireKey(described: unknown): unknown {

@@ -10,7 +10,6 @@ import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/deadli
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import type { CoordinationMessage, TopicEvent } from "../../messages/coordination.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import type { FieldsOf, Operation } from "../../messages/operations.ts";
 import { RpcError } from "../../rpc/errors.ts";
 import { SchedulerClosed } from "../futures/errors.ts";
@@ -43,8 +42,8 @@ export interface SharedHost {
   ): Promise<Reply>;
   /** Sends a message on the client's stream, after all that was said before. */
   say(message: CoordinationMessage): void;
-  /** Resolves when the scheduler has answered all that was said, or is gone. Dask's own does not tell. */
-  answered(): Promise<void>;
+  /** Resolves when the scheduler has answered all that was said, or is gone. */
+  answered(options: DeadlineOptions | undefined): Promise<void>;
   /** Registers a Future of a key that is on the cluster. */
   desire(key: Key): KeyState;
   /** Returns a Future of `state`. */
@@ -157,14 +156,4 @@ export function said(host: SharedHost): { readonly client: ClientId; readonly ui
   const uid = host.platform.ids.uuid();
   host.say({ op: "publish_flush_batched_send", uid });
   return { client: host.id, uid };
-}
-
-/** Waits until the scheduler has heard all that was said so far. It does not tell those who may only look. */
-export async function caughtUp(host: SharedHost, options: DeadlineOptions | undefined): Promise<void> {
-  const { publish_delete: operation } = SCHEDULER_OPERATIONS;
-  try {
-    await host.ask(operation, { names: [], ...said(host) }, options, "the scheduler");
-  } catch (error) {
-    if (!(error instanceof RpcError) || error.remote.name !== "PermissionError") throw error;
-  }
 }

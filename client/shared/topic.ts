@@ -10,7 +10,7 @@ import { checkOptions } from "../../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import type { TopicEvent } from "../../messages/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { caughtUp, type SharedHost } from "./host.ts";
+import type { SharedHost } from "./host.ts";
 import { type PlainValue, takePlain } from "./plain.ts";
 
 /** Events that wait to be read; a program that is further behind is told so. */
@@ -116,7 +116,8 @@ export class Topic<T extends PlainValue> {
     checkOptions("Topic.subscribe", options, WAIT_OPTIONS);
     const news = new News<T>(this.#host, this.name);
     try {
-      await caughtUp(this.#host, options);
+      await this.#host.answered(options);
+      this.#host.checkOpen();
       return news;
     } catch (error) {
       await news.return();

@@ -146,6 +146,7 @@ export class ClientState {
       retrying: this.#retrying,
       last: this.#outbox.last,
       heard: this.#heard,
+      answered: this.#outbox.answered ?? this.#heard,
       nextDeadline: this.#nextHeartbeat,
     };
     this.#wanted = undefined;
@@ -190,7 +191,7 @@ export class ClientState {
       case "abort":
         return this.#abort(stimulus);
       case "beat":
-        return this.#outbox.push({ op: "heartbeat-client" });
+        return this.#outbox.beat();
       case "retry":
         return this.#retry(stimulus.wants);
       case "retry-answer":
@@ -217,6 +218,7 @@ export class ClientState {
       case "disconnect":
         return this.#disconnect(stimulus.reason);
       case "adjust-heartbeat-interval": // as in Dask, a client keeps its own
+        this.#outbox.beatAnswered();
         return this.#sent.answered();
       case "event":
       case "restart": // the cancelled keys were named before
@@ -426,7 +428,7 @@ export class ClientState {
     this.#nextHeartbeat = this.#now + this.#heartbeat;
     const idle = this.#functions.takeIdle();
     if (idle.length > 0) this.#outbox.push({ op: "client-releases-functions", functions: idle });
-    this.#outbox.push({ op: "heartbeat-client" });
+    this.#outbox.beat();
   }
 
   #interrupt({ keeps, reason }: Interrupt): void {
@@ -487,7 +489,7 @@ export class ClientState {
     for (const record of this.#keys.values()) this.#tell(this.#drop(record, reason));
     assert(this.#keys.size === 0, "A client without a scheduler has keys");
     this.#functions.clear();
-    this.#outbox.take();
+    this.#outbox.clear();
     this.#sent.clear();
   }
 

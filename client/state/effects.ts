@@ -23,8 +23,10 @@ export interface ClientEffects {
   readonly retrying: readonly KeyState[];
   /** Number of the last message that was made. */
   readonly last: number;
-  /** Number of the last message that the scheduler has handled. */
+  /** Number of the last message that the scheduler has handled; `Infinity` if it tells no numbers. */
   readonly heard: number;
+  /** As `heard`, but with Dask's own scheduler, the last message before a heartbeat that it has answered. */
+  readonly answered: number;
   /** Time at which a `tick` is due, on the clock of `now`; `Infinity` if never. */
   readonly nextDeadline: number;
 }

@@ -44,6 +44,9 @@ type Numbered = ClientDesiresKeys | UpdateData | CancelKeys | CoordinationMessag
 export class Outbox {
   /** Number of the last numbered message. */
   last = 0;
+  /** Without numbers on the wire: {@linkcode Outbox.last} at each heartbeat that has no answer yet. */
+  #beats: number[] = [];
+  #answered = 0;
   readonly #tellsNumbers: boolean;
   #messages: ClientStreamMessage[] = [];
   /** The last message, if it is a graph. */
@@ -89,6 +92,29 @@ export class Outbox {
     }
     assert(this.#release === this.#messages.at(-1), "Keys are added to the last message only");
     this.#release.keys.push(key);
+  }
+
+  /** Adds a heartbeat. */
+  beat(): void {
+    if (!this.#tellsNumbers) this.#beats.push(this.last);
+    this.push({ op: "heartbeat-client" });
+  }
+
+  /** Notes the answer to the oldest heartbeat. */
+  beatAnswered(): void {
+    this.#answered = this.#beats.shift() ?? this.#answered;
+  }
+
+  /** Number of the last message before an answered heartbeat; undefined if the scheduler tells numbers. */
+  get answered(): number | undefined {
+    return this.#tellsNumbers ? undefined : this.#answered;
+  }
+
+  /** Drops all messages, and expects no answer to those that were sent. */
+  clear(): void {
+    this.take();
+    this.#beats = [];
+    this.#answered = this.last;
   }
 
   /** Adds a message with the next number. */

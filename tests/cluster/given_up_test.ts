@@ -20,7 +20,7 @@ async function impatient(op: string) {
   const config = new Config().with({ "distributed.scheduler.locks.lease-timeout": "1h" });
   const session = await Session.open(scheduler.address, { config });
   const late: SharedHost = {
-    answered: () => session.answered(),
+    answered: (options) => session.answered(options),
     id: session.id,
     isPython: session.isPython,
     schedulerAddress: session.schedulerAddress,

@@ -30,6 +30,7 @@ import {
   startDaskWorker,
 } from "../../testing/python.ts";
 import { keepsLanguages } from "./placement_cases.ts";
+import { readsReplacedDataset, subscribes } from "./shared_cases.ts";
 import { failsOnUnreadable } from "./value_cases.ts";
 
 /** Time for everything that a test waits for. */
@@ -95,6 +96,7 @@ Deno.test("with Dask 2025.4, programs of both languages call functions of TypeSc
   await using client = await Client.connect(address);
   const doubled = client.submit((x: number) => 2 * x, client.python<number>("lambda: 4")());
   assertEquals(await client.python("lambda x: x + 1")(doubled).result(LONG), 9);
+  await subscribes(client);
   await keepsLanguages(client);
 });
 
@@ -228,6 +230,7 @@ Deno.test("Client cancels, retries and places tasks on Dask's own scheduler", as
   assert(deno !== undefined);
   const misplaced = client.with({ workers: [deno] }).python("lambda: 1")();
   await assertRejects(() => misplaced.result(LONG), TaskError, "for workers of Python");
+  await readsReplacedDataset(client, address);
   await keepsLanguages(client);
 });
 

@@ -1,0 +1,96 @@
+/**
+ * Checks of what programs share, for clusters with Dask's own scheduler that tests have started.
+ *
+ * @module
+ */
+
+import { assertEquals, assertRejects } from "@std/assert";
+import { Session } from "../../client/session.ts";
+import { Dataset } from "../../client/shared/dataset.ts";
+import { type Client, type Future, TimeoutError } from "../../mod.ts";
+
+const LONG = { timeout: "60s" } as const;
+
+/** Returns when an expression about the scheduler's extensions `e` is true. */
+const UNTIL = `
+def until(condition):
+    from distributed import get_client
+    while not get_client().run_on_scheduler(
+        lambda dask_scheduler: bool(eval(condition, {"e": dask_scheduler.extensions}))
+    ):
+        pass
+`;
+
+/** Aborts a wait once the scheduler has it, which `condition` tells. Calls `next` right after the abort. */
+async function abort(
+  client: Client,
+  wait: (options: { signal: AbortSignal }) => Promise<unknown>,
+  condition: string,
+  next?: () => Promise<void>,
+): Promise<void> {
+  const controller = new AbortController();
+  const ended = assertRejects(() => wait({ signal: controller.signal }), Error, "enough");
+  await client.with({ pure: false }).python(UNTIL)(condition).result(LONG);
+  controller.abort(new Error("enough"));
+  await Promise.all([ended, next?.()]);
+}
+
+/** An aborted `Queue.get` takes no item. */
+export async function keepsItems(client: Client): Promise<void> {
+  await using queue = await client.queue<number | Future<number>>("kept");
+  const abortGet = (next?: () => Promise<void>) =>
+    abort(client, (options) => queue.get(options), "e['queues'].queues['kept']._getters", next);
+  await abortGet();
+  await queue.put(1);
+  assertEquals(await queue.get(LONG), 1);
+  await abortGet(async () => {
+    using item = client.submit(() => 2);
+    await queue.put(item);
+  });
+  const { signal } = new AbortController();
+  assertEquals(await client.gather([await queue.get({ ...LONG, signal })], LONG), [2]);
+  await assertRejects(() => queue.get({ signal, timeout: 10 }), TimeoutError, "after 10 ms");
+}
+
+/** An aborted `acquire` keeps no lock. The client's leases must outlast the test. */
+export async function keepsNoLock(client: Client): Promise<void> {
+  const locks = [
+    [client.lock("kept"), "e['semaphores'].metrics['pending']['kept']"],
+    [client.multiLock(["kept"]), "e['multi_locks'].events"],
+  ] as const;
+  for (const [lock, condition] of locks) {
+    const first = await lock.acquire(LONG);
+    await abort(client, (options) => lock.acquire(options), condition);
+    await first.release();
+    await using _next = await lock.acquire(LONG);
+  }
+}
+
+/** `Dataset.get` returns usable Futures if the dataset is replaced just after it was read. */
+export async function readsReplacedDataset(client: Client, address: string): Promise<void> {
+  const publish = async (value: number) => {
+    using future = client.submit((x: number) => x, value);
+    await client.dataset("replaced").publish(future, { override: true });
+  };
+  await publish(-1);
+  await using stack = new AsyncDisposableStack();
+  const session = stack.adopt(await Session.open(address, {}), (opened) => opened.close());
+  const ask = session.ask.bind(session);
+  session.ask = async (...args) => {
+    session.ask = ask;
+    const reply = await ask(...args);
+    await publish(-2);
+    return reply;
+  };
+  const future = await new Dataset<Future<number>>(session, "replaced").get(LONG);
+  assertEquals(await future.result(LONG), -2);
+}
+
+/** A subscription has the first event that is logged after it. */
+export async function subscribes(client: Client): Promise<void> {
+  const topic = client.topic("news");
+  const news = await topic.subscribe(LONG);
+  await topic.log(1);
+  assertEquals((await news.next()).value?.message, 1);
+  await news.return?.();
+}
