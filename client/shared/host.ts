@@ -67,6 +67,11 @@ export function withPatience(options: DeadlineOptions | undefined): DeadlineOpti
   return { signal: options?.signal, timeout: timeoutMs(options?.timeout) + SILENCE_MS };
 }
 
+/** Whether the scheduler ended a wait because its time was over. */
+export function isTimeOver(error: unknown): error is RpcError {
+  return error instanceof RpcError && error.remote.name === "TimeoutError";
+}
+
 /**
  * Asks for what may take long. The scheduler is told how long the wait may be: Dask's own does not notice
  * that nobody waits any more, and would give the answer away.
@@ -86,7 +91,7 @@ export async function askWithin<Request extends { readonly timeout: number | nul
   try {
     return await host.ask(operation, { ...request, timeout } as unknown as FieldsOf<Request>, limits, what);
   } catch (cause) {
-    if (!(cause instanceof RpcError) || cause.remote.name !== "TimeoutError") throw cause;
+    if (!isTimeOver(cause)) throw cause;
     const why = timeout === null ? `: ${cause.remote.message}` : ` after ${milliseconds} ms`;
     throw new TimeoutError(`Gave up waiting for ${what}${why}`, { cause });
   }

@@ -6,7 +6,7 @@
  */
 
 import type { Config } from "../../config/config.ts";
-import { Deadline, timeoutMs } from "../../internal/deadline.ts";
+import { Deadline, orAborted, timeoutMs } from "../../internal/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import { Gate } from "../../internal/gate.ts";
 import { checkOptions } from "../../internal/options.ts";
@@ -89,6 +89,7 @@ export class Semaphore {
    */
   async acquire(options?: WaitOptions): Promise<Lease> {
     checkOptions(`${this.#kind}.acquire`, options, WAIT_OPTIONS);
+    options?.signal?.throwIfAborted();
     const { clock } = this.#host.platform;
     const milliseconds = timeoutMs(options?.timeout);
     const until = clock.now() + milliseconds;
@@ -101,14 +102,14 @@ export class Semaphore {
       using deadline = new Deadline(options, tooLate, clock);
       await gate.enter(deadline.signal);
     }
-    try {
-      const lease = await this.#ask(options?.signal, until);
-      if (lease !== undefined) return lease;
-      throw tooLate();
-    } finally {
+    // Dask's own scheduler can't take a request back. So it goes on, and keeps its place in the gate.
+    const asking = this.#ask(this.#host.isPython ? undefined : options?.signal, until).finally(() => {
       gate.leave();
       if (gate.inside === 0) gates.delete(id);
-    }
+    });
+    const lease = await orGiveBack(orAborted(asking, options?.signal), async () => (await asking)?.release());
+    if (lease === undefined) throw tooLate();
+    return lease;
   }
 
   get #what(): string {

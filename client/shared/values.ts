@@ -5,19 +5,26 @@
  * @module
  */
 
-import { timeoutMs } from "../../internal/deadline.ts";
-import { DistributedError } from "../../internal/errors.ts";
+import { getLogger } from "../../config/logging.ts";
+import { Deadline, orAborted, timeoutMs } from "../../internal/deadline.ts";
+import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
 import { checkOptions } from "../../internal/options.ts";
 import type { Key } from "../../messages/common.ts";
 import type { SharedRecord } from "../../messages/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, isFuture } from "../futures/future.ts";
-import { askWithin, type SharedHost, sharedKey, unlessClosed } from "./host.ts";
+import { askWithin, isTimeOver, type SharedHost, sharedKey, unlessClosed, withPatience } from "./host.ts";
 import { type PlainValue, takePlain } from "./plain.ts";
+
+const logger = getLogger("distributed.client");
 
 /** Milliseconds that the scheduler waits for a task that it does not know yet. */
 const ARRIVAL_MS = 30_000;
+/** Milliseconds that one request for an item waits at Dask's own scheduler, if a signal may end the wait. */
+const ROUND_MS = 500;
+/** Maximum milliseconds that an aborted `get` waits for its last request there. */
+const LAST_ROUND_MS = 2000;
 
 /** Returns the fields that stand for a value. */
 function fieldsOf(host: SharedHost, value: unknown): { key: Key | null; data: unknown } {
@@ -135,6 +142,10 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   async put(item: T, options?: WaitOptions): Promise<void> {
     checkOptions("Queue.put", options, WAIT_OPTIONS);
     this.#closed.signal.throwIfAborted(); // a later close does not end it: the item may be in the queue
+    await this.#put(item, options);
+  }
+
+  async #put(item: T, options?: WaitOptions): Promise<void> {
     // Dask's own scheduler has one limit for both waits: for the task of a Future, and for room.
     const needsLimit = isFuture(item) && timeoutMs(options?.timeout) === Infinity && !this.#host.isPython;
     const limit = needsLimit && { arrival: ARRIVAL_MS / 1000 };
@@ -146,12 +157,71 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   /**
    * Takes out the oldest item. Waits while there is none.
    *
+   * With Dask's own scheduler, `signal` takes up to 0.5 s to end the wait, or 2 s if that is busy. An
+   * item that arrives meanwhile is put back, at the end of the queue.
+   *
    * @throws {TimeoutError} If `timeout` passes first.
    */
   async get(options?: WaitOptions): Promise<T> {
     checkOptions("Queue.get", options, WAIT_OPTIONS);
+    const limits = this.#whileOpen(options);
+    if (this.#host.isPython && limits?.signal !== undefined) {
+      return await this.#getFromDask(
+        timeoutMs(limits.timeout),
+        AbortSignal.any([limits.signal, this.#closed.signal]),
+      );
+    }
+    return this.#itemOf(await this.#take(this.name as Key, limits));
+  }
+
+  /** Dask's own scheduler can't take a request back: an item that comes too late is put back. */
+  async #getFromDask(milliseconds: number, signal: AbortSignal): Promise<T> {
+    const taking = this.#takeInRounds(milliseconds, signal);
+    try {
+      return this.#itemOf(await orAborted(taking, signal));
+    } catch (error) {
+      const undone = taking.then((record) => this.#putBack(record), () => {});
+      using limit = new Deadline({ timeout: LAST_ROUND_MS }, () => error as Error, this.#host.platform.clock);
+      await orAborted(undone, limit.signal); // the caller may close the client next
+      throw error;
+    }
+  }
+
+  /** Takes out an item by short requests. Sends no further one after an abort. */
+  async #takeInRounds(milliseconds: number, signal: AbortSignal): Promise<SharedRecord> {
+    const { queue_get: operation } = SCHEDULER_OPERATIONS;
+    const { clock } = this.#host.platform;
+    const what = `queue "${this.name}"`;
+    const until = clock.now() + milliseconds;
+    for (let left = milliseconds; left >= 0; left = until - clock.now()) {
+      signal.throwIfAborted();
+      const request = { name: this.name as Key, batch: false, timeout: Math.min(left, ROUND_MS) / 1000 };
+      try {
+        return await this.#host.ask(
+          operation,
+          request,
+          withPatience({ timeout: left }),
+          what,
+        ) as SharedRecord;
+      } catch (error) {
+        if (!isTimeOver(error)) throw error;
+      }
+    }
+    throw new TimeoutError(`Gave up waiting for ${what} after ${milliseconds} ms`);
+  }
+
+  async #putBack(record: SharedRecord): Promise<void> {
+    try {
+      const item = this.#itemOf(record);
+      using _future = isFuture(item) ? item : undefined;
+      await this.#put(item);
+    } catch (error) {
+      logger.warning(`Cannot put an item back into queue "${this.name}": ${messageOf(error)}`);
+    }
+  }
+
+  #itemOf({ type, value }: SharedRecord): T {
     const name = this.name as Key;
-    const { type, value } = await this.#take(name, this.#whileOpen(options));
     if (type === "msgpack") return value as T;
     const future = this.#host.future(this.#host.desire(value as Key)) as T;
     this.#host.say({ op: "queue-future-release", name, key: value as Key });
@@ -199,8 +269,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
    * Leaves the queue. It ends, with its items, when all who opened it have called this. As in Dask, a client
    * that is closed or lost before that leaves the queue and its items on the scheduler. Idempotent.
    *
-   * Further calls of this object fail with code `QUEUE_CLOSED`. So does a `get` that waits, except with
-   * Dask's own scheduler, which can't take a request back. A `put` that is under way goes on.
+   * Further calls of this object fail with code `QUEUE_CLOSED`. So does a `get` that waits; with Dask's
+   * own scheduler, only one that has a `signal`. A `put` that is under way goes on.
    */
   close(): Promise<void> {
     if (this.#closed.signal.aborted) return Promise.resolve();

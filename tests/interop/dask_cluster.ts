@@ -8,6 +8,7 @@ import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } fr
 import {
   asCompleted,
   Client,
+  Config,
   DistributedError,
   environ,
   getTaskStream,
@@ -30,7 +31,7 @@ import {
   startDaskWorker,
 } from "../../testing/python.ts";
 import { keepsLanguages } from "./placement_cases.ts";
-import { readsReplacedDataset, subscribes } from "./shared_cases.ts";
+import { keepsItems, keepsNoLock, readsReplacedDataset, subscribes } from "./shared_cases.ts";
 import { failsOnUnreadable } from "./value_cases.ts";
 
 /** Time for everything that a test waits for. */
@@ -204,10 +205,11 @@ Deno.test("Client.actor says that it waits for a worker on Dask's own scheduler,
   assertEquals([await task, await actor.two()], [1, 2]);
 });
 
-Deno.test("Client cancels, retries and places tasks on Dask's own scheduler", async () => {
+Deno.test("Client cancels, retries and places tasks, and ends waits, on Dask's own scheduler", async () => {
   const [cluster, address] = await DaskCluster.start();
   await using _ = cluster;
-  await using client = await Client.connect(address);
+  const config = new Config().with({ "distributed.scheduler.locks.lease-timeout": "1h" });
+  await using client = await Client.connect(address, { config });
   const gate = client.event("gate");
 
   const waiting = client.python("lambda: __import__('distributed').Event('gate').wait()")();
@@ -231,6 +233,8 @@ Deno.test("Client cancels, retries and places tasks on Dask's own scheduler", as
   const misplaced = client.with({ workers: [deno] }).python("lambda: 1")();
   await assertRejects(() => misplaced.result(LONG), TaskError, "for workers of Python");
   await readsReplacedDataset(client, address);
+  await keepsItems(client);
+  await keepsNoLock(client);
   await keepsLanguages(client);
 });
 
