@@ -41,7 +41,7 @@ import { factsByTask, keyFromWire, keyList, keysFromWire } from "./keys.ts";
 import { type Numbered, numberOf } from "./numbered.ts";
 import { ADMINISTER, converted, nothing, OBSERVE, SUBMIT, WORKERS } from "./operations.ts";
 import type { PerformanceFacts } from "./performance.ts";
-import { forTasks, question, row, waiting } from "./rows.ts";
+import { forTasks, question, row, timed, waiting } from "./rows.ts";
 
 /** Anything that names something: a text, or whatever else can be the key of a task. */
 const named = (message: RawMessage) => ({ name: checkKey(message, "name") });
@@ -216,7 +216,7 @@ export const COORDINATION = {
     max_leases: checkCount(message, "max_leases"),
     lease_timeout: optionalSeconds(message, "lease_timeout"),
   }), nothing)),
-  semaphore_acquire: forTasks(waiting("semaphore_acquire", (message) => ({
+  semaphore_acquire: forTasks(timed("semaphore_acquire", (message) => ({
     ...leased(message),
     timeout: optionalSeconds(message, "timeout"),
   }), isTrue)),
@@ -228,7 +228,7 @@ export const COORDINATION = {
   semaphore_value: forTasks(row("semaphore_value", named, toNumber)),
   semaphore_close: forTasks(row("semaphore_close", named, nothing)),
 
-  multi_lock_acquire: waiting("multi_lock_acquire", (message) => ({
+  multi_lock_acquire: timed("multi_lock_acquire", (message) => ({
     locks: checkKeys(message, "locks"),
     id: checkName(message, "id"),
     timeout: optionalSeconds(message, "timeout"),
@@ -236,17 +236,17 @@ export const COORDINATION = {
   }), isTrue),
   multi_lock_release: row("multi_lock_release", (message) => ({ id: checkName(message, "id") }), nothing),
 
-  event_wait: waiting("event_wait", namedWithin, isTrue),
+  event_wait: timed("event_wait", namedWithin, isTrue),
   event_set: row("event_set", named, nothing),
   event_clear: row("event_clear", named, nothing),
   event_is_set: row("event_is_set", named, isTrue),
 
-  variable_set: waiting(
+  variable_set: timed(
     "variable_set",
     (message) => ({ ...namedWithin(message), ...shared(message) }),
     nothing,
   ),
-  variable_get: waiting("variable_get", (message) => ({
+  variable_get: timed("variable_get", (message) => ({
     ...namedWithin(message),
     client: checkName(message, "client") as ClientId,
   }), toRecord),
@@ -255,12 +255,12 @@ export const COORDINATION = {
     name: checkKey(message, "name"),
     maxsize: optionalNumber(message, "maxsize") ?? 0,
   }), nothing),
-  queue_put: waiting("queue_put", (message) => {
+  queue_put: timed("queue_put", (message) => {
     // Not in Dask: limits the wait for an unknown task alone, while `timeout` limits that for room, too.
     const arrival = optionalSeconds(message, "arrival");
     return { ...namedWithin(message), ...shared(message), ...arrival !== null && { arrival } };
   }, nothing),
-  queue_get: waiting("queue_get", (message) => {
+  queue_get: timed("queue_get", (message) => {
     const batch = typeof message["batch"] === "number"
       ? checkCount(message, "batch")
       : isTrue(message["batch"]);

@@ -80,6 +80,11 @@ export interface Operation<Request = unknown, Reply = unknown> {
    */
   readonly mayWait?: boolean;
   /**
+   * Whether the server answers after the request's `timeout` at the latest: seconds, or null for no limit. A
+   * pool subtracts the time that the request waited for a link. Default: false.
+   */
+  readonly isTimed?: boolean;
+  /**
    * Whether the peer is given up if it takes the request and does not answer at a reasonable pace. Default:
    * false.
    */

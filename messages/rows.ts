@@ -48,6 +48,15 @@ export function waiting<const Op extends string, Fields extends object, Reply>(
   return { ...row(op, fields, reply), mayWait: true };
 }
 
+/** Returns the row of a wait that the scheduler ends after the request's `timeout`. */
+export function timed<const Op extends string, Fields extends { readonly timeout: number | null }, Reply>(
+  op: Op,
+  fields: (message: RawMessage) => Fields,
+  reply: (value: unknown) => Reply,
+): RowOf<Op, Fields, Reply, "small"> & { readonly mayWait: true; readonly isTimed: true } {
+  return { ...waiting(op, fields, reply), isTimed: true };
+}
+
 /** Makes a request one for tasks, too. */
 export function forTasks<Row extends { readonly access: Access }>(given: Row): Row {
   return { ...given, access: TASKS };

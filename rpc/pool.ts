@@ -9,13 +9,14 @@
  */
 
 import { Deadline, orAborted } from "../internal/deadline.ts";
+import { TimeoutError } from "../internal/errors.ts";
 import type { Address } from "../messages/common.ts";
 import type { FieldsOf, Operation } from "../messages/operations.ts";
 import type { Comm } from "../comm/comm.ts";
 import type { ConnectOptions } from "../comm/connect.ts";
 import { type Platform, systemPlatform } from "../comm/platform.ts";
 import { CommClosed } from "../comm/errors.ts";
-import { Throttles } from "./throttle.ts";
+import { type Throttle, Throttles } from "./throttle.ts";
 import { LivenessMonitor } from "./liveness.ts";
 import { Pace, UnansweredError } from "./pace.ts";
 import { RpcError } from "./errors.ts";
@@ -29,6 +30,8 @@ const LINKS_MAX = 512;
  * or ask another peer.
  */
 const PATIENCE = 3;
+/** Ends the wait for a link when a request's time is over. Callers never get it. */
+const DUE = new TimeoutError("Gave up waiting for a link");
 
 /** Options of a {@linkcode ConnectionPool}. */
 export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
@@ -126,6 +129,10 @@ export class ConnectionPool implements AsyncDisposable {
     dial?: DialLimits,
     onPart?: (part: Reply) => void,
   ): Promise<Reply> { // hot: per request
+    const seconds = operation.isTimed === true ? (request as { readonly timeout?: unknown }).timeout : null;
+    if (typeof seconds === "number") {
+      return this.#callWithin(seconds, address, operation, request, signal, dial);
+    }
     const { retries } = this.#options;
     if (operation.isRetried !== true || retries === undefined || retries.count === 0) {
       return this.#callOnce(address, operation, request, signal, dial, onPart);
@@ -134,7 +141,38 @@ export class ConnectionPool implements AsyncDisposable {
     return withRequestRetries(ask, retries, this.#platform, signal);
   }
 
-  async #callOnce<Request, Reply>(
+  /**
+   * Sends a request with what is left of its `seconds`. If none are left before it has a link, it passes the
+   * other requests: the peer answers it at once, and may have what it asks for.
+   */
+  async #callWithin<Request, Reply>(
+    seconds: number,
+    address: Address,
+    operation: Operation<Request, Reply>,
+    request: FieldsOf<Request>,
+    signal: AbortSignal | undefined,
+    dial: DialLimits | undefined,
+  ): Promise<Reply> {
+    const { clock } = this.#platform;
+    const began = clock.now();
+    const isDue = seconds === 0;
+    const throttle = this.#throttles.of(address, isDue ? `${operation.op} at once` : operation.op);
+    let timeout = seconds;
+    try {
+      using limit = new Deadline({ signal, timeout: isDue ? Infinity : 1000 * seconds }, () => DUE, clock);
+      const wait = throttle.enter(this.#idle.has(address), limit.signal);
+      if (wait !== undefined) {
+        await wait;
+        timeout = Math.max(seconds - (clock.now() - began) / 1000, 0);
+      }
+    } catch (error) {
+      if (error !== DUE) throw error;
+      return await this.#callWithin(0, address, operation, request, signal, dial);
+    }
+    return await this.#send(throttle, undefined, address, operation, { ...request, timeout }, signal, dial);
+  }
+
+  #callOnce<Request, Reply>(
     address: Address,
     operation: Operation<Request, Reply>,
     request: FieldsOf<Request>,
@@ -144,6 +182,20 @@ export class ConnectionPool implements AsyncDisposable {
   ): Promise<Reply> { // hot: per request
     const throttle = this.#throttles.of(address, operation.op);
     const wait = throttle.enter(this.#idle.has(address), signal);
+    return this.#send(throttle, wait, address, operation, request, signal, dial, onPart);
+  }
+
+  /** Sends a request that is inside `throttle` after `wait`, and leaves the throttle. */
+  async #send<Request, Reply>(
+    throttle: Throttle,
+    wait: Promise<void> | undefined,
+    address: Address,
+    operation: Operation<Request, Reply>,
+    request: FieldsOf<Request>,
+    signal: AbortSignal | undefined,
+    dial: DialLimits | undefined,
+    onPart?: (part: Reply) => void,
+  ): Promise<Reply> { // hot: per request
     if (wait !== undefined) await wait;
     const waits = operation.mayWait === true && address === this.#options.scheduler ? 1 : 0;
     this.#waits += waits;

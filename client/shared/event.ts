@@ -10,7 +10,7 @@ import { checkOptions } from "../../internal/options.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { lastCall, type SharedHost } from "./host.ts";
+import { askWithin, type SharedHost } from "./host.ts";
 
 /**
  * Something that happens once, and that others wait for. Made by `Client.event`; Python's `Event` of the same
@@ -40,20 +40,16 @@ export class SharedEvent {
 
   /**
    * Waits until it is set. A client can have 512 such waits at a time; further ones begin when one of these
-   * has ended, or fail up to 2 s after their `timeout`.
+   * has ended, and their `timeout` runs meanwhile.
    *
    * @throws {TimeoutError} If `timeout` passes first.
    */
   async wait(options?: WaitOptions): Promise<void> {
     checkOptions("SharedEvent.wait", options, WAIT_OPTIONS);
-    const milliseconds = timeoutMs(options?.timeout);
-    const timeout = milliseconds === Infinity ? null : milliseconds / 1000;
-    const tooLate = () =>
-      new TimeoutError(`Gave up waiting for event "${this.name}" after ${milliseconds} ms`);
-    using deadline = lastCall(this.#host, options, tooLate);
-    const request = { name: this.name as Key, timeout };
-    if (await this.#host.ask(SCHEDULER_OPERATIONS.event_wait, request, deadline, "event_wait")) return;
-    throw tooLate();
+    const { event_wait: operation } = SCHEDULER_OPERATIONS;
+    const what = `event "${this.name}"`;
+    if (await askWithin(this.#host, operation, { name: this.name as Key }, options, what)) return;
+    throw new TimeoutError(`Gave up waiting for ${what} after ${timeoutMs(options?.timeout)} ms`);
   }
 
   /** Sets it, and wakes all who wait. */
