@@ -60,6 +60,49 @@ def deno_task(task):
     return {"source": task.args[0], "arguments": packed, "references": references}
 `;
 
+/**
+ * Python's function `keeping_deno_tasks`, which wraps Dask's `_materialize_graph`. Dask's collections drop
+ * annotations, and fuse tasks with their neighbours. So a graph with JavaScript tasks is only culled,
+ * and these tasks get their annotations back. Other graphs stay as they are.
+ */
+export const KEEPING_DENO_TASKS = `
+def keeping_deno_tasks(materialize):
+    from dask._expr import HLGExpr
+    from dask.core import flatten
+    from dask.delayed import Delayed
+    from dask.highlevelgraph import HighLevelGraph
+
+    def layers_of(node):
+        for operand in node.operands:
+            graph = operand.dask if isinstance(operand, Delayed) else operand
+            if isinstance(graph, HighLevelGraph):
+                yield from graph.layers.values()
+
+    def cull(graph, keys):
+        return graph.cull(set(flatten(keys)))
+
+    def own_materialize(expr, **options):
+        nodes = list(expr.walk())
+        found = {
+            key: layer.annotations
+            for node in nodes
+            for layer in layers_of(node) if (layer.annotations or {}).get("runtime") == "deno"
+            for key, task in layer.items() if getattr(task, "func", None) is eval
+        }
+        for node in nodes:
+            if found and isinstance(node, HLGExpr):
+                node.operands[node._parameters.index("low_level_optimizer")] = cull
+        made = materialize(expr=expr, **options)
+        tasks, *_, by_type = made
+        for key, annotations in found.items():
+            if getattr(tasks.get(key), "func", None) is eval:
+                for name, value in annotations.items():
+                    by_type[name][key] = value(key) if callable(value) else value
+        return made
+
+    return own_materialize
+`;
+
 /** A task with the body of its function. */
 export interface PackedTask {
   /** The function (`docs/wire.md`). */

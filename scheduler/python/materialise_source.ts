@@ -8,7 +8,7 @@
  * @module
  */
 
-import { DENO_TASK } from "../../messages/packed_task.ts";
+import { DENO_TASK, KEEPING_DENO_TASKS } from "../../messages/packed_task.ts";
 
 /**
  * The function takes a MessagePack list of graphs, and returns a MessagePack list of an answer for each: rows
@@ -18,6 +18,7 @@ import { DENO_TASK } from "../../messages/packed_task.ts";
  */
 const SOURCE = `
 ${DENO_TASK}
+${KEEPING_DENO_TASKS}
 import asyncio
 import msgpack
 from numbers import Number
@@ -45,7 +46,8 @@ def rows_of(graph):
             "Client have different environments. For more information, see "
             "https://docs.dask.org/en/stable/deployment-considerations.html#consistent-software-environments"
         ) from error
-    dsk, *_, by_type = _materialize_graph(expr=expr, validate=False)  # until 2025.9 it returns dependencies, too
+    materialize = keeping_deno_tasks(_materialize_graph)
+    dsk, *_, by_type = materialize(expr=expr, validate=False)  # until 2025.9 it returns dependencies, too
     if isinstance(expr, LLGExpr):
         dsk = _cull(dsk, set(graph["keys"]))
     order = dict(graph["order"] or ()) or dask.order.order(dsk=dsk)

@@ -84,6 +84,7 @@ Deno.test("a Python program runs functions of JavaScript on Dask's own scheduler
     thrown: "ValueError: RangeError: no 5",
     rechunk: 160000,
     merge: [2000, 71930],
+    fed: [1, 2, 3, 4, 5],
     run: [1],
     logs: 2,
   });
@@ -93,7 +94,12 @@ Deno.test("with Dask 2025.4, programs of both languages call functions of TypeSc
   const oldest = pythonProgram("DASK_PYTHON_OLDEST");
   const [cluster, address] = await DaskCluster.start(undefined, oldest);
   await using _ = cluster;
-  assertEquals(await printedBy("call_typescript.py", oldest, address), { sum: 6, back: 60, delayed: 6 });
+  assertEquals(await printedBy("call_typescript.py", oldest, address), {
+    sum: 6,
+    back: 60,
+    delayed: 6,
+    fed: 3,
+  });
   await using client = await Client.connect(address);
   const doubled = client.submit((x: number) => 2 * x, client.python<number>("lambda: 4")());
   assertEquals(await client.python("lambda x: x + 1")(doubled).result(LONG), 9);

@@ -6,6 +6,7 @@ from datetime import datetime, timezone
 
 import dask
 import dask.array as da
+import dask.bag as db
 import dask.dataframe as dd
 import numpy as np
 import pandas as pd
@@ -25,6 +26,15 @@ def merged() -> list[float]:
     names = pd.DataFrame({"k": np.arange(37), "w": np.arange(37) * 2})
     joined = dd.from_pandas(rows, npartitions=6).merge(dd.from_pandas(names, npartitions=5), on="k").compute()
     return [len(joined), int(joined.w.sum())]
+
+
+def fed() -> list[int]:
+    with dask.annotate(runtime="deno"):
+        parts = [dask.delayed(eval)("(x) => Float64Array.of(x, 1)", x) for x in range(5)]
+    a, b, c = (da.from_delayed(part, (2,), float).sum() for part in parts[:3])
+    bag = db.from_delayed([parts[3]]).sum()
+    series = dd.from_delayed([dask.delayed(pd.Series)(parts[4])], meta=pd.Series([0.0])).sum()
+    return [int(x) for x in (a.compute(), *dask.compute(b, c), bag.compute(), series.compute())]
 
 
 def main(address: str, folder: str | None = None) -> None:
@@ -62,6 +72,7 @@ def main(address: str, folder: str | None = None) -> None:
                     "wrong": failure(wrong),
                     "rechunk": int(chunks.sum().compute()),
                     "merge": merged(),
+                    "fed": fed(),
                     "run": list(client.run(lambda: 1).values()),  # only Python's workers can
                     "logs": len(client.get_worker_logs(n=1)),
                 }

@@ -152,6 +152,7 @@ Deno.test("a Python program runs functions of JavaScript, and dataframes and arr
     wrong: 'TypeError: With the annotation runtime="deno", call client.submit(eval, "(x) => x + 1", x)',
     rechunk: 160000,
     merge: [2000, 71930],
+    fed: [1, 2, 3, 4, 5],
     run: [1],
     logs: 2,
   });

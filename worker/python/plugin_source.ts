@@ -6,7 +6,7 @@
  * @module
  */
 
-import { DENO_TASK, LOOSE_ANNOTATION } from "../../messages/packed_task.ts";
+import { DENO_TASK, KEEPING_DENO_TASKS, LOOSE_ANNOTATION } from "../../messages/packed_task.ts";
 
 /**
  * Each task could be restricted to workers of its runtime. But Dask gives all restricted tasks out at once:
@@ -22,11 +22,13 @@ import { DENO_TASK, LOOSE_ANNOTATION } from "../../messages/packed_task.ts";
  */
 const SOURCE = `
 import functools
+import distributed.scheduler
 import msgpack
 from dask._task_spec import Alias, Task
 from distributed.diagnostics.plugin import SchedulerPlugin
 from distributed.worker_state_machine import RUN_ID_SENTINEL
 ${DENO_TASK}
+${KEEPING_DENO_TASKS}
 RESOURCE = "deno"
 # What all workers are asked for, and only those of Python have.
 OF_PYTHON = {
@@ -135,6 +137,7 @@ class DenoWorkers(SchedulerPlugin):
         if "stealing" in scheduler.extensions:
             limit_thieves(scheduler.extensions["stealing"])
         fail_on_unreadable_inputs(scheduler)
+        distributed.scheduler._materialize_graph = keeping_deno_tasks(distributed.scheduler._materialize_graph)
         scheduler.decide_worker_non_rootish = own_decide_other
         scheduler.broadcast = scheduler.handlers["broadcast"] = own_broadcast
         scheduler.valid_workers = own_valid_workers
