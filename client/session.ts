@@ -234,9 +234,6 @@ export class Session implements FutureOwner {
       this.refusePython('runs failed tasks again at once, after all errors: give "retries" as a number');
     }
     if (this.isPython && !(row[1] instanceof Pickled)) {
-      if (annotations.allow_other_workers === true) {
-        this.refusePython('would give this task to workers of Python: leave "allowOtherWorkers" out');
-      }
       this.#lookout.look(annotations.actor === true ? "Actors" : "Tasks");
     }
     return this.#performer.want({ op: "submit", fn, row, annotations, inputs, canceller });
@@ -388,10 +385,10 @@ export class Session implements FutureOwner {
     await this.#performer.confirmed(this.#performer.handleNow([stimulus]));
   }
 
-  /** Resolves when the scheduler has answered all that was said, or is gone. Dask's own does not tell. */
-  async answered(): Promise<void> {
-    using _wait = this.use.wait();
-    await this.#performer.heard(this.#performer.handleNow([{ op: "beat" }]));
+  /** Resolves when the scheduler has answered all that was said, or is gone. */
+  async answered(options: DeadlineOptions | undefined): Promise<void> {
+    using deadline = this.deadline(options, "the scheduler");
+    await orAborted(this.#performer.heard(this.#performer.handleNow([{ op: "beat" }])), deadline.signal);
   }
 
   /** Cancels some Futures, and no others of their keys; each for its reason. */

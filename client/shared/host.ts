@@ -6,11 +6,10 @@
 
 import type { Platform } from "../../comm/platform.ts";
 import type { Config } from "../../config/config.ts";
-import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/deadline.ts";
+import { type DeadlineOptions, timeoutMs } from "../../internal/deadline.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import type { CoordinationMessage, TopicEvent } from "../../messages/coordination.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import type { FieldsOf, Operation } from "../../messages/operations.ts";
 import { RpcError } from "../../rpc/errors.ts";
 import { SchedulerClosed } from "../futures/errors.ts";
@@ -43,8 +42,8 @@ export interface SharedHost {
   ): Promise<Reply>;
   /** Sends a message on the client's stream, after all that was said before. */
   say(message: CoordinationMessage): void;
-  /** Resolves when the scheduler has answered all that was said, or is gone. Dask's own does not tell. */
-  answered(): Promise<void>;
+  /** Resolves when the scheduler has answered all that was said, or is gone. */
+  answered(options: DeadlineOptions | undefined): Promise<void>;
   /** Registers a Future of a key that is on the cluster. */
   desire(key: Key): KeyState;
   /** Returns a Future of `state`. */
@@ -68,6 +67,11 @@ export function withPatience(options: DeadlineOptions | undefined): DeadlineOpti
   return { signal: options?.signal, timeout: timeoutMs(options?.timeout) + SILENCE_MS };
 }
 
+/** Whether the scheduler ended a wait because its time was over. */
+export function isTimeOver(error: unknown): error is RpcError {
+  return error instanceof RpcError && error.remote.name === "TimeoutError";
+}
+
 /**
  * Asks for what may take long. The scheduler is told how long the wait may be: Dask's own does not notice
  * that nobody waits any more, and would give the answer away.
@@ -87,31 +91,10 @@ export async function askWithin<Request extends { readonly timeout: number | nul
   try {
     return await host.ask(operation, { ...request, timeout } as unknown as FieldsOf<Request>, limits, what);
   } catch (cause) {
-    if (!(cause instanceof RpcError) || cause.remote.name !== "TimeoutError") throw cause;
+    if (!isTimeOver(cause)) throw cause;
     const why = timeout === null ? `: ${cause.remote.message}` : ` after ${milliseconds} ms`;
     throw new TimeoutError(`Gave up waiting for ${what}${why}`, { cause });
   }
-}
-
-/** Milliseconds after the time-out for the scheduler's answer, where nothing is lost without it. */
-const ANSWER_MS = 2000;
-
-/**
- * Begins the client's own limit for a wait that the scheduler is to end. The scheduler's time begins when the
- * request has a link, and other waits may have them all.
- */
-export function lastCall(
-  host: SharedHost,
-  options: DeadlineOptions | undefined,
-  late: () => Error,
-): Deadline {
-  const { clock } = host.platform;
-  // Two timers in a row: a single one would run out while the program computes, before the answer is read.
-  const timer = (milliseconds: number, end: () => void) => {
-    let cancel = clock.timer(milliseconds, () => cancel = clock.timer(ANSWER_MS, end));
-    return () => cancel();
-  };
-  return new Deadline(options, late, { timer });
 }
 
 /** Milliseconds for giving something back after a wait has failed. */
@@ -157,14 +140,4 @@ export function said(host: SharedHost): { readonly client: ClientId; readonly ui
   const uid = host.platform.ids.uuid();
   host.say({ op: "publish_flush_batched_send", uid });
   return { client: host.id, uid };
-}
-
-/** Waits until the scheduler has heard all that was said so far. It does not tell those who may only look. */
-export async function caughtUp(host: SharedHost, options: DeadlineOptions | undefined): Promise<void> {
-  const { publish_delete: operation } = SCHEDULER_OPERATIONS;
-  try {
-    await host.ask(operation, { names: [], ...said(host) }, options, "the scheduler");
-  } catch (error) {
-    if (!(error instanceof RpcError) || error.remote.name !== "PermissionError") throw error;
-  }
 }

@@ -5,14 +5,13 @@
  * @module
  */
 
-import { Deadline, orAborted } from "../../internal/deadline.ts";
-import { DistributedError, TimeoutError } from "../../internal/errors.ts";
+import { DistributedError } from "../../internal/errors.ts";
 import { checkOptions } from "../../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import type { TopicEvent } from "../../messages/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { RpcError } from "../../rpc/errors.ts";
-import { caughtUp, type SharedHost } from "./host.ts";
+import type { SharedHost } from "./host.ts";
 import { type PlainValue, takePlain } from "./plain.ts";
 
 /** Events that wait to be read; a program that is further behind is told so. */
@@ -119,23 +118,14 @@ export class Topic<T extends PlainValue> {
     checkOptions("Topic.subscribe", options, WAIT_OPTIONS);
     const news = new News<T>(this.#host, this.name);
     try {
-      await this.#subscribed(options);
+      await this.#host.answered(options);
+      this.#host.checkOpen();
       if (news.refusal !== undefined) throw news.refusal;
       return news;
     } catch (error) {
       await news.return();
       throw error;
     }
-  }
-
-  /** Waits until the scheduler has taken or refused the subscription. */
-  async #subscribed(options: WaitOptions | undefined): Promise<void> {
-    const host = this.#host;
-    if (host.isPython) return await caughtUp(host, options);
-    const gaveUp = (ms: number) => new TimeoutError(`Gave up waiting for the scheduler after ${ms} ms`);
-    using deadline = new Deadline(options, gaveUp, host.platform.clock);
-    await orAborted(host.answered(), deadline.signal);
-    host.checkOpen();
   }
 }
 

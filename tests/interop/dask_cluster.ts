@@ -8,6 +8,7 @@ import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } fr
 import {
   asCompleted,
   Client,
+  Config,
   DistributedError,
   environ,
   getTaskStream,
@@ -29,6 +30,9 @@ import {
   startDaskScheduler,
   startDaskWorker,
 } from "../../testing/python.ts";
+import { keepsLanguages } from "./placement_cases.ts";
+import { keepsItems, keepsNoLock, readsReplacedDataset, subscribes } from "./shared_cases.ts";
+import { failsOnUnreadable } from "./value_cases.ts";
 
 /** Time for everything that a test waits for. */
 const LONG = { timeout: "60s" } as const;
@@ -80,6 +84,7 @@ Deno.test("a Python program runs functions of JavaScript on Dask's own scheduler
     thrown: "ValueError: RangeError: no 5",
     rechunk: 160000,
     merge: [2000, 71930],
+    fed: [1, 2, 3, 4, 5],
     run: [1],
     logs: 2,
   });
@@ -89,10 +94,17 @@ Deno.test("with Dask 2025.4, programs of both languages call functions of TypeSc
   const oldest = pythonProgram("DASK_PYTHON_OLDEST");
   const [cluster, address] = await DaskCluster.start(undefined, oldest);
   await using _ = cluster;
-  assertEquals(await printedBy("call_typescript.py", oldest, address), { sum: 6, back: 60, delayed: 6 });
+  assertEquals(await printedBy("call_typescript.py", oldest, address), {
+    sum: 6,
+    back: 60,
+    delayed: 6,
+    fed: 3,
+  });
   await using client = await Client.connect(address);
   const doubled = client.submit((x: number) => 2 * x, client.python<number>("lambda: 4")());
   assertEquals(await client.python("lambda x: x + 1")(doubled).result(LONG), 9);
+  await subscribes(client);
+  await keepsLanguages(client);
 });
 
 Deno.test("client explain says that Dask's own scheduler can't, and what can", async () => {
@@ -163,9 +175,10 @@ Deno.test("Client works on Dask's own scheduler as on ours, with functions of bo
   const aware = client.python("datetime:datetime.fromisoformat")("2026-01-02T03:04:05+01:00");
   assertEquals(await aware.result(LONG), new Date("2026-01-02T02:04:05Z"));
   await assertRejects(() => client.python("decimal:Decimal")("1.5").result(LONG), Error, '"decimal.Decimal"');
+  await failsOnUnreadable(client);
 });
 
-Deno.test("Client.run refuses where there are only workers of Python, on both schedulers", async () => {
+Deno.test("Client.run refuses and tasks wait where there are only workers of Python, on both schedulers", async () => {
   const [dask, ofDask] = await startDaskScheduler();
   await using _ = dask;
   await using own = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
@@ -174,6 +187,13 @@ Deno.test("Client.run refuses where there are only workers of Python, on both sc
     await using client = await Client.connect(address);
     await client.waitForWorkers(1, LONG);
     await assertRejects(() => client.run(() => 1), DistributedError, "no worker for functions of TypeScript");
+    const loose = client.with({ workers: ["tcp://127.0.0.1:1"], allowOtherWorkers: true });
+    for (const round of [1, 2]) { // before any TypeScript worker has joined, and after the last has left
+      using waiting = loose.submit((x: number) => x, round);
+      assertEquals(await loose.python("builtins:abs")(round).result(LONG), round);
+      await using _joined = await Worker.start(address, { nthreads: 1 });
+      assertEquals(await waiting.result(LONG), round);
+    }
   }
 });
 
@@ -191,10 +211,11 @@ Deno.test("Client.actor says that it waits for a worker on Dask's own scheduler,
   assertEquals([await task, await actor.two()], [1, 2]);
 });
 
-Deno.test("Client cancels, retries and places tasks on Dask's own scheduler", async () => {
+Deno.test("Client cancels, retries and places tasks, and ends waits, on Dask's own scheduler", async () => {
   const [cluster, address] = await DaskCluster.start();
   await using _ = cluster;
-  await using client = await Client.connect(address);
+  const config = new Config().with({ "distributed.scheduler.locks.lease-timeout": "1h" });
+  await using client = await Client.connect(address, { config });
   const gate = client.event("gate");
 
   const waiting = client.python("lambda: __import__('distributed').Event('gate').wait()")();
@@ -217,6 +238,10 @@ Deno.test("Client cancels, retries and places tasks on Dask's own scheduler", as
   assert(deno !== undefined);
   const misplaced = client.with({ workers: [deno] }).python("lambda: 1")();
   await assertRejects(() => misplaced.result(LONG), TaskError, "for workers of Python");
+  await readsReplacedDataset(client, address);
+  await keepsItems(client);
+  await keepsNoLock(client);
+  await keepsLanguages(client);
 });
 
 Deno.test("Worker shares, moves and gives back tasks under Dask's own scheduler, and comes back", async () => {

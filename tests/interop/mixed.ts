@@ -19,6 +19,7 @@ import {
 import { runToEnd } from "../../testing/processes.ts";
 import { pythonProgram, startDaskScheduler, startDaskWorker } from "../../testing/python.ts";
 import { SilentProxy } from "../../testing/silent_proxy.ts";
+import { changesArrays, failsOnUnreadable, keepsErrorTexts } from "./value_cases.ts";
 
 /** A scheduler with a worker of each language. */
 class MixedCluster extends AsyncDisposableStack {
@@ -69,6 +70,7 @@ Deno.test("Client.python runs functions of Python, with results of both language
     awaited: 5,
     halfOfPair: ["a\ud800x", [97, 0xd800, 120]],
   });
+  await changesArrays(client);
 });
 
 Deno.test("what Python can't do fails the task that asked for it, and no other", async () => {
@@ -87,9 +89,8 @@ Deno.test("what Python can't do fails the task that asked for it, and no other",
     const error = await assertRejects(() => client.python(fn)().result({ timeout: "30s" }), Error, reason);
     assertInstanceOf(error, TaskError);
   }
-  const expression = client.submit(() => /x/);
-  const unreadable = client.python("lambda x: x")(expression);
-  await assertRejects(() => unreadable.result({ timeout: "30s" }), Error, "an instance of a class");
+  await keepsErrorTexts(client);
+  await failsOnUnreadable(client);
   const object = client.submit((x: unknown) => typeof x, client.python("builtins:object")());
   await assertRejects(() => object.result({ timeout: "30s" }), Error, '"builtins.object"');
   assertThrows(
@@ -151,6 +152,7 @@ Deno.test("a Python program runs functions of JavaScript, and dataframes and arr
     wrong: 'TypeError: With the annotation runtime="deno", call client.submit(eval, "(x) => x + 1", x)',
     rechunk: 160000,
     merge: [2000, 71930],
+    fed: [1, 2, 3, 4, 5],
     run: [1],
     logs: 2,
   });

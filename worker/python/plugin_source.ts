@@ -6,23 +6,29 @@
  * @module
  */
 
-import { DENO_TASK } from "../../messages/packed_task.ts";
+import { DENO_TASK, KEEPING_DENO_TASKS, LOOSE_ANNOTATION } from "../../messages/packed_task.ts";
 
 /**
  * Each task could be restricted to workers of its runtime. But Dask gives all restricted tasks out at once:
  * it holds back tasks at the root of a graph, so that workers don't run out of memory, only if they may run
- * anywhere. So the plugin changes the three places where Dask chooses a worker, and tasks of Python are
+ * anywhere. So the plugin changes the places where Dask chooses a worker, and tasks of Python are
  * placed as if workers of this package were not there. What is for all workers and written in Python, such as
  * `Client.run`, is for Python's.
+ *
+ * For a task with `allow_other_workers`, Dask falls back on all workers, both to place it and to steal it.
+ * The plugin leaves it only those that can run it.
  *
  * A shuffle gives partitions to all workers, unless its barrier is restricted.
  */
 const SOURCE = `
 import functools
+import distributed.scheduler
 import msgpack
 from dask._task_spec import Alias, Task
 from distributed.diagnostics.plugin import SchedulerPlugin
+from distributed.worker_state_machine import RUN_ID_SENTINEL
 ${DENO_TASK}
+${KEEPING_DENO_TASKS}
 RESOURCE = "deno"
 # What all workers are asked for, and only those of Python have.
 OF_PYTHON = {
@@ -32,6 +38,12 @@ OF_PYTHON = {
 
 def is_deno(ws):
     return ws.extra.get("runtime") == "deno"
+
+def can_run(ws, ts):
+    needed = ts.resource_restrictions or {}
+    if RESOURCE not in needed:
+        return not is_deno(ws)
+    return all(name in ws.resources and ws.resources[name] >= amount for name, amount in needed.items())
 
 class DenoTask(Task):
     # Workers get it as the pickle of bytes.
@@ -50,6 +62,35 @@ def packed(ts):
     except Exception as error:  # told by the worker: here it would fail the whole graph
         return msgpack.dumps({"error": str(error), "references": []})
 
+def limit_thieves(stealing):
+    get_thief = stealing._get_thief
+
+    @functools.wraps(get_thief)
+    def own_get_thief(scheduler, ts, thieves, **options):
+        if ts.loose_restrictions:
+            thieves = {ws for ws in thieves if can_run(ws, ts)}
+        return get_thief(scheduler, ts, thieves, **options) if thieves else None
+
+    stealing._get_thief = own_get_thief
+
+def fail_on_unreadable_inputs(scheduler):
+    # A Python worker reports an input that it can't read as failed. Dask ignores that, and tasks wait for ever.
+    task_erred = scheduler.stream_handlers["task-erred"]
+
+    @functools.wraps(task_erred)
+    def own_task_erred(*, key, run_id, **report):
+        ts = scheduler.tasks.get(key)
+        if run_id != RUN_ID_SENTINEL or ts is None or not any(map(is_deno, ts.who_has or ())):
+            return task_erred(key=key, run_id=run_id, **report)
+        worker = report["worker"]
+        stuck = [dts for dts in ts.waiters or () if dts.processing_on and dts.processing_on.address == worker]
+        keys = [dts.key for dts in stuck] + [key]
+        scheduler.worker_send(worker, {"op": "free-keys", "keys": keys, "stimulus_id": report["stimulus_id"]})
+        for dts in stuck:
+            task_erred(key=dts.key, run_id=dts.run_id, **report)
+
+    scheduler.stream_handlers["task-erred"] = own_task_erred
+
 class DenoWorkers(SchedulerPlugin):
     name = "deno-workers"
 
@@ -58,17 +99,23 @@ class DenoWorkers(SchedulerPlugin):
         broadcast = scheduler.broadcast
         valid_workers = scheduler.valid_workers
         check_idle_saturated = scheduler.check_idle_saturated
+        decide_other = scheduler.decide_worker_non_rootish
         decide_root = scheduler.decide_worker_rootish_queuing_disabled
 
         @functools.wraps(valid_workers)
         def own_valid_workers(ts):
             valid = valid_workers(ts)
-            if len(self.python) == len(scheduler.workers) or RESOURCE in (ts.resource_restrictions or ()):
+            if len(self.python) == len(scheduler.workers):
                 return valid
-            if valid is None or (not valid and ts.loose_restrictions):
-                valid = scheduler.running
-            own = {ws for ws in valid if not is_deno(ws)}
+            own = {ws for ws in (scheduler.running if valid is None else valid) if can_run(ws, ts)}
+            if not own and ts.loose_restrictions:
+                return {ws for ws in scheduler.running if can_run(ws, ts)}
             return own if own or not ts.worker_restrictions else valid  # a worker that is named says why it can't
+
+        @functools.wraps(decide_other)
+        def own_decide_other(ts):
+            ws = decide_other(ts)
+            return None if ws is not None and ts.loose_restrictions and not can_run(ws, ts) else ws
 
         @functools.wraps(check_idle_saturated)
         def own_check_idle_saturated(ws, occ=-1.0):
@@ -87,6 +134,11 @@ class DenoWorkers(SchedulerPlugin):
                 workers = list(self.python)
             return await broadcast(msg=msg, workers=workers, hosts=hosts, **options)
 
+        if "stealing" in scheduler.extensions:
+            limit_thieves(scheduler.extensions["stealing"])
+        fail_on_unreadable_inputs(scheduler)
+        distributed.scheduler._materialize_graph = keeping_deno_tasks(distributed.scheduler._materialize_graph)
+        scheduler.decide_worker_non_rootish = own_decide_other
         scheduler.broadcast = scheduler.handlers["broadcast"] = own_broadcast
         scheduler.valid_workers = own_valid_workers
         scheduler.check_idle_saturated = own_check_idle_saturated
@@ -104,6 +156,8 @@ class DenoWorkers(SchedulerPlugin):
                 inputs = [Alias(dependency) for dependency in ts.run_spec.dependencies]
                 ts.run_spec = DenoTask(ts.key, eval, packed(ts), *inputs)
                 ts.resource_restrictions = {**(ts.resource_restrictions or {}), RESOURCE: 1}
+                if ts.annotations.get("${LOOSE_ANNOTATION}"):
+                    ts.loose_restrictions = True
             elif type(ts.run_spec).__name__ == "P2PBarrierTask" and not ts.worker_restrictions:
                 ts.worker_restrictions = self.python
 
