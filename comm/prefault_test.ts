@@ -32,7 +32,7 @@ function slowThreads() {
   return { counts, clear };
 }
 
-/** Opens a comm that gets `bytes` in chunks of a size, and then ends. With `inPlace` it fills all room at once. */
+/** Opens a comm that gets `bytes` in chunks, and then ends. With `inPlace` it fills all room at once. */
 function commOf(bytes: Uint8Array, chunkBytes: number, inPlace: boolean, clear: Clear) {
   let handshake: Uint8Array | undefined = onWire(handshakeInfo(address, address, null));
   let at = 0;

@@ -167,3 +167,29 @@ export function mapOf(record: Readonly<Record<string, unknown>>): Map<unknown, u
   for (const name of Object.keys(record)) map.set(name, record[name]);
   return map;
 }
+
+/** Whether a value that begins with `tag` is an array or a map. */
+export function isContainer(tag: number): boolean {
+  return tag >= 0x80 && tag < 0xe0 && (tag < 0xa0 || tag >= 0xdc);
+}
+
+/** The header of a payload, which is read in the middle of a message. */
+export class HeaderInProgress implements Container {
+  readonly #finish: (header: unknown) => unknown;
+  #header: unknown;
+
+  /** @param finish Goes back to the message, and returns the payload. */
+  constructor(finish: (header: unknown) => unknown) {
+    this.#finish = finish;
+  }
+
+  add(value: unknown): boolean {
+    this.#header = value;
+    return false;
+  }
+
+  /** Returns the payload. */
+  leave(): unknown {
+    return this.#finish(this.#header);
+  }
+}

@@ -17,6 +17,8 @@
 import { KnownStrings, READ_BYTES } from "./known_strings.ts";
 import {
   type Container,
+  HeaderInProgress,
+  isContainer,
   ListInProgress,
   MapInProgress,
   mapOf,
@@ -78,6 +80,9 @@ interface Placeholder {
 
 /** Larger arrays grow while their entries are read, because a length alone costs a peer nothing. */
 const PREALLOCATED_ENTRIES = 4096;
+/** Shorter arrays of floats are read as all others. */
+const FLOAT_ENTRIES = 8;
+const FLOAT_64 = 0xcb;
 
 /**
  * Work between two pauses of {@linkcode Decoder.decodeInSlices}: bytes that were read, and 64 for each value.
@@ -378,14 +383,42 @@ export class Decoder implements ValueReader {
   #array(count: number): unknown[] {
     this.#enter(count);
     let array: unknown[];
-    if (count <= PREALLOCATED_ENTRIES) {
+    if (count >= FLOAT_ENTRIES && this.#isBeforeFloats) array = this.#floats(count);
+    else if (count <= PREALLOCATED_ENTRIES) {
       array = new Array<unknown>(count);
       for (let i = 0; i < count; i++) array[i] = this.#value();
-    } else {
-      array = [];
-      for (let i = 0; i < count; i++) array.push(this.#value());
-    }
+    } else array = this.#filled([], count);
     this.#depth--;
+    return array;
+  }
+
+  /** Whether a float is next, or comes after a small integer, as in `[0, 0.5, 1]`. */
+  get #isBeforeFloats(): boolean {
+    const tag = this.#bytes[this.#at] as number;
+    return (tag < 0x80 ? this.#bytes[this.#at + 1] : tag) === FLOAT_64;
+  }
+
+  /**
+   * Reads an array that begins with floats. V8 makes an object of each float, unless all arrays from that
+   * line of code had only numbers.
+   */
+  #floats(count: number): unknown[] {
+    const view = this.#view();
+    const floats: number[] = [];
+    while (floats.length < count) { // hot: per value
+      if (this.#bytes[this.#at] === FLOAT_64) {
+        floats.push(view.getFloat64(this.#take(9) + 1));
+        continue;
+      }
+      const value = this.#value();
+      if (typeof value !== "number") return this.#filled([...floats, value], count);
+      floats.push(value);
+    }
+    return floats;
+  }
+
+  #filled(array: unknown[], count: number): unknown[] {
+    while (array.length < count) array.push(this.#value());
     return array;
   }
 
@@ -550,32 +583,6 @@ export class Decoder implements ValueReader {
 
   #truncated(): never {
     throw new MsgpackError(`Cannot decode: a value is longer than the ${this.#bytes.length} bytes given`);
-  }
-}
-
-/** Whether a value that begins with `tag` is an array or a map. */
-function isContainer(tag: number): boolean {
-  return tag >= 0x80 && tag < 0xe0 && (tag < 0xa0 || tag >= 0xdc);
-}
-
-/** The header of a payload, which is read in the middle of a message. */
-class HeaderInProgress implements Container {
-  readonly #finish: (header: unknown) => unknown;
-  #header: unknown;
-
-  /** @param finish Goes back to the message, and returns the payload. */
-  constructor(finish: (header: unknown) => unknown) {
-    this.#finish = finish;
-  }
-
-  add(value: unknown): boolean {
-    this.#header = value;
-    return false;
-  }
-
-  /** Returns the payload. */
-  leave(): unknown {
-    return this.#finish(this.#header);
   }
 }
 

@@ -385,3 +385,21 @@ Deno.test("decodeMsgpack reads large arrays one after the other", () => {
     assertEquals(decodeMsgpack(encodeMsgpack([list, list])), [list, list]);
   }
 });
+
+Deno.test("decodeMsgpack reads arrays that begin with floats, whatever follows, and none that is cut", () => {
+  const rest = fc.array(fc.oneof(fc.double(), fc.integer(), fc.constantFrom(null, "a", 2n ** 60n, [0.5])));
+  fc.assert(
+    fc.property(
+      fc.constantFrom([], [0]),
+      fc.array(fc.double(), { maxLength: 12 }),
+      rest,
+      (start, more, end) => {
+        const array = [...start, 0.5, ...more, ...end];
+        const bytes = encodeMsgpack(array);
+        assertEquals(decodeMsgpack(bytes), array);
+        assertThrows(() => decodeMsgpack(bytes.subarray(0, -1)), MsgpackError);
+      },
+    ),
+    { seed, numRuns: 500 },
+  );
+});

@@ -50,7 +50,7 @@ Deno.test("toInline leaves out large payloads, and those whose header may say mo
     serializeValue(new Uint8Array(1025)),
     new Serialized({ ...header }, frames),
     splitPayload(serializeValue("text"), null, 100),
-    new Serialized({ serializer: "msgpack" }, [Uint8Array.of(0xc1, 2, 0)]), // damaged: it would pass for bytes
+    new Serialized({ serializer: "msgpack" }, [Uint8Array.of(0xc1, 2, 0)]), // would pass for bytes
   ];
   for (const payload of others) assertEquals(toInline(payload), undefined);
   assertEquals(kindOf(serializeValue([new Uint8Array(5000)])), undefined);

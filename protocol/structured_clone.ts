@@ -21,7 +21,7 @@ import { nameOn } from "../internal/named_views.ts";
 import { classNameOf } from "../internal/short_names.ts";
 import { isIndex } from "./msgpack_containers.ts";
 import { encodeMsgpack } from "./msgpack_encode.ts";
-import { isPlainPrototype } from "./plain_data.ts";
+import { hasOnlyElements, isPlainPrototype } from "./plain_data.ts";
 import { SerializationError, shownPath } from "./serialized.ts";
 import { adviceFor } from "./unsendable.ts";
 
@@ -78,7 +78,17 @@ export interface ClonedValue {
 }
 
 type Slot = unknown;
-type Node = unknown[];
+type Node = readonly unknown[];
+/**
+ * The way from an object to a part of it: a name, or the position of its slot. It becomes text only for an
+ * error, as that takes longer than to encode the part.
+ */
+type Step = PropertyKey | undefined;
+
+const UNDEFINED: Slot = [];
+const HOLE: Slot = [-1];
+/** Stands for the node of a buffer until all of its views are known. */
+const LATER: Node = [];
 
 /**
  * Encodes `value`; `path` names it in errors.
@@ -91,7 +101,6 @@ export function encodeClone(value: unknown, path: string): ClonedValue {
 }
 
 interface UsedBuffer {
-  readonly node: Node;
   readonly buffer: ArrayBufferLike;
   start: number;
   end: number;
@@ -101,10 +110,9 @@ class CloneWriter {
   readonly #root: string;
   readonly #ids = new Map<object, number>();
   readonly #objects: object[] = [];
-  readonly #nodes: Node[] = [];
   /** First place of each object: its parent, and the step from there. */
   readonly #parents: number[] = [];
-  readonly #steps: string[] = [];
+  readonly #steps: Step[] = [];
   readonly #buffers = new Map<number, UsedBuffer>();
   /** Buffers that occur only through views. */
   readonly #partial = new Set<number>();
@@ -114,18 +122,18 @@ class CloneWriter {
   }
 
   write(value: unknown): ClonedValue {
-    const root = this.#slot(value, -1, "");
-    for (let id = 0; id < this.#objects.length; id++) this.#fill(id);
+    const root = this.#slot(value, -1, undefined);
+    const nodes: Node[] = [];
+    while (nodes.length < this.#objects.length) nodes.push(this.#node(nodes.length));
     const frames: Uint8Array[] = [];
-    for (const { node, buffer, start, end } of this.#buffers.values()) {
+    for (const [id, { buffer, start, end }] of this.#buffers) {
       const used = new Uint8Array(buffer, start, end - start);
-      if (used.byteLength < INLINE_BYTES) node.push(start, used);
-      else node.push(start, frames.push(used) - 1);
+      nodes[id] = [CloneKind.Buffer, start, used.byteLength < INLINE_BYTES ? used : frames.push(used) - 1];
     }
-    return { body: encodeMsgpack([root, this.#nodes]), buffers: frames };
+    return { body: encodeMsgpack([root, nodes]), buffers: frames };
   }
 
-  #slot(value: unknown, parent: number, step: string): Slot {
+  #slot(value: unknown, parent: number, step: Step): Slot {
     switch (typeof value) {
       case "string":
         return textSlot(value);
@@ -133,7 +141,7 @@ class CloneWriter {
       case "boolean":
         return value;
       case "undefined":
-        return [];
+        return UNDEFINED;
       case "bigint":
         return [-2, bigintText(value)];
       case "object":
@@ -145,7 +153,7 @@ class CloneWriter {
     }
   }
 
-  #idOf(object: object, parent: number, step: string): number {
+  #idOf(object: object, parent: number, step: Step): number {
     const known = this.#ids.get(object);
     if (known !== undefined) {
       if (this.#partial.has(known)) {
@@ -157,70 +165,65 @@ class CloneWriter {
     const id = this.#objects.length;
     this.#ids.set(object, id);
     this.#objects.push(object);
-    this.#nodes.push([]);
     this.#parents.push(parent);
     this.#steps.push(step);
     return id;
   }
 
-  #fill(id: number): void {
+  #node(id: number): Node { // hot: per object
     const object = this.#objects[id] as object;
-    const node = this.#nodes[id] as Node;
     const prototype = Object.getPrototypeOf(object) as object | null;
     if (Array.isArray(object)) {
       if (!Array.isArray(prototype)) throw this.#classLost(object, id);
-      return this.#array(object, node, id);
+      return this.#array(object, id);
     }
     if (isPlainPrototype(prototype)) {
       this.#checkSymbols(object, id);
       const kind = prototype === null ? CloneKind.Bare : CloneKind.Object;
-      node.push(kind, this.#properties(object, Object.keys(object), id));
-      return;
+      return [kind, this.#properties(object, Object.keys(object), id)];
     }
-    if (ArrayBuffer.isView(object)) return this.#view(object, node, id);
+    if (ArrayBuffer.isView(object)) return this.#view(object, id);
     const tag = tagOf(object);
-    if (tag === "Error") return this.#error(object as Error, node, id);
+    if (tag === "Error") return this.#error(object as Error, id);
     if (!isPlainPrototype(Object.getPrototypeOf(prototype))) throw this.#classLost(object, id);
-    this.#builtin(object, tag, node, id);
+    const node = this.#builtin(object, tag, id);
     if (tag !== "ArrayBuffer") this.#checkSymbols(object, id); // Node marks those of its Buffers
     const characters = tag === "String" ? String(object).length : 0; // they come first, each by its index
     const name = Object.keys(object)[characters];
-    if (name !== undefined) throw this.#refused(withoutProperties(tag), id, stepTo(name));
+    if (name !== undefined) throw this.#refused(withoutProperties(tag), id, name);
+    return node;
   }
 
   #checkSymbols(object: object, id: number): void {
     const symbol = Object.getOwnPropertySymbols(object).find((name) => isEnumerable(object, name));
     if (symbol === undefined) return;
-    throw this.#refused("names that are symbols can't be sent", id, `[${String(symbol)}]`);
+    throw this.#refused("names that are symbols can't be sent", id, symbol);
   }
 
-  /** Fills the node of an object of a builtin class, whose own properties are not part of it. */
-  #builtin(object: object, tag: string, node: Node, id: number): void {
+  /** Returns the node of an object of a builtin class, whose own properties are not part of it. */
+  #builtin(object: object, tag: string, id: number): Node {
     switch (tag) {
       case "Map":
-        return this.#map(object as ReadonlyMap<unknown, unknown>, node, id);
+        return this.#map(object as ReadonlyMap<unknown, unknown>, id);
       case "Set":
-        return this.#set(object as ReadonlySet<unknown>, node, id);
+        return this.#set(object as ReadonlySet<unknown>, id);
       case "Date":
-        node.push(CloneKind.Date, (object as Date).getTime());
-        return;
+        return [CloneKind.Date, (object as Date).getTime()];
       case "RegExp":
-        node.push(
+        return [
           CloneKind.RegExp,
           textSlot((object as RegExp).source),
           (object as RegExp).flags,
           (object as RegExp).lastIndex,
-        );
-        return;
+        ];
       case "ArrayBuffer":
         if (!this.#partial.has(id)) this.#wholeBuffer(object as ArrayBuffer, id);
-        return;
+        return LATER;
       case "Boolean":
       case "Number":
       case "String":
       case "BigInt":
-        node.push(CloneKind.Boxed, this.#slot(object.valueOf(), id, ""));
-        return;
+        return [CloneKind.Boxed, this.#slot(object.valueOf(), id, undefined)];
       default:
         throw this.#classLost(object, id);
     }
@@ -245,54 +248,55 @@ class CloneWriter {
     return this.#refusedAt(what, id);
   }
 
-  #array(array: readonly unknown[], node: Node, id: number): void {
+  #array(array: readonly unknown[], id: number): Node {
+    // To list the keys of a long array takes longer than all else. A hole could hide a property.
+    if (hasOnlyElements(array) && !array.includes(undefined)) {
+      return [CloneKind.Array, this.#elements(array, id, false)];
+    }
     const keys = Object.keys(array);
     let indices = 0;
     while (indices < keys.length && isIndex(keys[indices] as string)) indices++;
     if (array.length - indices > Math.max(HOLES_MAX, indices)) {
-      node.push(CloneKind.Sparse, array.length, this.#properties(array, keys, id));
-      return;
+      return [CloneKind.Sparse, array.length, this.#properties(array, keys, id)];
     }
-    const slots: Slot[] = [];
-    for (let i = 0; i < array.length; i++) {
-      const isHole = indices < array.length && !(i in array);
-      slots.push(isHole ? [-1] : this.#slot(array[i], id, `[${i}]`));
-    }
-    node.push(CloneKind.Array, slots);
-    if (keys.length > indices) node.push(this.#properties(array, keys.slice(indices), id));
+    const node = [CloneKind.Array, this.#elements(array, id, indices < array.length)];
+    return keys.length > indices ? [...node, this.#properties(array, keys.slice(indices), id)] : node;
   }
 
-  #properties(object: object, keys: readonly string[], id: number): Slot[] {
-    const slots: Slot[] = [];
-    for (const key of keys) {
-      slots.push(
-        textSlot(key),
-        this.#slot((object as Readonly<Record<string, unknown>>)[key], id, stepTo(key)),
-      );
+  #elements(array: readonly unknown[], id: number, hasHoles: boolean): Slot[] {
+    const slots = new Array<Slot>(array.length);
+    for (let i = 0; i < slots.length; i++) {
+      slots[i] = hasHoles && !(i in array) ? HOLE : this.#slot(array[i], id, i);
     }
     return slots;
   }
 
-  #map(map: ReadonlyMap<unknown, unknown>, node: Node, id: number): void {
-    const slots: Slot[] = [];
-    let i = 0;
-    for (const [key, value] of map) {
-      slots.push(this.#slot(key, id, `.keys[${i}]`));
-      slots.push(
-        this.#slot(value, id, typeof key === "string" ? `.get(${JSON.stringify(key)})` : `.values[${i}]`),
-      );
-      i++;
+  #properties(object: object, keys: readonly string[], id: number): Slot[] {
+    const slots = new Array<Slot>(2 * keys.length);
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as string;
+      slots[2 * i] = textSlot(key);
+      slots[2 * i + 1] = this.#slot((object as Readonly<Record<string, unknown>>)[key], id, key);
     }
-    node.push(CloneKind.Map, slots);
+    return slots;
   }
 
-  #set(set: ReadonlySet<unknown>, node: Node, id: number): void {
+  #map(map: ReadonlyMap<unknown, unknown>, id: number): Node {
     const slots: Slot[] = [];
-    for (const item of set) slots.push(this.#slot(item, id, `.values[${slots.length}]`));
-    node.push(CloneKind.Set, slots);
+    for (const [key, value] of map) {
+      slots.push(this.#slot(key, id, slots.length));
+      slots.push(this.#slot(value, id, slots.length));
+    }
+    return [CloneKind.Map, slots];
   }
 
-  #error(error: Error, node: Node, id: number): void {
+  #set(set: ReadonlySet<unknown>, id: number): Node {
+    const slots: Slot[] = [];
+    for (const item of set) slots.push(this.#slot(item, id, slots.length));
+    return [CloneKind.Set, slots];
+  }
+
+  #error(error: Error, id: number): Node {
     const stack = Object.hasOwn(error, "stack") ? error.stack as unknown : undefined;
     const hasText = typeof stack === "string";
     const family = familyOf(error);
@@ -303,37 +307,32 @@ class CloneWriter {
     const others = Object.keys(error).filter((field) => field !== "name" && !ERROR_FIELDS.includes(field));
     const properties = this.#properties(error, [...fields, ...others], id);
     if (hasText) properties.push("stack", textSlot(cleaned(stack)));
-    node.push(CloneKind.Error, textSlot(String(error.name)), properties);
-    if (family !== undefined) node.push(textSlot(family));
+    const node = [CloneKind.Error, textSlot(String(error.name)), properties];
+    return family === undefined ? node : [...node, textSlot(family)];
   }
 
-  #view(view: ArrayBufferView, node: Node, id: number): void {
+  #view(view: ArrayBufferView, id: number): Node {
     const { buffer, byteOffset, byteLength } = view;
     if (tagOf(buffer) !== "ArrayBuffer") throw this.#refusedAt("shared memory can't be sent", id);
     if ((buffer as ArrayBuffer).detached) throw this.#refusedAt(TRANSFERRED, id);
     if (!isBuiltinView(view) && !isNodeBuffer(view)) throw this.#classLost(view, id);
     const name = nameOn(view);
-    if (name !== undefined) {
-      const step = typeof name === "symbol" ? `[${String(name)}]` : stepTo(String(name));
-      throw this.#refused(withoutProperties(viewName(view)), id, step);
-    }
+    if (name !== undefined) throw this.#refused(withoutProperties(viewName(view)), id, name);
     // If a buffer itself is not part of the value, only the bytes that views show are sent.
     let bufferId = this.#ids.get(buffer);
     if (bufferId === undefined) {
-      bufferId = this.#idOf(buffer, id, ".buffer");
+      bufferId = this.#idOf(buffer, id, "buffer");
       this.#partial.add(bufferId);
     }
     this.#use(buffer, bufferId, byteOffset - byteOffset % ALIGNMENT, byteOffset + byteLength);
     const length = view instanceof DataView ? byteLength : (view as Uint8Array).length;
-    node.push(CloneKind.View, isNodeBuffer(view) ? "Buffer" : viewName(view), [bufferId], byteOffset, length);
+    return [CloneKind.View, isNodeBuffer(view) ? "Buffer" : viewName(view), [bufferId], byteOffset, length];
   }
 
   #use(buffer: ArrayBufferLike, id: number, start: number, end: number): void {
     const used = this.#buffers.get(id);
     if (used === undefined) {
-      const node = this.#nodes[id] as Node;
-      node.push(CloneKind.Buffer);
-      this.#buffers.set(id, { node, buffer, start, end });
+      this.#buffers.set(id, { buffer, start, end });
     } else {
       used.start = Math.min(used.start, start);
       used.end = Math.max(used.end, end);
@@ -341,12 +340,14 @@ class CloneWriter {
   }
 
   #refusedAt(reason: string, id: number): SerializationError {
-    return this.#refused(reason, this.#parents[id] ?? -1, this.#steps[id] ?? "");
+    return this.#refused(reason, this.#parents[id] ?? -1, this.#steps[id]);
   }
 
-  #refused(reason: string, parent: number, step: string): SerializationError {
-    let path = step;
-    for (let id = parent; id >= 0; id = this.#parents[id] ?? -1) path = (this.#steps[id] ?? "") + path;
+  #refused(reason: string, parent: number, step: Step): SerializationError {
+    let path = "";
+    for (let id = parent, next = step; id >= 0; next = this.#steps[id], id = this.#parents[id] ?? -1) {
+      path = stepText(this.#objects[id] as object, next) + path;
+    }
     path = this.#root + path;
     return new SerializationError(
       `Cannot serialize "${shownPath(path)}": ${reason}; send plain data, or what structured clone takes`,
@@ -357,6 +358,17 @@ class CloneWriter {
 
 function textSlot(text: string): Slot {
   return text.isWellFormed() ? text : [-3, utf16(text)];
+}
+
+function stepText(parent: object, step: Step): string {
+  if (step === undefined) return "";
+  if (typeof step === "string") return stepTo(step);
+  if (typeof step === "symbol" || Array.isArray(parent)) return `[${String(step)}]`;
+  if (tagOf(parent) === "Set") return `.values[${step}]`;
+  const entry = Math.floor(step / 2);
+  if (step % 2 === 0) return `.keys[${entry}]`;
+  const key = [...(parent as ReadonlyMap<unknown, unknown>).keys()][entry];
+  return typeof key === "string" ? `.get(${JSON.stringify(key)})` : `.values[${entry}]`;
 }
 
 /** Returns the last step of a path: `.name`, `[3]` or `["a name"]`. */

@@ -199,7 +199,10 @@ class CloneReader {
         expectElements(object);
         hasElements = true;
       }
-      define(object, key, this.#value(slots[i + 1]));
+      const value = this.#value(slots[i + 1]);
+      // An assignment is several times as fast, but would call an inherited setter, such as `__proto__`.
+      if (key in object) define(object, key, value);
+      else (object as Record<string, unknown>)[key] = value;
     }
   }
 

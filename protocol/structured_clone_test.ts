@@ -214,3 +214,10 @@ Deno.test("encodeClone writes the stack of an error once", () => {
   const written = new TextDecoder().decode(encodeClone(error, "value").body);
   assertEquals(written.match(/stack|where it was thrown/g), ["stack", "where it was thrown"]);
 });
+
+Deno.test("encodeClone keeps an array with as many properties as holes, and names that objects inherit", () => {
+  const array = Object.assign(new Array<number>(2).fill(1, 1), { name: "a" });
+  assertEquals(Object.entries(roundTrip(array) as object), [["1", 1], ["name", "a"]]);
+  const entries = [["__proto__", { a: 1 }], ["toString", 2], ["b", undefined]] as const;
+  assertEquals<unknown>(Object.entries(roundTrip(Object.fromEntries(entries)) as object), entries);
+});

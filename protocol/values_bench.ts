@@ -26,6 +26,7 @@ const values: Readonly<Record<string, unknown>> = {
     { length: 10_000 },
     (_, i) => ({ id: i, name: `name ${i}`, score: i / 3 }),
   ),
+  "10 thousand objects with dates": Array.from({ length: 10_000 }, (_, i) => ({ id: i, at: new Date(i) })),
   "Float64Array of 1 MB": new Float64Array(125_000),
   "10 thousand entries of a Map": new Map(Array.from({ length: 10_000 }, (_, i) => [`key ${i}`, i])),
 };
