@@ -118,17 +118,17 @@ export class Performer {
   };
 
   /** Resolves when the scheduler has handled all messages of these effects, or is gone. */
-  heard({ last, answered }: ClientEffects): Promise<void> {
+  answered({ last, answered }: ClientEffects): Promise<void> {
     if (answered >= last) return Promise.resolve();
     const wait = { number: last, ...Promise.withResolvers<void>() };
     this.#unheard.push(wait);
     return wait.promise;
   }
 
-  /** As {@linkcode Performer.heard}, for a cancellation. Dask's own scheduler confirms none. */
+  /** As {@linkcode Performer.answered}, for a cancellation. Dask's own scheduler confirms none. */
   confirmed(effects: ClientEffects): Promise<void> {
     if (effects.heard >= effects.last) return Promise.resolve();
-    return this.#confirmation = this.heard(effects);
+    return this.#confirmation = this.answered(effects);
   }
 
   /** The last promise of {@linkcode Performer.confirmed}, while it is pending. */

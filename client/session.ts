@@ -388,7 +388,7 @@ export class Session implements FutureOwner {
   /** Resolves when the scheduler has answered all that was said, or is gone. */
   async answered(options: DeadlineOptions | undefined): Promise<void> {
     using deadline = this.deadline(options, "the scheduler");
-    await orAborted(this.#performer.heard(this.#performer.handleNow([{ op: "beat" }])), deadline.signal);
+    await orAborted(this.#performer.answered(this.#performer.handleNow([{ op: "beat" }])), deadline.signal);
   }
 
   /** Cancels some Futures, and no others of their keys; each for its reason. */

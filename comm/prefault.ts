@@ -17,12 +17,12 @@ const FIRST_BYTES = 2 * PIECE_BYTES;
 const MARGIN_BYTES = 2 ** 20;
 
 /** Fills memory with zeros in another thread. Writes nothing after it has settled. */
-export type Clear = (memory: Uint8Array) => Promise<void>;
+export type ZeroFill = (memory: Uint8Array) => Promise<void>;
 
 /** The memory of one frame, or of all shards of one, while it is filled. */
 export class Prefault {
   readonly #memory: Uint8Array;
-  readonly #clear: Clear;
+  readonly #zeroFill: ZeroFill;
   /** Pieces between `#ready` and `#begun`, in order. */
   readonly #pieces: Promise<void>[] = [];
   /** Bytes that have come. */
@@ -32,9 +32,9 @@ export class Prefault {
   /** Offset of the next piece. */
   #begun = FIRST_BYTES;
 
-  private constructor(memory: Uint8Array, clear: Clear) {
+  private constructor(memory: Uint8Array, zeroFill: ZeroFill) {
     this.#memory = memory;
-    this.#clear = clear;
+    this.#zeroFill = zeroFill;
   }
 
   /**
@@ -42,9 +42,9 @@ export class Prefault {
    *
    * @param room Where the next bytes of the link belong. Those after them fill the rest of its buffer.
    */
-  static of(room: Uint8Array, clear: Clear): Prefault | undefined {
+  static of(room: Uint8Array, zeroFill: ZeroFill): Prefault | undefined {
     if (room.buffer.byteLength - room.byteOffset < FIRST_BYTES + PIECE_BYTES) return undefined;
-    return new Prefault(new Uint8Array(room.buffer, room.byteOffset), clear);
+    return new Prefault(new Uint8Array(room.buffer, room.byteOffset), zeroFill);
   }
 
   /** Whether all bytes of the memory have come. */
@@ -65,7 +65,7 @@ export class Prefault {
     const ahead = Math.min(this.#received, AHEAD_BYTES);
     while (this.#begun < length && this.#begun + PIECE_BYTES <= this.#received + ahead) {
       const piece = this.#memory.subarray(this.#begun, this.#begun += PIECE_BYTES);
-      this.#pieces.push(this.#clear(piece).catch(() => {})); // then the link faults these pages in itself
+      this.#pieces.push(this.#zeroFill(piece).catch(() => {})); // then the link faults these pages in itself
     }
     while (this.#ready < Math.min(this.#received + MARGIN_BYTES, length)) {
       await this.#pieces.shift();

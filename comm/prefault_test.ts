@@ -9,7 +9,7 @@ import { Serialized } from "../protocol/serialized.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { CommClosed } from "./errors.ts";
 import { handshakeInfo } from "./handshake.ts";
-import { type Clear, PIECE_BYTES, Prefault } from "./prefault.ts";
+import { PIECE_BYTES, Prefault, type ZeroFill } from "./prefault.ts";
 import { openStreamComm } from "./stream_comm.ts";
 
 const MIB = 2 ** 20;
@@ -22,18 +22,18 @@ const ones = (bytes: number) => new Serialized({ serializer: "dask" }, [new Uint
 /** Threads that are slower than any link: they write only when it waits. */
 function slowThreads() {
   const counts = { cleared: 0, atWork: 0 };
-  const clear: Clear = async (memory) => {
+  const zeroFill: ZeroFill = async (memory) => {
     counts.atWork++;
     await setImmediate();
     memory.fill(0);
     counts.cleared += memory.length;
     counts.atWork--;
   };
-  return { counts, clear };
+  return { counts, zeroFill };
 }
 
 /** Opens a comm that gets `bytes` in chunks, and then ends. With `inPlace` it fills all room at once. */
-function commOf(bytes: Uint8Array, chunkBytes: number, inPlace: boolean, clear: Clear) {
+function commOf(bytes: Uint8Array, chunkBytes: number, inPlace: boolean, zeroFill: ZeroFill) {
   let handshake: Uint8Array | undefined = onWire(handshakeInfo(address, address, null));
   let at = 0;
   const next = (room?: Uint8Array) => {
@@ -58,15 +58,15 @@ function commOf(bytes: Uint8Array, chunkBytes: number, inPlace: boolean, clear: 
     abort() {},
   };
   const ends = { localAddress: address, peerAddress: address };
-  return openStreamComm(stream, { ...ends, isAccepted: false, compression: null, clear });
+  return openStreamComm(stream, { ...ends, isAccepted: false, compression: null, zeroFill });
 }
 
 Deno.test("Prefault never clears bytes that have come, also across shards and frames", async () => {
   const values = [ones(77 * MIB + 3), ones(21 * MIB)];
   const bytes = onWire({ values });
   for (const [chunkBytes, inPlace] of [[65_537, true], [65_537, false], [9 * MIB + 1, false]] as const) {
-    const { counts, clear } = slowThreads();
-    await using comm = await commOf(bytes, chunkBytes, inPlace, clear);
+    const { counts, zeroFill } = slowThreads();
+    await using comm = await commOf(bytes, chunkBytes, inPlace, zeroFill);
     const got = await comm.read() as { values: Serialized[] };
     assertEquals(counts.atWork, 0);
     assert(counts.cleared > 60 * MIB, `threads cleared ${counts.cleared} bytes`);
@@ -91,8 +91,8 @@ Deno.test("Prefault takes at most twice the memory that a peer has sent, and a f
 });
 
 Deno.test("Prefault leaves no thread at work when the link breaks", async () => {
-  const { counts, clear } = slowThreads();
-  await using comm = await commOf(onWire([ones(40 * MIB)]).subarray(0, 13 * MIB), MIB, false, clear);
+  const { counts, zeroFill } = slowThreads();
+  await using comm = await commOf(onWire([ones(40 * MIB)]).subarray(0, 13 * MIB), MIB, false, zeroFill);
   await assertRejects(() => comm.read(), CommClosed, "in the middle of a message");
   assert(counts.cleared > 0);
   assertEquals(counts.atWork, 0);
@@ -104,18 +104,22 @@ Deno.test("Prefault does without threads that fail", async () => {
   assertEquals((await comm.read() as Serialized[])[0]?.frames[0]?.indexOf(0), -1);
 });
 
-Deno.test("runtime.clearInThread clears just the view, of own and of shared memory", {
+Deno.test("runtime.zeroFillInThread clears just the view, of own and of shared memory", {
   ignore: Deno.build.os !== "linux" || navigator.hardwareConcurrency === 1,
 }, async () => {
   for (const buffer of [new ArrayBuffer(4), new SharedArrayBuffer(4)]) {
     const memory = new Uint8Array(buffer).fill(1);
-    await runtime.clearInThread?.(memory.subarray(1, 3));
+    await runtime.zeroFillInThread?.(memory.subarray(1, 3));
     assertEquals([...memory], [1, 0, 0, 1]);
   }
 });
 
-Deno.test("runtime.clearInThread does nothing without the permission", { permissions: "none" }, async () => {
-  const memory = Uint8Array.of(1);
-  await runtime.clearInThread?.(memory);
-  assertEquals(memory[0], 1);
-});
+Deno.test(
+  "runtime.zeroFillInThread does nothing without the permission",
+  { permissions: "none" },
+  async () => {
+    const memory = Uint8Array.of(1);
+    await runtime.zeroFillInThread?.(memory);
+    assertEquals(memory[0], 1);
+  },
+);

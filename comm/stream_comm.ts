@@ -35,7 +35,7 @@ import {
 import { decodeFairly } from "./large_messages.ts";
 import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "./limits/limits.ts";
 import { type LinkMessageLimits, messageLimitsFor, NO_MESSAGE_LIMITS } from "./message_limits.ts";
-import { type Clear, Prefault } from "./prefault.ts";
+import { Prefault, type ZeroFill } from "./prefault.ts";
 
 /** Maximum number of entries of one map in a request. Answers and graphs can have more. */
 const MAP_ENTRIES = 250_000;
@@ -67,7 +67,7 @@ export interface StreamCommOptions {
   /** See {@linkcode LinkOptions}. */
   readonly memory?: FrameMemory | undefined;
   /** Faults in the pages of large frames. Default: the runtime's way, if it has one. */
-  readonly clear?: Clear | undefined;
+  readonly zeroFill?: ZeroFill | undefined;
   /** Replaces fields of this side's first message. */
   readonly handshake?: Partial<HandshakeInfo> | undefined;
   /** Aborted when it takes too long; the link is dropped then. */
@@ -188,7 +188,7 @@ class StreamComm implements Comm {
   #encoding: EncodeOptions;
   #decoding: DecodeLimits;
   #reading = false;
-  readonly #clear: Clear | undefined;
+  readonly #zeroFill: ZeroFill | undefined;
   #prefault: Prefault | undefined = undefined;
   /** Number of bytes that were written to the stream so far. */
   #givenBytes: number;
@@ -199,7 +199,7 @@ class StreamComm implements Comm {
   constructor(
     stream: ByteStream,
     reader: FrameReader,
-    ends: Pick<StreamCommOptions, "localAddress" | "peerAddress" | "shardBytes" | "clear">,
+    ends: Pick<StreamCommOptions, "localAddress" | "peerAddress" | "shardBytes" | "zeroFill">,
     peerInfo: HandshakeInfo,
     compression: string | null,
     ours: LinkMessageLimits,
@@ -212,7 +212,7 @@ class StreamComm implements Comm {
     this.#stream = stream;
     this.#givenBytes = stream.sentBytes;
     this.#reader = reader;
-    this.#clear = ends.clear ?? runtime.clearInThread;
+    this.#zeroFill = ends.zeroFill ?? runtime.zeroFillInThread;
     this.#ours = ours;
     this.#theirs = peerInfo.javascript?.limits ?? NO_MESSAGE_LIMITS;
     reader.limits = ours.request;
@@ -317,8 +317,8 @@ class StreamComm implements Comm {
   /** Returns memory to which the link may write its next bytes, if a big frame has begun. */
   #room(): Uint8Array | undefined {
     const { room } = this.#reader;
-    if (room === undefined || this.#clear === undefined) return room;
-    this.#prefault ??= Prefault.of(room, this.#clear);
+    if (room === undefined || this.#zeroFill === undefined) return room;
+    this.#prefault ??= Prefault.of(room, this.#zeroFill);
     return this.#prefault?.readyPart(room) ?? room;
   }
 

@@ -111,7 +111,7 @@ export interface Runtime {
    * Has another thread write zeros to `memory`, so that its pages are there. Does nothing without the
    * permission, or where it would gain nothing.
    */
-  readonly clearInThread?: (memory: Uint8Array) => Promise<void>;
+  readonly zeroFillInThread?: (memory: Uint8Array) => Promise<void>;
   /** Connects; `signal` gives up. */
   connect(to: SocketPlace, signal?: AbortSignal): Promise<TcpConn>;
   /** Starts a thread that runs a module; `onError` is told why it ended by itself. */
@@ -170,7 +170,7 @@ const DENO: Runtime = {
   },
   isFolder: (path) => Deno.statSync(path).isDirectory,
   compile: (text) => modules.stripTypeScriptTypes(text, { mode: "transform", sourceMap: true }),
-  async clearInThread(memory) {
+  async zeroFillInThread(memory) {
     const path = "/dev/zero";
     const gains = Deno.build.os === "linux" && navigator.hardwareConcurrency > 1;
     if (!gains || !DENO.may({ name: "read", path })) return;

@@ -38,7 +38,7 @@ export function mayUse({ client, roles }: Access, grant: Grant): boolean {
   return roles !== undefined && roles.includes(grant.role);
 }
 
-/** Says what the certificate `name` is, and what it would have to be for an access that it lacks. */
+/** Explains a refusal: the access that the certificate `name` has, and the access that is needed. */
 export function whyDenied({ client, roles = [] }: Access, name: string, grant: Grant): string {
   const needed = roles.map((role) => `a ${role}`);
   if (client !== undefined) needed.unshift(grantText({ role: "client", access: client }));

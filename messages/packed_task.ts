@@ -1,6 +1,7 @@
 /**
  * Tasks for workers of this package that Python has in its hands: written by its clients, or kept by its
- * scheduler. There they are bytes, which only workers of this package read.
+ * scheduler. There they are bytes, which only workers of this package read. The Python code here finds such
+ * tasks in graphs, and keeps Dask's optimiser off them.
  *
  * @module
  */

@@ -74,7 +74,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   readonly #clock: Clock;
   /** In the order in which their setups began. */
   readonly #plugins = new Map<string, Member<Plugin>>();
-  /** By name, what drops the latest plugin that is being made, or waits for the one that it replaces. */
+  /** Cancels each plugin whose setup has not begun, by name. */
   readonly #coming = new Map<string, () => void>();
   /** Teardowns that run, by name. */
   readonly #leaving = new Map<string, Teardown>();

@@ -398,10 +398,7 @@ export class Decoder implements ValueReader {
     return (tag < 0x80 ? this.#bytes[this.#at + 1] : tag) === FLOAT_64;
   }
 
-  /**
-   * Reads an array that begins with floats. V8 makes an object of each float, unless all arrays from that
-   * line of code had only numbers.
-   */
+  /** Reads an array that begins with floats. An array literal of its own lets V8 store them unboxed. */
   #floats(count: number): unknown[] {
     const view = this.#view();
     const floats: number[] = [];

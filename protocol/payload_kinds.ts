@@ -100,7 +100,7 @@ export function kindOf({ header, frames }: Serialized): number | undefined { // 
 
 /** Maximum bytes of a value that is sent in the body of a message (`docs/wire.md`, "Inline values"). */
 const INLINE_BYTES = 1024;
-/** Begins an inline value that is not plain data, and no value of MessagePack. Its kind follows. */
+/** First byte of an inline value that is not plain data; its kind follows. MessagePack never uses it. */
 const MARK = 0xc1;
 const HEAD_BYTES = 2;
 

@@ -185,7 +185,7 @@ export class ConnectionPool implements AsyncDisposable {
     return this.#send(throttle, wait, address, operation, request, signal, dial, onPart);
   }
 
-  /** Sends a request that is inside `throttle` after `wait`, and leaves the throttle. */
+  /** Awaits its turn, sends the request, then frees its place in `throttle`. */
   async #send<Request, Reply>(
     throttle: Throttle,
     wait: Promise<void> | undefined,

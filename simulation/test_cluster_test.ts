@@ -185,9 +185,9 @@ Deno.test("TestCluster gives tasks its time, their facts, clients and actors", a
 Deno.test("TestCluster gives tasks values of their own, though they run in the program", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   const { client } = cluster;
-  const bytes = client.submit(() => new Uint8Array([1, 2, 3]));
+  const bytes = client.submit(() => new Uint8Array(2000)); // too large to come with its report
   const changed = client.submit((given: Uint8Array) => given.fill(9), bytes);
-  assertEquals(await client.gather([changed, bytes]), [new Uint8Array([9, 9, 9]), new Uint8Array([1, 2, 3])]);
+  assertEquals(await client.gather([changed, bytes]), [new Uint8Array(2000).fill(9), new Uint8Array(2000)]);
 });
 
 Deno.test("TestCluster waits for what tasks do outside of it, while its time stands still", async () => {

@@ -41,7 +41,7 @@ const PONG = new TextEncoder().encode("pong");
 const READ_AT_ONCE = 50_000_000;
 
 /** Maximum bytes of results in the body of a reply. They are copied in one go, and a key can be repeated. */
-const INLINE_BYTES = 2 ** 20;
+const REPLY_INLINE_BYTES = 2 ** 20;
 
 /** What the handlers need from their worker. */
 export interface ServedWorker {
@@ -231,7 +231,7 @@ function pickInline(
   let [place, bytes] = [-1, 0];
   const others = values.filter(([key, value]) => { // hot: per result
     const frame = toInline(value);
-    if (frame === undefined || (bytes += frame.length) > INLINE_BYTES) return true;
+    if (frame === undefined || (bytes += frame.length) > REPLY_INLINE_BYTES) return true;
     place = keys.indexOf(key, place + 1);
     assert(place >= 0, "Results are not in the order of their keys");
     inline[place] = frame;

@@ -19,7 +19,7 @@ import { Rounds } from "./rounds.ts";
 
 /** Tasks that a scheduler is asked about at once. With more, only what the client itself knows is told. */
 const FOLLOWED_MAX = 50_000;
-/** Maximum milliseconds between two looks whether tasks were given up. */
+/** Maximum milliseconds between checks for released tasks. */
 const LOOK_MS = 250;
 
 /** What is needed of a client. */

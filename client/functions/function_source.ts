@@ -88,7 +88,7 @@ export interface NamedFunctionBody extends FunctionBody {
   readonly name: string;
   /** A call in it that depends on time or chance, if there is one. */
   readonly impurity?: string | undefined;
-  /** Tells the properties that it looks for on itself, if there are any. */
+  /** Tests whether it uses a given property of its own; absent if it uses none. */
   readonly usesProperty?: PropertyTest | undefined;
   /** Code in it whose meaning depends on strict mode, if there is any. */
   readonly strictDifference?: string | undefined;
@@ -153,7 +153,7 @@ function checkProperties(fn: (...args: never[]) => unknown, isUsed: PropertyTest
   throw refuse(
     shortName(fn.name, NAMELESS),
     `only its source is sent, and it would miss its property "${String(key)}"`,
-    "pass the value as an argument, or declare it inside",
+    "pass the value as an argument, or keep it in a local variable",
   );
 }
 

@@ -298,13 +298,32 @@ Deno.test("functionBody refuses a function that would miss a property of its own
     assertStringIncludes(refusal(Object.assign(fn, { by: 3 })).message, 'its property "by"');
     refusal(Object.defineProperty(of(String(fn)), "by", { value: 3 }));
   }
-  for (const body of ["x && f(x - 1)", "f.name", "x.f.by", "x.map((f) => f.by)"]) {
+  for (
+    const body of [
+      "x && f(x - 1)",
+      "f.name",
+      "x.f.by",
+      "x.map((f) => f.by)",
+      "x.map(f)",
+      "{ f: f(0) }",
+      "f.by ??= 1",
+      "f[x] ??= 1",
+    ]
+  ) {
     functionBody(Object.assign(of(`function f(x) { return ${body} }`), { by: 3 }));
   }
 });
 
 Deno.test("makerOf refuses a class that would miss a static property", () => {
-  for (const use of ["C.by", "this.constructor.by"]) {
+  for (
+    const use of [
+      "C.by",
+      "this.constructor.by",
+      "C[this.key]",
+      "(({ by } = C) => by)()",
+      "1 } static g() { return this.by",
+    ]
+  ) {
     const made = (more: string) => of(`class C { ${more} get() { return ${use} } }`);
     assertThrows(() => makerOf(Object.assign(made(""), { by: 3 })), FunctionSourceError, 'its property "by"');
     for (const more of ["static by = 3;", "static by() {}", "static { this.by = 3 }"]) makerOf(made(more));
@@ -319,6 +338,7 @@ Deno.test("makerOf refuses a class each time", () => {
 Deno.test("functionBody refuses a function that would mean something else in strict mode", () => {
   const differing = [
     "x = 2; return arguments[0]",
+    "arguments[0]++; return x",
     "return (function () { return typeof this })()",
     "var g = 1; { function g() {} } return typeof g",
     "eval('var x = 2'); return x",
@@ -334,6 +354,9 @@ Deno.test("functionBody refuses a function that would mean something else in str
     "return { m() { return this }, n: function () { return this } }",
     "return class { m() { return function () { return this } } }",
     "{ function g() {} g() }",
+    "{ function max() {} max() } return Math.max(x)",
+    "var y = arguments.length > 1 ? arguments[1] : 1; return x + y",
+    "function P() { this.x = x } P.prototype.self = function () { return this }; return new P()",
   ];
   for (const body of same) functionBody(of(`function (x) { ${body} }`));
 });

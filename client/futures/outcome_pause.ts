@@ -15,7 +15,7 @@ export interface EndWatch {
   unwatch(state: KeyState, watcher: () => void): void;
 }
 
-/** Pauses that last only until all of some tasks have finished, or one has failed. */
+/** A pause that ends early when all tasks finish, or one fails. */
 export class OutcomePause implements Disposable {
   readonly #host: EndWatch;
   readonly #watchers = new Map<KeyState, () => void>();

@@ -10,7 +10,7 @@ import { checkOptions } from "../../internal/options.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { askWithin, type SharedHost } from "./host.ts";
+import { lastCall, type SharedHost } from "./host.ts";
 
 /**
  * Something that happens once, and that others wait for. Made by `Client.event`; Python's `Event` of the same
@@ -46,10 +46,14 @@ export class SharedEvent {
    */
   async wait(options?: WaitOptions): Promise<void> {
     checkOptions("SharedEvent.wait", options, WAIT_OPTIONS);
-    const { event_wait: operation } = SCHEDULER_OPERATIONS;
-    const what = `event "${this.name}"`;
-    if (await askWithin(this.#host, operation, { name: this.name as Key }, options, what)) return;
-    throw new TimeoutError(`Gave up waiting for ${what} after ${timeoutMs(options?.timeout)} ms`);
+    const milliseconds = timeoutMs(options?.timeout);
+    const timeout = milliseconds === Infinity ? null : milliseconds / 1000;
+    const tooLate = () =>
+      new TimeoutError(`Gave up waiting for event "${this.name}" after ${milliseconds} ms`);
+    using deadline = lastCall(this.#host, options, tooLate);
+    const request = { name: this.name as Key, timeout };
+    if (await this.#host.ask(SCHEDULER_OPERATIONS.event_wait, request, deadline, "event_wait")) return;
+    throw tooLate();
   }
 
   /** Sets it, and wakes all who wait. */

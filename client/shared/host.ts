@@ -6,7 +6,7 @@
 
 import type { Platform } from "../../comm/platform.ts";
 import type { Config } from "../../config/config.ts";
-import { type DeadlineOptions, timeoutMs } from "../../internal/deadline.ts";
+import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/deadline.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import type { CoordinationMessage, TopicEvent } from "../../messages/coordination.ts";
@@ -95,6 +95,24 @@ export async function askWithin<Request extends { readonly timeout: number | nul
     const why = timeout === null ? `: ${cause.remote.message}` : ` after ${milliseconds} ms`;
     throw new TimeoutError(`Gave up waiting for ${what}${why}`, { cause });
   }
+}
+
+/** Milliseconds after the time-out for the scheduler's answer, where nothing is lost without it. */
+const ANSWER_MS = 2000;
+
+/** Begins the client's own limit for a wait that the scheduler is to end, in case that is silent. */
+export function lastCall(
+  host: SharedHost,
+  options: DeadlineOptions | undefined,
+  late: () => Error,
+): Deadline {
+  const { clock } = host.platform;
+  // Two timers in a row: a single one would run out while the program computes, before the answer is read.
+  const timer = (milliseconds: number, end: () => void) => {
+    let cancel = clock.timer(milliseconds, () => cancel = clock.timer(ANSWER_MS, end));
+    return () => cancel();
+  };
+  return new Deadline(options, late, { timer });
 }
 
 /** Milliseconds for giving something back after a wait has failed. */

@@ -21,8 +21,10 @@ const logger = getLogger("distributed.client");
 
 /** Milliseconds that the scheduler waits for a task that it does not know yet. */
 const ARRIVAL_MS = 30_000;
-/** Milliseconds that one request for an item waits at Dask's own scheduler, if a signal may end the wait. */
+/** Milliseconds that a request for an item waits at Dask's own scheduler, if another caller was faster. */
 const ROUND_MS = 500;
+/** First and longest pause between two looks at an empty queue there, in milliseconds. */
+const LOOK_MS = { first: 5, most: 250 };
 /** Maximum milliseconds that an aborted `get` waits for its last request there. */
 const LAST_ROUND_MS = 2000;
 
@@ -157,8 +159,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   /**
    * Takes out the oldest item. Waits while there is none.
    *
-   * With Dask's own scheduler, `signal` takes up to 0.5 s to end the wait, or 2 s if that is busy. An
-   * item that arrives meanwhile is put back, at the end of the queue.
+   * With Dask's own scheduler, a `get` with a `signal` notices an item up to 0.25 s late. An item that is on
+   * its way at the abort is put back, at the end of the queue; the call waits up to 2 s for that.
    *
    * @throws {TimeoutError} If `timeout` passes first.
    */
@@ -187,27 +189,31 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     }
   }
 
-  /** Takes out an item by short requests. Sends no further one after an abort. */
+  /**
+   * Takes out an item by short requests, and sends none after an abort. It asks only if there is an item:
+   * Dask logs each request that times out as an error.
+   */
   async #takeInRounds(milliseconds: number, signal: AbortSignal): Promise<SharedRecord> {
-    const { queue_get: operation } = SCHEDULER_OPERATIONS;
+    const { queue_get: get, queue_qsize: size } = SCHEDULER_OPERATIONS;
+    const name = this.name as Key;
     const { clock } = this.#host.platform;
     const what = `queue "${this.name}"`;
     const until = clock.now() + milliseconds;
-    for (let left = milliseconds; left >= 0; left = until - clock.now()) {
+    for (let pause = LOOK_MS.first;; pause = Math.min(2 * pause, LOOK_MS.most)) {
       signal.throwIfAborted();
-      const request = { name: this.name as Key, batch: false, timeout: Math.min(left, ROUND_MS) / 1000 };
+      const left = Math.max(until - clock.now(), 0);
+      const limits = withPatience({ timeout: left });
       try {
-        return await this.#host.ask(
-          operation,
-          request,
-          withPatience({ timeout: left }),
-          what,
-        ) as SharedRecord;
+        if (await this.#host.ask(size, { name }, { ...limits, signal }, what) > 0) {
+          const request = { name, batch: false, timeout: ROUND_MS / 1000 };
+          return await this.#host.ask(get, request, limits, what) as SharedRecord;
+        }
       } catch (error) {
         if (!isTimeOver(error)) throw error;
       }
+      if (left === 0) throw new TimeoutError(`Gave up waiting for ${what} after ${milliseconds} ms`);
+      await clock.sleep(Math.min(pause, left), signal);
     }
-    throw new TimeoutError(`Gave up waiting for ${what} after ${milliseconds} ms`);
   }
 
   async #putBack(record: SharedRecord): Promise<void> {
@@ -216,7 +222,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
       using _future = isFuture(item) ? item : undefined;
       await this.#put(item);
     } catch (error) {
-      logger.warning(`Cannot put an item back into queue "${this.name}": ${messageOf(error)}`);
+      logger.warning(`An item that was put back into queue "${this.name}" may be lost: ${messageOf(error)}`);
     }
   }
 

@@ -302,7 +302,7 @@ export class TaskSubmitter {
     return state;
   }
 
-  /** Has a task be cancelled by this submitter's signal, and with its inputs. */
+  /** Ties a task to this submitter's signal, and to the signals of its inputs. */
   // hot: per task
   #obeySignals(state: KeyState, inputs: readonly KeyState[], inherited: AbortSignal | undefined): void {
     if (inherited !== undefined) noteInputs(state, inputs, inherited);

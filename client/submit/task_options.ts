@@ -59,6 +59,9 @@ export interface TaskOptions {
    * when the function begins on a worker. Then `currentTask().signal` is aborted, and if the function does
    * not end within a second (`distributed.worker.cancel-grace`), it is stopped. The task fails with a
    * {@linkcode TaskTimeoutError}, or runs again if it has `retries`. Default: no limit.
+   *
+   * For a call of an actor it counts from the call, fails with a `TimeoutError`, and does not stop the
+   * method.
    */
   timeout?: number | string;
   /**

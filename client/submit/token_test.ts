@@ -2,6 +2,7 @@ import { assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/
 import { systemIds } from "../../internal/ids.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
+import { toInline } from "../../protocol/payload_kinds.ts";
 import { serializeArguments, serializeValue } from "../../protocol/values.ts";
 import { keyOf, largeValueToken, PIECE_BYTES, randomToken, taskToken, valueToken } from "./token.ts";
 
@@ -9,12 +10,13 @@ const F = "f".repeat(64) as FunctionHash;
 const G = "0".repeat(64) as FunctionHash;
 
 function token(args: readonly unknown[], references: readonly Reference[] = [], fn = F): string {
-  return taskToken(fn, serializeArguments(args), references);
+  const packed = serializeArguments(args);
+  return taskToken(fn, packed instanceof Uint8Array ? packed : toInline(packed) ?? packed, references);
 }
 
 Deno.test("taskToken is the same in every process", () => {
   assertEquals(token([1, "two", { three: [3] }]), "dd2b4881183bd33040cbdc55602b2da8");
-  assertEquals(token([new Date(1e12), 2n ** 70n]), "bda83dec9b586be3b178ee56cac333da");
+  assertEquals(token([new Date(1e12), 2n ** 70n]), "2c50e56a418ca751c9441d4d95d47f05");
   assertEquals(token([null], [["x" as Key, 0]]), "61b590921dda27ad09dbf548fb2edb60");
 });
 

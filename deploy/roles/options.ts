@@ -46,7 +46,8 @@ export interface LocalClusterOptions extends WaitOptions, ExecutorChoice {
    */
   dashboard?: boolean;
   /**
-   * Certificates. `true`: throw-away certificates in memory. `false`: no TLS.
+   * Certificates. `true`: throw-away certificates in memory. `false`: no TLS. Links over `"inproc"` never
+   * leave the program, and use none.
    *
    * @default {true} for `"tls"`
    */

@@ -11,43 +11,68 @@ import { asNode, childrenOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from ".
 export type PropertyTest = (key: string | symbol) => boolean;
 
 /** Properties that the engine gives to functions. */
-const BUILT_IN: ReadonlySet<unknown> = new Set(["length", "name", "prototype", "arguments", "caller"]);
+const BUILT_IN: readonly string[] = ["length", "name", "prototype", "arguments", "caller"];
+/** Operators that create a property if it is missing, as for a cache. */
+const DEFINING: ReadonlySet<unknown> = new Set(["=", "??=", "||="]);
+/** Stands for a name that is not known before the code runs. */
+const ANY = "";
 
 /** Returns the test for a function; undefined if it uses no property of its own. */
 export function findOwnProperties(fn: SyntaxNode): PropertyTest | undefined {
   const name = asNode(fn["id"])?.["name"];
   if (name === undefined) return undefined;
-  const used = usedProperties(fn, (node) => node["name"] === name);
-  if (used.size === 0) return undefined;
+  const test = testOf(fn, (node) => node["name"] === name, []);
+  if (test === undefined) return undefined;
   const isShadowed = !findDependencies({ ...fn, id: null }).free.some((use) => use.name === name);
-  return isShadowed ? undefined : (key) => !BUILT_IN.has(key) && (used.has(key) || used.has(""));
+  return isShadowed ? undefined : test;
 }
 
-/** Returns the test for a class; undefined if a static block could define any property. */
+/** Returns the test for a class; undefined if it uses none, or a static block could define any. */
 export function findStaticProperties(type: SyntaxNode): PropertyTest | undefined {
   const members = nodesOf(asNode(type["body"])?.["body"]);
   if (members.some((member) => member.type === "StaticBlock")) return undefined;
+  const statics = members.filter((member) => member["static"] === true);
   const name = asNode(type["id"])?.["name"];
-  const used = usedProperties(
-    type,
-    (node) => node.type === "Identifier" ? node["name"] === name : nameOf(node) === "constructor",
-  );
-  for (const member of members) {
-    const key = asNode(member["key"]);
-    if (member["static"] === true) used.delete(key?.["name"] ?? key?.["value"]);
-  }
-  return (key) => !BUILT_IN.has(key) && used.has(key);
+  const isClass = (node: SyntaxNode): boolean => {
+    if (node.type === "Identifier") return node["name"] === name;
+    if (node.type !== "ThisExpression") return nameOf(node) === "constructor";
+    return statics.some(({ start, end }) => start <= node.start && node.end <= end);
+  };
+  return testOf(type, isClass, statics.map(keyOf));
 }
 
-/** Returns the names of the properties that are used on some nodes. The empty name stands for any. */
-function usedProperties(root: SyntaxNode, isOwner: (node: SyntaxNode) => boolean): Set<unknown> {
-  const used = new Set<unknown>();
+/** Returns the test for the properties that are used on some nodes; undefined if there are none. */
+function testOf(
+  root: SyntaxNode,
+  isOwner: (node: SyntaxNode) => boolean,
+  declared: readonly string[],
+): PropertyTest | undefined {
+  const used = new Set<string | symbol>();
+  const defined = new Set<string | symbol>([...BUILT_IN, ...declared]);
   for (const parent of nodesIn(root)) {
     for (const node of childrenOf(parent)) {
-      if (!isOwner(node) || node === parent["id"] || node === parent["callee"]) continue;
-      if (node === parent["property"]) continue;
-      used.add(node === parent["object"] ? nameOf(parent) : "");
+      if (isOwner(node)) { for (const name of namesRead(parent, node)) used.add(name); }
+      if (node !== parent["left"] || !DEFINING.has(parent["operator"])) continue;
+      const object = asNode(node["object"]);
+      if (object !== undefined && isOwner(object)) defined.add(nameOf(node));
     }
   }
-  return used;
+  if (used.size === 0) return undefined;
+  const usesAny = used.has(ANY) && !defined.has(ANY);
+  return (key) => !defined.has(key) && (usesAny || used.has(key));
+}
+
+/** Returns the names that `parent` reads of `owner`. A function that is passed on is mostly just called. */
+function namesRead(parent: SyntaxNode, owner: SyntaxNode): readonly string[] {
+  if (owner === parent["object"]) return [nameOf(parent)];
+  const pattern = asNode(parent["id"] ?? parent["left"]);
+  if (pattern?.type === "ObjectPattern") return nodesOf(pattern["properties"]).map(keyOf);
+  const isListed = asNode(asNode(parent["callee"])?.["object"])?.["name"] === "Object";
+  return isListed || parent.type === "SpreadElement" ? [ANY] : [];
+}
+
+/** Returns the name of a member of a class, or of a part of a pattern. */
+function keyOf(member: SyntaxNode): string {
+  const key = asNode(member["key"]);
+  return key === undefined || member["computed"] === true ? ANY : String(key["name"] ?? key["value"]);
 }

@@ -78,6 +78,8 @@ Deno.test("Results come back exactly: structured clone's types, typed arrays, la
   const echoed = await client.submit((given: typeof value) => given, value).result();
   assertEquals(echoed, value);
   assert(Object.is(echoed.minusZero, -0));
+  const fetched = { ...value, padding: "x".repeat(2000) }; // too large for the body of a message
+  assertEquals(await client.submit((given: unknown) => given, fetched).result(), fetched);
   const large = await client.submit((n: number) => new Uint8Array(n).fill(7), 3_000_000).result();
   assertEquals([large.length, large[0], large.at(-1)], [3_000_000, 7, 7]);
 });

@@ -1,8 +1,12 @@
 /** What programs share, when values change, waits pile up, and clients or queues are closed. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { SharedEvent } from "../../client/shared/event.ts";
 import type { SharedHost } from "../../client/shared/host.ts";
+import { MultiLock } from "../../client/shared/multi_lock.ts";
 import { Queue } from "../../client/shared/values.ts";
+import { systemPlatform } from "../../comm/platform.ts";
+import { Deadline, type DeadlineOptions, orAborted } from "../../internal/deadline.ts";
 import type { RawMessage } from "../../messages/common.ts";
 import {
   delayed,
@@ -10,6 +14,7 @@ import {
   type Future,
   SchedulerClosed,
   SerializationError,
+  TimeoutError,
   workerClient,
 } from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
@@ -80,6 +85,21 @@ Deno.test("Queue.close ends the waits of this object and refuses further calls, 
   await waiting;
   for (const call of [() => queue.put(2), () => queue.get(), () => queue.size()]) await refused(call);
   assertEquals([await open.get(), await open.size()], [1, 0]);
+});
+
+Deno.test("SharedEvent.wait and MultiLock.acquire time out while the scheduler is silent", async () => {
+  // The request never gets an answer, so only the limits of the client can end it.
+  const ask = async (_operation: unknown, request: RawMessage, options: DeadlineOptions | undefined) => {
+    if (!("timeout" in request)) return null;
+    using deadline = new Deadline(options, () => new TimeoutError("no answer"));
+    assert(deadline.signal !== undefined, "nothing ends the wait");
+    return await orAborted(new Promise(() => {}), deadline.signal);
+  };
+  const host = { id: "c", ask, platform: systemPlatform, checkOpen: () => {} } as unknown as SharedHost;
+  await Promise.all([
+    assertRejects(() => new SharedEvent(host, "e").wait({ timeout: 5 }), TimeoutError, '"e" after 5 ms'),
+    assertRejects(() => new MultiLock(host, ["a"]).acquire({ timeout: 5 }), TimeoutError, "locks after 5 ms"),
+  ]);
 });
 
 Deno.test("Topic.subscribe rejects a topic more than a client can have, until it has left one", async () => {

@@ -239,7 +239,7 @@ Deno.test("Client cancels, retries and places tasks, and ends waits, on Dask's o
   const misplaced = client.with({ workers: [deno] }).python("lambda: 1")();
   await assertRejects(() => misplaced.result(LONG), TaskError, "for workers of Python");
   await readsReplacedDataset(client, address);
-  await keepsItems(client);
+  await keepsItems(client, address);
   await keepsNoLock(client);
   await keepsLanguages(client);
 });

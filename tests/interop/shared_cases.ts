@@ -7,6 +7,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { Session } from "../../client/session.ts";
 import { Dataset } from "../../client/shared/dataset.ts";
+import { Queue } from "../../client/shared/values.ts";
 import { type Client, type Future, TimeoutError } from "../../mod.ts";
 
 const LONG = { timeout: "60s" } as const;
@@ -21,32 +22,45 @@ def until(condition):
         pass
 `;
 
-/** Aborts a wait once the scheduler has it, which `condition` tells. Calls `next` right after the abort. */
+/** Aborts a wait once the scheduler has it, which `condition` tells. */
 async function abort(
   client: Client,
   wait: (options: { signal: AbortSignal }) => Promise<unknown>,
   condition: string,
-  next?: () => Promise<void>,
 ): Promise<void> {
   const controller = new AbortController();
   const ended = assertRejects(() => wait({ signal: controller.signal }), Error, "enough");
   await client.with({ pure: false }).python(UNTIL)(condition).result(LONG);
   controller.abort(new Error("enough"));
-  await Promise.all([ended, next?.()]);
+  await ended;
 }
 
-/** An aborted `Queue.get` takes no item. */
-export async function keepsItems(client: Client): Promise<void> {
+/** An aborted `Queue.get` takes no item. No request of it times out, which Dask would log as an error. */
+export async function keepsItems(client: Client, address: string): Promise<void> {
   await using queue = await client.queue<number | Future<number>>("kept");
-  const abortGet = (next?: () => Promise<void>) =>
-    abort(client, (options) => queue.get(options), "e['queues'].queues['kept']._getters", next);
-  await abortGet();
+  await using stack = new AsyncDisposableStack();
+  const session = stack.adopt(await Session.open(address, {}), (opened) => opened.close());
+  const ask = session.ask.bind(session);
+  /** Aborts a `get` during its second request. Returns the operations of all. */
+  const abortGet = async () => {
+    const controller = new AbortController();
+    const asked: string[] = [];
+    session.ask = (...args) => {
+      const reply = ask(...args);
+      if (asked.push(args[0].op) === 2) controller.abort(new Error("enough"));
+      return reply;
+    };
+    await assertRejects(() => new Queue(session, "kept").get({ signal: controller.signal }), Error, "enough");
+    return asked;
+  };
+  assertEquals(await abortGet(), ["queue_qsize", "queue_qsize"]);
   await queue.put(1);
   assertEquals(await queue.get(LONG), 1);
-  await abortGet(async () => {
+  {
     using item = client.submit(() => 2);
     await queue.put(item);
-  });
+  }
+  assertEquals((await abortGet())[1], "queue_get");
   const { signal } = new AbortController();
   assertEquals(await client.gather([await queue.get({ ...LONG, signal })], LONG), [2]);
   await assertRejects(() => queue.get({ signal, timeout: 10 }), TimeoutError, "after 10 ms");

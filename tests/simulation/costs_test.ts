@@ -75,7 +75,7 @@ Deno.test("Workers send each other nothing for a task that takes many small resu
   assert(each < 8, `${each} bytes per input`);
 });
 
-Deno.test("Small values that are no plain data travel without headers, and nobody fetches them", async () => {
+Deno.test("Small values that are not plain data travel without headers, and nobody fetches them", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 2, seed: 1 });
   const { client } = cluster;
   const kinds = [() => undefined, BigInt, (i: number) => new Date(i), (i: number) => Float64Array.of(i)];

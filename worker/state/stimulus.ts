@@ -40,7 +40,7 @@ export interface ExecuteSuccess {
   readonly stop: number;
   /** Which thread ran it. */
   readonly thread: number | null;
-  /** The result, one MessagePack frame, if {@linkcode Execute.inline_result} and it is small. */
+  /** The result as an inline value, if {@linkcode Execute.inline_result} and it is small. */
   readonly result?: Uint8Array | undefined;
   /** What caused it. */
   readonly stimulus_id: string;

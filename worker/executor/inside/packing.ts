@@ -26,7 +26,7 @@ const ARENA_BYTES_START = 64 * 1024;
 /** Above this an arena is not kept for the next batch. */
 const ARENA_BYTES_KEPT = 4 * 2 ** 20;
 
-/** In place of the index of its header, a payload of a kind has `-1 - kind`. This is plain data. */
+/** Header index of plain data. A negative index is `-1 - kind`, and the batch has no header for it. */
 export const PLAIN: number = -1 - PayloadKind.plain;
 
 /**
