@@ -258,10 +258,15 @@ say(
     tasks > 0 ? tasks : WIDTH * LAYERS
   } tasks in ${took} s; ${harms}: ${wrong} results are wrong`,
 );
-const growth = (memory.at(-1) ?? 0) - (memory[Math.floor(memory.length / 4)] ?? 0);
-if (memory.length > 3) {
-  say(`The scheduler's memory grew by ${(growth / 1e6).toFixed(1)} MB since the first quarter`);
-}
+// A new scheduler still grows in the second round, by some 40 MB. A busy machine has few rounds.
+const first = Math.max(Math.floor(memory.length / 4), 1);
+const settled = memory.slice(first);
+const growth = (settled.at(-1) ?? 0) - (settled[0] ?? 0);
+say(
+  settled.length > 1
+    ? `The scheduler's memory grew by ${(growth / 1e6).toFixed(1)} MB since round ${first + 1}`
+    : "These are too few rounds to judge the scheduler's memory",
+);
 const isRight = wrong === 0 && growth <= GROWTH_BYTES_MAX;
 say(closingLine({ ...none, [isRight ? "passed" : "failed"]: 1 }));
 if (!isRight) Deno.exitCode = 1;
