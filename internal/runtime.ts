@@ -123,6 +123,19 @@ export interface Runtime {
 /** Signals that programs of this package listen to. */
 export type ProgramSignal = "SIGINT" | "SIGTERM" | "SIGBREAK" | "SIGHUP";
 
+const LARGE_PAGE_BYTES = 2 * 2 ** 20;
+
+/**
+ * Whether new memory comes in large pages, which cost less than to fill them once more. It writes a zero, and
+ * sees how much the process grows: the settings of the system can't be read without further permissions.
+ */
+function hasLargePages(memory: Uint8Array): boolean {
+  if (memory.length < LARGE_PAGE_BYTES) return false;
+  const before = Deno.memoryUsage().rss;
+  memory[memory.length >>> 1] = 0;
+  return Deno.memoryUsage().rss - before > LARGE_PAGE_BYTES / 2;
+}
+
 const DENO: Runtime = {
   name: "Deno",
   readFlag: "--allow-read",
@@ -173,7 +186,7 @@ const DENO: Runtime = {
   async zeroFillInThread(memory) {
     const path = "/dev/zero";
     const gains = Deno.build.os === "linux" && navigator.hardwareConcurrency > 1;
-    if (!gains || !DENO.may({ name: "read", path })) return;
+    if (!gains || !DENO.may({ name: "read", path }) || hasLargePages(memory)) return;
     using zeros = Deno.openSync(path); // reads of one file would wait for each other
     await zeros.read(memory);
   },
