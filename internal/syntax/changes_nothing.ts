@@ -9,7 +9,7 @@
  * @module
  */
 
-import { asNode, childrenOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
+import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
 
 const setOf = (names: string): ReadonlySet<string> => new Set(names.trim().split(/\s+/));
 
@@ -163,16 +163,6 @@ class Writes {
     );
     return this.#declared.get(name)?.length ?? 0;
   }
-}
-
-/** Name of a property that is used, made or taken apart; empty if the source does not show it. */
-function keyOf(property: SyntaxNode): string {
-  const key = asNode(property["key"] ?? property["property"]);
-  if (key?.type === "Literal") return String(key["value"]);
-  if (key?.type !== "TemplateLiteral") {
-    return property["computed"] === true ? "" : String(key?.["name"] ?? "");
-  }
-  return nodesOf(key["quasis"]).map(({ value }) => (value as { cooked: string }).cooked).join("");
 }
 
 /** Whether a call may have a function called on another object, as `items.forEach(set.add, set)` does. */

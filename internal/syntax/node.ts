@@ -34,6 +34,16 @@ export function nameOf(member: SyntaxNode): string {
   return member["computed"] === true ? "" : String(asNode(member["property"])?.["name"]);
 }
 
+/** Name of a property that is used, made or taken apart; empty if the source does not show it. */
+export function keyOf(property: SyntaxNode): string {
+  const key = asNode(property["key"] ?? property["property"]);
+  if (key?.type === "Literal") return String(key["value"]);
+  if (key?.type !== "TemplateLiteral") {
+    return property["computed"] === true ? "" : String(key?.["name"] ?? "");
+  }
+  return nodesOf(key["quasis"]).map(({ value }) => (value as { cooked: string }).cooked).join("");
+}
+
 /** Nodes inside a node, from the first look at them on: several analyses go through the same tree. */
 const CHILDREN = Symbol("children");
 

@@ -5,7 +5,7 @@
  */
 
 import { findDependencies } from "./free_variables.ts";
-import { asNode, childrenOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
+import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
 
 /** Whether a property is used, and would be missing in a copy that is made of the source. */
 export type PropertyTest = (key: string | symbol) => boolean;
@@ -69,10 +69,4 @@ function namesRead(parent: SyntaxNode, owner: SyntaxNode): readonly string[] {
   if (pattern?.type === "ObjectPattern") return nodesOf(pattern["properties"]).map(keyOf);
   const isListed = asNode(asNode(parent["callee"])?.["object"])?.["name"] === "Object";
   return isListed || parent.type === "SpreadElement" ? [ANY] : [];
-}
-
-/** Returns the name of a member of a class, or of a part of a pattern. */
-function keyOf(member: SyntaxNode): string {
-  const key = asNode(member["key"]);
-  return key === undefined || member["computed"] === true ? ANY : String(key["name"] ?? key["value"]);
 }
