@@ -4,20 +4,26 @@
  * would lie between them.
  *
  * Such a task still waits: its worker has it for the case that all goes well. If what it follows fails, moves
- * or is cancelled, it is taken back. Dask sends a task when its inputs are there.
+ * or is cancelled, or if another of its inputs is lost, it is taken back. Dask sends a task when its inputs
+ * are there.
  *
  * @module
  */
 
 import { assert } from "../../internal/assert.ts";
+import { canCarry } from "./carried_inputs.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { addToProcessing } from "./replicas.ts";
 import { sendTask } from "./reports.ts";
-import { State, type TaskState, tickOf } from "./task_state.ts";
+import { inputBytes, State, type TaskState, tickOf } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /** Arguments with more bytes are not sent ahead: the first task of a chain would wait for them, too. */
 const LARGE_BYTES = 64 * 1024;
+/** A task that would fetch more bytes is not sent ahead: it may run better where these are. */
+const FETCHED_BYTES = 64 * 1024;
+/** Nor is one with more inputs: they would be looked through at each step of the chain. */
+const INPUTS_MAX = 8;
 
 /** Notes a task that was placed, if something may follow it. */
 export function notePlaced(m: SchedulerMachine, ts: TaskState): void { // hot: per task
@@ -37,9 +43,10 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   if (ts.suspicious > 0) return; // if its worker dies again, it must be clear by which task
   let last = ts;
   for (let i = 0; i < m.followersMax; i++) {
-    const next = followerOf(m, last, ws);
-    if (next === null) return;
+    const next = last.dependents.size === 1 ? last.dependents.list[0] : undefined;
+    if (next === undefined) return;
     if (!m.followers.has(next)) {
+      if (!mayFollow(m, next, ws)) return;
       m.followers.set(next, ws);
       sendTask(m, next, ws);
     }
@@ -47,15 +54,20 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   }
 }
 
-/** Returns the task that alone needs a result, and that would run where this is made. */
-function followerOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState): TaskState | null {
-  if (ts.dependents.size !== 1) return null;
-  const [next] = ts.dependents.list;
-  if (next === undefined || next.state !== State.WAITING || next.dependencies.size !== 1) return null;
-  if (next.pool !== ws.pool || next.isActor || next.suspicious > 0 || next.argumentBytes > LARGE_BYTES) {
-    return null;
-  }
-  return next.restrictions !== null || next.resources !== null || m.pauses.has(next) ? null : next;
+/** Whether a task would run on the worker that makes one of its inputs, as soon as that is made. */
+function mayFollow(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
+  if (ts.state !== State.WAITING || ts.waitingOn.size !== 1) return false;
+  if (ts.pool !== ws.pool || ts.isActor || ts.suspicious > 0 || ts.argumentBytes > LARGE_BYTES) return false;
+  if (ts.restrictions !== null || ts.resources !== null || m.pauses.has(ts)) return false;
+  return ts.dependencies.size === 1 || hasLittleToFetch(m, ts, ws);
+}
+
+/** Whether a worker has those inputs of a task that exist, or gets them cheaply. */
+function hasLittleToFetch(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
+  if (ts.dependencies.size > INPUTS_MAX || canCarry(m, ts) || ts.shunned !== null) return false;
+  let nbytes = 0;
+  for (const dts of ts.dependencies.list) if (dts.whoHas.size > 0 && !dts.whoHas.has(ws)) nbytes += dts.size;
+  return nbytes <= FETCHED_BYTES;
 }
 
 /**
@@ -65,9 +77,8 @@ function followerOf(m: SchedulerMachine, ts: TaskState, ws: WorkerState): TaskSt
 export function promoteFollower(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
   const ws = m.followers.get(ts);
   if (ws === undefined) return false;
-  const isThere = ts.dependencies.list.every((dts) => dts.whoHas.has(ws));
-  const isTooLarge = ws.memoryLimit > 0 && ts.dependencies.list.some((dts) => dts.nbytes > ws.memoryLimit);
-  if (!isThere || isTooLarge || !ws.pool.running.has(ws)) {
+  const isTooLarge = ws.memoryLimit > 0 && inputBytes(ts) > ws.memoryLimit;
+  if (isTooLarge || !ws.pool.running.has(ws)) {
     takeBack(m, ts);
     return false;
   }
@@ -89,7 +100,7 @@ export function takeBack(m: SchedulerMachine, ts: TaskState): void {
   if (!ws.hasLeft) m.outbox.freeKey(ws, ts.key, m.stimulusId);
 }
 
-/** What `ts` was about to make will not be on its worker: what was sent ahead for that is taken back. */
+/** A result is lost, or will not be made where it was to be: what was sent ahead for it is taken back. */
 export function takeBackFollowers(m: SchedulerMachine, ts: TaskState): void {
   if (m.followers.size === 0) return;
   for (const next of ts.dependents.list) takeBack(m, next);

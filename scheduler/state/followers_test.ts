@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { UpdateGraph } from "../../messages/client_scheduler.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
-import { A, ALICE, B, keys, SchedulerFixture, status } from "../../testing/scheduler_fixture.ts";
+import { A, ALICE, B, keys, METRICS, SchedulerFixture, status } from "../../testing/scheduler_fixture.ts";
 import { taskErred, taskFinished, updateGraph } from "../../testing/scheduler_simulation.ts";
 
 /** Says what was sent ahead, such as `"b c"`. */
@@ -146,4 +146,54 @@ Deno.test("A task that only some workers may run is not sent ahead", () => {
     fixture.addWorker(A);
     assertEquals([fixture.stateOf("a"), ahead(fixture)], ["processing", ""]);
   }
+});
+
+/** a → b → c on worker A, where b also takes x, and c takes y. Worker B has made these two. */
+function fold(nbytes = 8): SchedulerFixture {
+  const fixture = new SchedulerFixture({ followersMax: 2 });
+  fixture.addWorker(B);
+  fixture.client(ALICE, updateGraph([["x"], ["y"]]));
+  fixture.finish("x");
+  fixture.finish("y", nbytes);
+  fixture.addWorker(A);
+  fixture.give(A, "start");
+  fixture.client(ALICE, updateGraph([["a", ["start"]], ["b", ["a", "x"]], ["c", ["b", "y"]]]));
+  return fixture;
+}
+
+Deno.test("Tasks of a chain are sent ahead with further inputs, which their worker may fetch at once", () => {
+  const fixture = fold();
+  assertEquals(ahead(fixture), "b c");
+  assertEquals(fixture.worker(A, { op: "add-keys", keys: keys("y"), stimulus_id: "fetched" }), []);
+  for (const key of ["a", "b", "c"]) assertEquals(fixture.finish(key), [`${ALICE} key-in-memory ${key}`]);
+});
+
+Deno.test("A task with a large further input is sent ahead only to a worker that has it", () => {
+  const fixture = fold(2 ** 20);
+  assertEquals(ahead(fixture), "b");
+  fixture.copy(A, "y");
+  fixture.finish("a");
+  assertEquals(ahead(fixture), "c");
+});
+
+Deno.test("A task that lacks two inputs is not sent ahead", () => {
+  const fixture = new SchedulerFixture({ followersMax: 2 });
+  fixture.addWorker(A);
+  fixture.addWorker(B);
+  fixture.client(ALICE, updateGraph([["a"], ["b"], ["c", ["a", "b"]]]));
+  assertEquals(ahead(fixture), "");
+});
+
+Deno.test("What was sent ahead is taken back if a further input is lost", () => {
+  const fixture = fold();
+  const sent = fixture.worker(B, { op: "release-worker-data", key: "y" as Key, stimulus_id: "lost" });
+  assertEquals([sent[0], ahead(fixture)], [`${A} free-keys c`, "b"]);
+});
+
+Deno.test("What was sent ahead is taken back if its worker can't reach a further input", () => {
+  const fixture = fold();
+  fixture.state.heartbeat(B, METRICS, {}, fixture.now); // else B counts as late, and not as out of reach
+  const failed = { worker: B, keys: keys("y"), reason: "no route", stimulus_id: "failed" };
+  const sent = fixture.worker(A, { op: "fetch-failed", ...failed });
+  assertEquals([sent[0], ahead(fixture)], [`${A} free-keys c y`, "b"]);
 });

@@ -381,3 +381,10 @@ export function comparePriority(left: TaskState, right: TaskState): number {
   return left.urgency - right.urgency || left.generation - right.generation || left.order - right.order ||
     left.sequence - right.sequence;
 }
+
+/** Returns the bytes of all inputs of a task, as far as they are known. */
+export function inputBytes(ts: TaskState): number { // hot: per task
+  let nbytes = 0;
+  for (const dts of ts.dependencies.list) nbytes += Math.max(dts.nbytes, 0);
+  return nbytes;
+}

@@ -108,6 +108,7 @@ function dropDependencies(m: SchedulerMachine, ts: TaskState): void {
 
 /** Frees a result, or notes that the last copy was lost. */
 export function memoryReleased(m: SchedulerMachine, ts: TaskState): void {
+  if (ts.waiters.size > 0) takeBackFollowers(m, ts);
   freeReplicas(m, ts);
   ts.setState(State.RELEASED);
   if (ts.isActor && ts.needed) {

@@ -15,7 +15,7 @@ import { notePlaced, promoteFollower } from "./followers.ts";
 import { decideWorker, decideWorkerNonRootish, decideWorkerRootish, isRootish, poolOf } from "./placement.ts";
 import { addReplica, addToProcessing, exitProcessing } from "./replicas.ts";
 import { holders, sendTask, tellWanters } from "./reports.ts";
-import { runsBefore, secondsBetween, State, type TaskState, tickOf } from "./task_state.ts";
+import { inputBytes, runsBefore, secondsBetween, State, type TaskState, tickOf } from "./task_state.ts";
 import { noteWarm } from "./warm_worker.ts";
 import type { WorkerState } from "./worker_state.ts";
 
@@ -110,8 +110,7 @@ export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void
   ws.pool.placements++;
   ws.pool.warm = null;
   if (ws.memoryLimit > 0) {
-    let nbytes = 0;
-    for (const dts of ts.dependencies.list) nbytes += Math.max(dts.nbytes, 0);
+    const nbytes = inputBytes(ts);
     if (nbytes > ws.memoryLimit) {
       return refuse(m, ts, ws, new InputsTooLarge(ts.key, nbytes, ws.address, ws.memoryLimit));
     }

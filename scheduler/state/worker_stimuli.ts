@@ -354,7 +354,10 @@ function refreshWhoHas(
 /** A worker can't have a result: tasks that need it go elsewhere, and so does a copy that it was to take. */
 function moveDependents(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   assert(!ts.whoHas.has(ws), "A worker is cut off from a result that it has");
-  for (const dts of ts.waiters) if (dts.processingOn === ws) m.recommendations.add(dts, State.RELEASED);
+  for (const dts of ts.waiters) {
+    if (dts.processingOn === ws) m.recommendations.add(dts, State.RELEASED);
+    else if (m.followers.get(dts) === ws) takeBack(m, dts);
+  }
   m.outbox.freeKey(ws, ts.key, m.stimulusId);
   const isLeaving = [...ts.whoHas].every((holder) => m.retirements.has(holder));
   if (!isLeaving || [...ws.pool.running].some((other) => m.reach.canHave(other, ts))) return;

@@ -119,7 +119,7 @@ function dropCopies(m: SchedulerMachine): void {
 function needless(m: SchedulerMachine, ts: TaskState): WorkerState[] {
   /** Workers that use it, and tasks that may yet be given to any worker. */
   const users = new Set<WorkerState | TaskState>();
-  for (const dts of ts.waiters) users.add(dts.processingOn ?? dts);
+  for (const dts of ts.waiters) users.add(dts.processingOn ?? m.followers.get(dts) ?? dts);
   const count = ts.whoHas.size - Math.max(users.size, 1);
   if (count <= 0) return [];
   const used = (ws: WorkerState) => memoryUsed(ws, m.memoryMeasure);
