@@ -39,7 +39,7 @@ export const DEFAULTS: ConfigSection = {
       "idle-timeout": null,
       "no-workers-timeout": null,
       locks: { "lease-timeout": "30s" },
-      "many-inputs": 32, // not Dask's
+      "many-inputs": 4, // not Dask's
       preload: [],
       "preload-argv": [],
       "rootish-taskgroup": 5,

@@ -21,7 +21,7 @@ Deno.test("schedulerSettings: options count more than configuration, and that mo
     },
     workerTtl: 300,
     idleTimeout: Infinity,
-    manyInputs: 32,
+    manyInputs: 4,
     noWorkersTimeout: Infinity,
     rebalance: { senderMin: 0.3, recipientMax: 0.6, gap: 0.1, measure: "optimistic" },
     memoryMeasure: "optimistic",

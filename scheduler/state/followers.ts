@@ -11,7 +11,6 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { canCarry } from "./carried_inputs.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { addToProcessing } from "./replicas.ts";
 import { sendTask } from "./reports.ts";
@@ -64,7 +63,7 @@ function mayFollow(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean
 
 /** Whether a worker has those inputs of a task that exist, or gets them cheaply. */
 function hasLittleToFetch(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
-  if (ts.dependencies.size > INPUTS_MAX || canCarry(m, ts) || ts.shunned !== null) return false;
+  if (ts.dependencies.size > INPUTS_MAX || ts.shunned !== null) return false;
   let nbytes = 0;
   for (const dts of ts.dependencies.list) if (dts.whoHas.size > 0 && !dts.whoHas.has(ws)) nbytes += dts.size;
   return nbytes <= FETCHED_BYTES;

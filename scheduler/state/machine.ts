@@ -234,6 +234,8 @@ export class SchedulerMachine {
   readonly spans: Map<string, Span> = new TextMap();
   /** Waiting tasks that a worker has already, because their input is made there (`followers.ts`). */
   readonly followers: Map<TaskState, WorkerState> = new Map();
+  /** The worker of each thread that ran out of work in this batch; see `spreading.ts`. */
+  readonly freedThreads: WorkerState[] = [];
   /** Tasks that were placed by the current stimulus, and that something may follow. */
   placed: TaskState[] = [];
   /** Failed tasks that run again later. */

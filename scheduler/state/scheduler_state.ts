@@ -30,6 +30,7 @@ import { emptiedWorkers, finishRetirement, retirementDeadline, workersToRetire }
 import type { RetireOptions } from "./retirement.ts";
 import { removeSilent, silenceDeadline, silentWorkers } from "./silence.ts";
 import { type SchedulerSnapshot, snapshot } from "./snapshot.ts";
+import { recallForFreedThreads } from "./spreading.ts";
 import { stealTasks } from "./stealing.ts";
 import { strandedGroups, tellStranded } from "./stranded.ts";
 import { causeOf, handleClient, handleStimulus } from "./stimuli.ts";
@@ -80,6 +81,7 @@ export class SchedulerState {
     if (now >= m.pauses.deadline) this.#settle(endPauses(m, now));
     answerWaits(m, now);
     this.#tickExtensions(now);
+    if (m.freedThreads.length > 0) recallForFreedThreads(m);
     stealTasks(m, now);
     tellStranded(m, now);
     checkIdle(m, now);

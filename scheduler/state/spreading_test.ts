@@ -1,77 +1,91 @@
 import { assertEquals } from "@std/assert";
-import type { GraphAnnotations } from "../../messages/client_scheduler.ts";
-import type { Address, Key } from "../../messages/common.ts";
-import { ALICE, keys, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
+import type { Key } from "../../messages/common.ts";
+import { A, ALICE, B, SchedulerFixture, status } from "../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../testing/scheduler_simulation.ts";
+import type { SchedulerStateOptions } from "./machine.ts";
 
-/** Four workers of one thread, and a client that waits for each task before it submits the next. */
-class Fixture extends SchedulerFixture {
-  constructor() {
-    super();
-    for (let i = 0; i < 4; i++) this.addWorker(`tls://10.0.1.1:${1000 + i}` as Address);
-  }
-
-  /** Runs a task of the function `name`, and keeps its result. Returns its worker. */
-  run(name: string, number: number, annotations: GraphAnnotations = {}): Address | undefined {
-    const key = `${name}-${number}`;
-    this.client(ALICE, updateGraph([[key, [], name]], annotations));
-    const worker = this.state.runnerOf(key as Key);
-    this.finish(key, 100_000);
-    return worker;
-  }
+/** What differs between cases. */
+interface Fork {
+  /** Duration of the branches; absent if it is not known. */
+  readonly seconds?: number;
+  /** Size of their input. */
+  readonly nbytes?: number;
+  readonly options?: SchedulerStateOptions;
+  readonly annotations?: Readonly<Record<string, unknown>>;
+  /** Called before the branches are submitted. */
+  readonly before?: (fixture: SchedulerFixture) => void;
 }
 
-function counts(workers: readonly (Address | undefined)[]): number[] {
-  return Array.from(Map.groupBy(workers, (worker) => worker).values(), ({ length }) => length);
+const BRANCHES = ["b-1", "b-2", "b-3", "b-4"];
+
+/** Four tasks take a result of worker A. B is idle, and each has one thread. */
+function fork({ seconds, nbytes = 8, options, annotations = {}, before }: Fork): SchedulerFixture {
+  const fixture = new SchedulerFixture({ stealingInterval: 1000, ...options });
+  fixture.state.machine.stoleAt = fixture.now; // so stealing does not look during a test
+  fixture.state.machine.stealingPause = 1000;
+  fixture.addWorker(A);
+  const root = seconds === undefined ? "root" : "b-0";
+  fixture.client(ALICE, updateGraph([[root]]));
+  fixture.finish(root, nbytes, seconds);
+  fixture.addWorker(B);
+  before?.(fixture);
+  fixture.client(ALICE, { ...updateGraph(BRANCHES.map((key) => [key, [root]])), annotations });
+  return fixture;
 }
 
-Deno.test("Many results of one function are spread, also if its tasks come one after the other", () => {
-  const cluster = new Fixture();
-  assertEquals(counts(Array.from({ length: 24 }, (_, i) => cluster.run("load", i))), [6, 6, 6, 6]);
+/** Returns how many tasks A and B have. */
+function loads({ state }: SchedulerFixture): number[] {
+  return [A, B].map((address) => state.processing().get(address)?.length ?? 0);
+}
+
+Deno.test("Branches of a graph go to other workers than the one with their input", () => {
+  assertEquals(loads(fork({ seconds: 0.02 })), [2, 2]);
+  assertEquals(loads(fork({ seconds: 1, nbytes: 1e7 })), [2, 2]);
 });
 
-Deno.test("Many actors of one class are spread, whatever runs between them", () => {
-  const cluster = new Fixture();
-  const workers = Array.from({ length: 16 }, (_, i) => {
-    cluster.run(`between${i}`, 0);
-    return cluster.run("Counter", i, { actor: true });
-  });
-  assertEquals(counts(workers), [4, 4, 4, 4]);
+Deno.test("Branches of unknown duration only fill free threads, and only if their input is small", () => {
+  assertEquals(loads(fork({})), [3, 1]);
+  assertEquals(loads(fork({ nbytes: 1e7 })), [4, 0]);
 });
 
-Deno.test("A new actor takes the place of one that has ended", () => {
-  const cluster = new Fixture();
-  const workers = Array.from({ length: 4 }, (_, i) => cluster.run("Counter", i, { actor: true }));
-  cluster.client(ALICE, { op: "client-releases-keys", keys: keys("Counter-2") });
-  assertEquals(cluster.run("Counter", 4, { actor: true }), workers[2]);
+Deno.test("Branches stay with their input if they are short, or if it is large", () => {
+  assertEquals(loads(fork({ seconds: 0.0001 })), [4, 0]);
+  assertEquals(loads(fork({ seconds: 0.02, nbytes: 5e6 })), [4, 0]);
+  assertEquals(loads(fork({ seconds: 60, nbytes: 1e9 })), [4, 0]);
 });
 
-Deno.test("A worker that fails all tasks does not get the retries of root-ish ones", () => {
-  const cluster = new Fixture();
-  const [, , broken] = cluster.state.workers.keys();
-  for (let i = 0; i < 40; i++) {
-    const key = `load-${i}`;
-    cluster.client(ALICE, updateGraph([[key, [], "load"]], { retries: 1 }));
-    while (cluster.state.runnerOf(key as Key) === broken) cluster.fail(key);
-    cluster.finish(key, 100_000);
-  }
+Deno.test("Branches stay without work stealing, and if the other worker may not run them", () => {
+  const seconds = 0.02;
+  assertEquals(loads(fork({ seconds, options: { stealingInterval: Infinity } })), [4, 0]);
+  assertEquals(loads(fork({ seconds, annotations: { workers: [A] } })), [4, 0]);
+  assertEquals(loads(fork({ seconds, before: (fixture) => fixture.worker(B, status("paused")) })), [4, 0]);
 });
 
-Deno.test("An actor does not go to a worker that has lost its threads", () => {
-  const cluster = new Fixture();
-  const [lamed] = cluster.state.workers.keys();
-  cluster.worker(lamed as Address, { op: "worker-threads", nthreads: 0, stimulus_id: "lost" });
-  const workers = Array.from({ length: 6 }, (_, i) => cluster.run("Counter", i, { actor: true }));
-  assertEquals([workers.includes(lamed), counts(workers)], [false, [2, 2, 2]]);
+Deno.test("No branch goes to a worker that has too little memory for its input", () => {
+  const before = (fixture: SchedulerFixture) => {
+    fixture.removeWorker(B);
+    const small = { address: B, status: "running", nthreads: 1, name: B, memory_limit: 1e6 } as const;
+    fixture.state.addWorker(small, fixture.now++);
+  };
+  assertEquals(loads(fork({ seconds: 1, nbytes: 2e6, before })), [4, 0]);
 });
 
-Deno.test("Actors whose constructors failed don't count", () => {
-  const cluster = new Fixture();
-  const workers = [...cluster.state.workers.keys()];
-  for (let i = 0; i < 3; i++) {
-    const onFirst = { actor: true, workers: workers.slice(0, 1) };
-    cluster.client(ALICE, updateGraph([[`Broken-${i}`, [], "Broken"]], onFirst));
-    cluster.fail(`Broken-${i}`);
-  }
-  assertEquals(workers.map((_, i) => cluster.run("Counter", i, { actor: true })), workers);
+/** Lets B end its tasks. Returns what A is told after each. */
+function drain(fixture: SchedulerFixture, seconds: number): string[][] {
+  const tasks = fixture.state.processing().get(B) ?? [];
+  return tasks.map((key) => fixture.finish(key, 8, seconds).filter((line) => line.startsWith(A)));
+}
+
+Deno.test("A thread that runs out of work gets a task that waits elsewhere, without a look of stealing", () => {
+  const fixture = fork({ seconds: 0.02 });
+  assertEquals(drain(fixture, 0.02), [[], [`${A} recall-tasks b-3`]]);
+  const key = "b-3" as Key;
+  const run_id = fixture.state.tasks.get(key)?.runId ?? NaN;
+  const sent = fixture.worker(A, { op: "reschedule", key, run_id, stimulus_id: "recalled" });
+  assertEquals(sent, [`${B} compute-task b-3`]);
+  assertEquals(drain(fixture, 0.02), [[]], "the last task of A runs");
+});
+
+Deno.test("A short task is not asked back for a free thread", () => {
+  assertEquals(drain(fork({ seconds: 0.003 }), 0.003), [[], []]);
 });

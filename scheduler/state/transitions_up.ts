@@ -15,6 +15,7 @@ import { notePlaced, promoteFollower } from "./followers.ts";
 import { decideWorker, decideWorkerNonRootish, decideWorkerRootish, isRootish, poolOf } from "./placement.ts";
 import { addReplica, addToProcessing, exitProcessing } from "./replicas.ts";
 import { holders, sendTask, tellWanters } from "./reports.ts";
+import { noteFreedThread, spread } from "./spreading.ts";
 import { inputBytes, runsBefore, secondsBetween, State, type TaskState, tickOf } from "./task_state.ts";
 import { noteWarm } from "./warm_worker.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -32,7 +33,7 @@ export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
     else m.recommendations.add(ts, m.workerSaturation === Infinity ? State.NO_WORKER : State.QUEUED);
   } else {
     const ws = decideWorkerNonRootish(m, ts);
-    if (ws !== null) place(m, ts, ws);
+    if (ws !== null) place(m, ts, spread(m, ts, ws));
     else m.recommendations.add(ts, State.NO_WORKER);
   }
 }
@@ -140,6 +141,7 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   m.turns.ended(ts);
   ts.setNbytes(Math.max(finished.nbytes, 0));
   exitProcessing(m, ts);
+  noteFreedThread(m, ws);
   assert(ts.waitingOn.size === 0, "A task has a result before its inputs are there");
   assert(ts.whoHas.size === 0, "A task has a result twice");
   addReplica(m, ts, ws);

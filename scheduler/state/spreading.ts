@@ -1,0 +1,121 @@
+/**
+ * Keeps threads from idling while tasks wait on other workers, if these are cheap to move.
+ *
+ * By Dask's rule a task goes to a holder of its inputs, and only the looks of `stealing.ts` bring it
+ * elsewhere. They come too late for tasks of milliseconds. So two moments are used as well: when a task is
+ * placed, and when a thread runs out of work (`docs/decisions/0113-branches-spread.md`).
+ *
+ * @module
+ */
+
+import type { SchedulerMachine } from "./machine.ts";
+import { levelOf, secondsToFetch } from "./moving_costs.ts";
+import { MANY_WORKERS } from "./placement.ts";
+import type { Pool } from "./pool.ts";
+import { inputBytes, type TaskState } from "./task_state.ts";
+import { Thief } from "./thieves.ts";
+import type { WorkerState } from "./worker_state.ts";
+
+/** Seconds that a fetch takes, besides those for its bytes. */
+const LATENCY_SECONDS = 0.001;
+/** Inputs that take longer to fetch are left to stealing, which knows more when it decides. */
+const FETCH_SECONDS_MAX = 0.25;
+/** The same for a task whose duration is only guessed: it may take no time at all. */
+const GUESSED_FETCH_SECONDS_MAX = 0.02;
+/** Shorter tasks stay with their inputs. They can't be handed out much faster than one worker runs them. */
+const SPREAD_SECONDS_MIN = 0.0002;
+/** Shorter tasks are not asked back. That takes three messages, and their turn would come earlier. */
+const RECALL_SECONDS_MIN = 0.005;
+/** Tasks with more inputs stay: these would be looked through for each worker. */
+const INPUTS_MAX = 32;
+/** Maximum number of tasks that are looked at for one free thread. */
+const LOOKED_AT = 256;
+
+/** Returns the worker for a task: `holder`, chosen for its inputs, or one that would begin it earlier. */
+// hot: per task
+export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState): WorkerState {
+  const { duration, hasLearned } = ts.group.prefix;
+  if (duration < SPREAD_SECONDS_MIN || ts.dependencies.size === 0 || hasFreeThread(holder)) return holder;
+  if (!maySpread(m, holder.pool) || !isMovable(ts)) return holder;
+  let [found, earliest] = [holder, new Thief(m, holder).startOf(ts) - LATENCY_SECONDS];
+  for (const ws of candidates(holder.pool)) {
+    if (!hasLearned && !hasFreeThread(ws)) continue; // a guess is no reason to wait elsewhere
+    const start = new Thief(m, ws).startOf(ts);
+    if (start < earliest && isWorthFetching(m, ts, ws, duration)) [found, earliest] = [ws, start];
+  }
+  return found;
+}
+
+/** Returns some idle workers. If there are none, the others take turns. */
+function candidates({ idle, running, workers, placements }: Pool): Iterable<WorkerState> {
+  if (idle.size > 0) return idle.values().take(MANY_WORKERS);
+  if (workers.length <= MANY_WORKERS) return running;
+  const begin = placements % workers.length;
+  return workers.slice(begin, begin + MANY_WORKERS).filter((ws) => running.has(ws));
+}
+
+/** A task has ended on a worker. Notes its thread, if that has nothing to do while tasks wait elsewhere. */
+export function noteFreedThread(m: SchedulerMachine, ws: WorkerState): void { // hot: per task
+  if (hasFreeThread(ws) && ws.pool.crowded.size > 0) m.freedThreads.push(ws);
+}
+
+/** Asks for one waiting task for each thread that was noted, and is still free at the end of the batch. */
+export function recallForFreedThreads(m: SchedulerMachine): void {
+  for (const to of m.freedThreads.splice(0)) {
+    if (!hasFreeThread(to) || !to.pool.running.has(to) || !maySpread(m, to.pool)) continue;
+    const ts = latestWaiting(m, to);
+    if (ts === null || ts.processingOn === null) continue;
+    ts.processingOn.addRecalled(ts, { to, look: m.looks });
+    m.moves.add(levelOf(m, ts), ts.group.prefix.duration);
+    m.outbox.tellWorker(ts.processingOn, { op: "recall-tasks", keys: [ts.key], stimulus_id: m.stimulusId });
+  }
+}
+
+/** Returns the task that was sent last, of those worth moving to a worker: it has most likely not begun. */
+function latestWaiting(m: SchedulerMachine, to: WorkerState): TaskState | null {
+  let found: TaskState | null = null;
+  let left = LOOKED_AT;
+  for (const ws of to.pool.crowded.values().take(MANY_WORKERS)) {
+    if (ws.busy - ws.recalled.size <= ws.nthreads || ws.processing.size > left) continue;
+    left -= ws.processing.size;
+    const ts = lastSent(ws);
+    if (ts === null || (found !== null && ts.runId < found.runId) || !isMovable(ts)) continue;
+    const { mean } = ts.group.prefix.runs; // the running average soon forgets that some tasks are long
+    if (mean >= RECALL_SECONDS_MIN && isWorthFetching(m, ts, to, mean)) found = ts;
+  }
+  return found;
+}
+
+/** Returns the last task that a worker got, of those that it was not asked for. */
+function lastSent({ processing, recalled, longRunning }: WorkerState): TaskState | null {
+  let last: TaskState | null = null;
+  for (const ts of processing) if (!recalled.has(ts) && !longRunning.has(ts)) last = ts;
+  return last;
+}
+
+function hasFreeThread(ws: WorkerState): boolean { // hot: per task
+  return ws.busy < ws.nthreads;
+}
+
+function maySpread(m: SchedulerMachine, pool: Pool): boolean {
+  if (pool.queued.size > 0) return false; // all workers have enough to do
+  if (pool.runtime === "python") return false; // sizes of Python's objects are guesses
+  return m.stealingInterval !== Infinity && m.reach.isWhole(m.now);
+}
+
+function isMovable(ts: TaskState): boolean {
+  if (ts.dependencies.size > INPUTS_MAX || ts.isActor) return false;
+  return ts.restrictions === null && ts.resources === null && ts.shunned === null;
+}
+
+/** Whether a task takes much longer than its share of the fetches. One fetch serves all tasks that wait. */
+function isWorthFetching(m: SchedulerMachine, ts: TaskState, ws: WorkerState, seconds: number): boolean {
+  const most = ts.group.prefix.hasLearned ? FETCH_SECONDS_MAX : GUESSED_FETCH_SECONDS_MAX;
+  if (secondsToFetch(m, ts, ws) > most) return false;
+  if (ws.memoryLimit > 0 && inputBytes(ts) > ws.memoryLimit) return false;
+  let share = 0;
+  for (const dts of ts.dependencies.list) {
+    if (!ws.hasWhat.has(dts)) share += (LATENCY_SECONDS + dts.size / m.bandwidth) / dts.waiters.size;
+  }
+  return 2 * share < seconds;
+}
