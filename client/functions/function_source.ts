@@ -166,7 +166,14 @@ function isSloppy(fn: (...args: never[]) => unknown): boolean {
   }
 }
 
-const makers = new WeakMap<object, (...args: never[]) => unknown>();
+/** What is kept for a class. */
+interface KnownClass {
+  readonly maker: (...args: never[]) => unknown;
+  /** Absent until the class has a property: most have none, and need not be parsed for this. */
+  usesProperty?: PropertyTest;
+}
+
+const classes = new WeakMap<object, KnownClass>();
 /** Stands before a class in the source of its maker. */
 const MAKER = "(...args) => new (";
 
@@ -178,18 +185,21 @@ const MAKER = "(...args) => new (";
 export function makerOf(make: (...args: never[]) => unknown): (...args: never[]) => unknown {
   const text = Function.prototype.toString.call(make);
   if (bodies.has(make) || !/^class\b/.test(text)) return make;
-  let maker = makers.get(make);
-  if (maker === undefined) {
+  let known = classes.get(make);
+  if (known === undefined) {
     const name = shortName(make.name, NAMELESS);
     const made = makeBody(name, `${MAKER}${text})(...args)`);
-    makers.set(make, maker = () => {});
-    registerBody(maker, made);
+    classes.set(make, known = { maker: () => {} });
+    registerBody(known.maker, made);
     rememberSite(made.hash, text, makerOf, queueMicrotask, MAKER.length);
   }
-  const parsed = Object.keys(make).length > 0 ? parseFunction(text) : undefined;
-  const usesProperty = parsed && findStaticProperties(parsed.node);
-  if (usesProperty !== undefined) checkProperties(make, usesProperty);
-  return maker;
+  if (Object.keys(make).length > 0) checkProperties(make, known.usesProperty ??= staticPropertyTest(text));
+  return known.maker;
+}
+
+function staticPropertyTest(text: string): PropertyTest {
+  const parsed = parseFunction(text);
+  return (parsed && findStaticProperties(parsed.node)) ?? (() => false);
 }
 
 function makeBody(name: string, text: string): NamedFunctionBody {

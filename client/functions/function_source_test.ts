@@ -330,6 +330,12 @@ Deno.test("makerOf refuses a class that would miss a static property", () => {
   }
 });
 
+Deno.test("makerOf notices a static property that a class got after its first use", () => {
+  const type = of("class C { static other = 1; get() { return C.by } }");
+  assertStrictEquals(makerOf(type), makerOf(type));
+  assertThrows(() => makerOf(Object.assign(type, { by: 3 })), FunctionSourceError, 'its property "by"');
+});
+
 Deno.test("makerOf refuses a class each time", () => {
   const type = of("class { get() { return free } }");
   for (let i = 0; i < 2; i++) assertThrows(() => makerOf(type), FunctionSourceError, '"free"');
