@@ -1,20 +1,24 @@
 import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
-import type { DeadlineOptions } from "../internal/deadline.ts";
 import { TimeoutError } from "../internal/errors.ts";
 import type { Address } from "../messages/common.ts";
 import { RpcError } from "../rpc/errors.ts";
+import { ManualClock } from "../testing/manual_clock.ts";
 import { ClusterControl } from "./cluster_control.ts";
 
 /** A client whose scheduler says that the time is over. */
 class Asking extends ClusterControl {
   constructor(asked: unknown[]) {
+    const clock = new ManualClock();
     super({
+      platform: { clock },
       id: "Client-a",
       cancel: () => Promise.resolve(),
       waitFor: () => Promise.resolve(),
-      ask: (row: { op: string }, request: { timeout: unknown }, options: DeadlineOptions | undefined) => {
+      ask: (row: { op: string }, request: { timeout: unknown }) => {
         if (row.op === "identity") return Promise.resolve({ workers: { "tcp://w:1": { name: "w" } } });
-        asked.push([request.timeout, options?.timeout]);
+        clock.expire(); // one timer begins the next
+        asked.push([request.timeout, ...clock.timers.values()]);
+        clock.timers.clear();
         const error = { name: "TimeoutError", message: "only 1 has returned" };
         return Promise.reject(new RpcError("tcp://a:1" as Address, "ask", error));
       },
@@ -32,6 +36,6 @@ Deno.test("Client.restart and restartWorkers reject with a TimeoutError if the s
     await assertRejects(() => call(), TimeoutError, "after 30000 ms");
   }
   // The client gives up only long after the scheduler should have.
-  const limits = [[5, 35_000], [null, Infinity], [30, 60_000]];
+  const limits = [[5, 5000, 30_000], [null], [30, 30_000, 30_000]];
   assertEquals(asked, [...limits, ...limits]);
 });

@@ -4,13 +4,11 @@
  * @module
  */
 
-import { timeoutMs } from "../../internal/deadline.ts";
-import { TimeoutError } from "../../internal/errors.ts";
 import { checkOptions } from "../../internal/options.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { lastCall, type SharedHost } from "./host.ts";
+import { askWithin, gaveUp, type SharedHost, SHORT_SILENCE_MS } from "./host.ts";
 
 /**
  * Something that happens once, and that others wait for. Made by `Client.event`; Python's `Event` of the same
@@ -46,14 +44,11 @@ export class SharedEvent {
    */
   async wait(options?: WaitOptions): Promise<void> {
     checkOptions("SharedEvent.wait", options, WAIT_OPTIONS);
-    const milliseconds = timeoutMs(options?.timeout);
-    const timeout = milliseconds === Infinity ? null : milliseconds / 1000;
-    const tooLate = () =>
-      new TimeoutError(`Gave up waiting for event "${this.name}" after ${milliseconds} ms`);
-    using deadline = lastCall(this.#host, options, tooLate);
-    const request = { name: this.name as Key, timeout };
-    if (await this.#host.ask(SCHEDULER_OPERATIONS.event_wait, request, deadline, "event_wait")) return;
-    throw tooLate();
+    const { event_wait: wait } = SCHEDULER_OPERATIONS;
+    const name = this.name as Key;
+    const what = `event "${name}"`;
+    const isSet = await askWithin(this.#host, wait, { name }, options, what, SHORT_SILENCE_MS);
+    if (!isSet) throw gaveUp(what, options);
   }
 
   /** Sets it, and wakes all who wait. */

@@ -61,6 +61,8 @@ export interface SharedHost {
  * may be busy, and what it says is better: some of its answers tell what was done within the time.
  */
 const SILENCE_MS = 30_000;
+/** The same for a wait that loses nothing without the answer. */
+export const SHORT_SILENCE_MS = 2000;
 
 /** Returns the client's own limits for a wait that the scheduler is to end. */
 export function withPatience(options: DeadlineOptions | undefined): DeadlineOptions {
@@ -76,6 +78,7 @@ export function isTimeOver(error: unknown): error is RpcError {
  * Asks for what may take long. The scheduler is told how long the wait may be: Dask's own does not notice
  * that nobody waits any more, and would give the answer away.
  *
+ * @param patienceMs How long to wait for a silent scheduler after `timeout` has passed.
  * @throws {TimeoutError} If `timeout` passes first.
  */
 export async function askWithin<Request extends { readonly timeout: number | null }, Reply>(
@@ -84,10 +87,11 @@ export async function askWithin<Request extends { readonly timeout: number | nul
   request: Omit<FieldsOf<Request>, "timeout">,
   options: DeadlineOptions | undefined,
   what: string,
+  patienceMs = SILENCE_MS,
 ): Promise<Reply> {
   const milliseconds = timeoutMs(options?.timeout);
   const timeout = milliseconds === Infinity ? null : milliseconds / 1000;
-  const limits = withPatience(options);
+  using limits = lastCall(host, options, what, patienceMs);
   try {
     return await host.ask(operation, { ...request, timeout } as unknown as FieldsOf<Request>, limits, what);
   } catch (cause) {
@@ -97,22 +101,25 @@ export async function askWithin<Request extends { readonly timeout: number | nul
   }
 }
 
-/** Milliseconds after the time-out for the scheduler's answer, where nothing is lost without it. */
-const ANSWER_MS = 2000;
+/** Returns the error for a wait whose `timeout` has passed. */
+export function gaveUp(what: string, options: DeadlineOptions | undefined): TimeoutError {
+  return new TimeoutError(`Gave up waiting for ${what} after ${timeoutMs(options?.timeout)} ms`);
+}
 
 /** Begins the client's own limit for a wait that the scheduler is to end, in case that is silent. */
-export function lastCall(
+function lastCall(
   host: SharedHost,
   options: DeadlineOptions | undefined,
-  late: () => Error,
+  what: string,
+  patienceMs: number,
 ): Deadline {
   const { clock } = host.platform;
   // Two timers in a row: a single one would run out while the program computes, before the answer is read.
   const timer = (milliseconds: number, end: () => void) => {
-    let cancel = clock.timer(milliseconds, () => cancel = clock.timer(ANSWER_MS, end));
+    let cancel = clock.timer(milliseconds, () => cancel = clock.timer(patienceMs, end));
     return () => cancel();
   };
-  return new Deadline(options, late, { timer });
+  return new Deadline(options, () => gaveUp(what, options), { timer });
 }
 
 /** Milliseconds for giving something back after a wait has failed. */

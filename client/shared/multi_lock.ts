@@ -4,14 +4,13 @@
  * @module
  */
 
-import { timeoutMs } from "../../internal/deadline.ts";
-import { outOfRange, TimeoutError } from "../../internal/errors.ts";
+import { outOfRange } from "../../internal/errors.ts";
 import { whole } from "../../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { lastCall, orGiveBack, type SharedHost, unlessClosed } from "./host.ts";
+import { askWithin, gaveUp, orGiveBack, type SharedHost, SHORT_SILENCE_MS, unlessClosed } from "./host.ts";
 import type { Lease } from "./semaphore.ts";
 
 /** Options of {@linkcode MultiLock.acquire}. */
@@ -68,17 +67,13 @@ export class MultiLock {
     }
     const { multi_lock_acquire: acquire, multi_lock_release: free } = SCHEDULER_OPERATIONS;
     const id = `${this.#host.id}/${this.#host.platform.ids.uuid()}`; // tells whose locks they are if it dies
-    const milliseconds = timeoutMs(options.timeout);
-    const timeout = milliseconds === Infinity ? null : milliseconds / 1000;
-    const request = { locks: this.names as readonly Key[], id, timeout, num_locks: count };
-    const tooLate = () =>
-      new TimeoutError(`Gave up waiting for ${count} of ${this.names.length} locks after ${milliseconds} ms`);
-    using deadline = lastCall(this.#host, options, tooLate);
+    const request = { locks: this.names as readonly Key[], id, num_locks: count };
+    const what = `${count} of ${this.names.length} locks`;
     const hasLocks = await orGiveBack(
-      this.#host.ask(acquire, request, deadline, "multi_lock_acquire"),
+      askWithin(this.#host, acquire, request, options, what, SHORT_SILENCE_MS),
       (limits) => this.#host.ask(free, { id }, limits, "multi_lock_release"),
     ).finally(() => this.#host.checkOpen()); // a client that closes loses its locks, or is refused them
-    if (!hasLocks) throw tooLate();
+    if (!hasLocks) throw gaveUp(what, options);
     let released: Promise<null> | undefined;
     const release = async (): Promise<void> => {
       await (released ??= this.#host.ask(free, { id }, undefined, "multi_lock_release")).catch(unlessClosed);

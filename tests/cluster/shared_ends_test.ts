@@ -64,7 +64,12 @@ Deno.test("Queue.put of a Future sets no limit of its own to the wait for room",
   const asked: unknown[] = [];
   for (const isPython of [false, true]) {
     const ask = (_: unknown, { timeout, arrival }: RawMessage) => void asked.push([timeout, arrival]);
-    const host = { ask, isPython, schedulerAddress: cluster.client.schedulerAddress };
+    const host = {
+      ask,
+      isPython,
+      platform: systemPlatform,
+      schedulerAddress: cluster.client.schedulerAddress,
+    };
     await new Queue(host as unknown as SharedHost, "q").put(future);
   }
   assertEquals(asked, [[null, 30], [null, undefined]]);
