@@ -128,12 +128,14 @@ const LARGE_PAGE_BYTES = 2 * 2 ** 20;
 /**
  * Whether new memory comes in large pages, which cost less than to fill them once more. It writes a zero, and
  * sees how much the process grows: the settings of the system can't be read without further permissions.
+ *
+ * @param residentBytes Measures the memory of the process.
  */
-function hasLargePages(memory: Uint8Array): boolean {
+export function hasLargePages(memory: Uint8Array, residentBytes: () => number): boolean {
   if (memory.length < LARGE_PAGE_BYTES) return false;
-  const before = Deno.memoryUsage().rss;
+  const before = residentBytes();
   memory[memory.length >>> 1] = 0;
-  return Deno.memoryUsage().rss - before > LARGE_PAGE_BYTES / 2;
+  return residentBytes() - before > LARGE_PAGE_BYTES / 2;
 }
 
 const DENO: Runtime = {
@@ -186,7 +188,8 @@ const DENO: Runtime = {
   async zeroFillInThread(memory) {
     const path = "/dev/zero";
     const gains = Deno.build.os === "linux" && navigator.hardwareConcurrency > 1;
-    if (!gains || !DENO.may({ name: "read", path }) || hasLargePages(memory)) return;
+    if (!gains || !DENO.may({ name: "read", path })) return;
+    if (hasLargePages(memory, () => Deno.memoryUsage().rss)) return;
     using zeros = Deno.openSync(path); // reads of one file would wait for each other
     await zeros.read(memory);
   },
