@@ -17,15 +17,7 @@ import type {
 } from "../../worker/executor/executor.ts";
 import { placeCarried } from "../../worker/executor/inside/references.ts";
 import type { Role } from "../../simulation/world/role.ts";
-import {
-  type Catalogue,
-  type Definition,
-  errorTextOf,
-  mixValue,
-  packValue,
-  unpackResult,
-  unpackValue,
-} from "./workload.ts";
+import { type Catalogue, type Definition, errorTextOf, unpackResult, unpackValue } from "./workload.ts";
 import { check, type World } from "../../simulation/world/world.ts";
 
 /** What a {@linkcode VirtualExecutor} is made with. */
@@ -234,7 +226,7 @@ export class VirtualExecutor implements Executor {
     check(definition !== undefined, () => `${this.#name} runs "${key}", which nobody submitted`);
     const common = { key, runId, ...ran, thread: 1 };
     if (!this.#catalogue.failsNow(definition)) {
-      const result = packValue(mixValue(key, inputsOf(definition, request)), definition.nbytes);
+      const result = this.#catalogue.resultOf(definition, inputsOf(definition, request));
       return { kind: "success", ...common, result, typename: "Array" };
     }
     const error = errorOf(key);

@@ -73,21 +73,40 @@ export function makeAnnotations(random: Random, hosts: number): GraphAnnotations
 }
 
 /** Result of a task as a number that names the task and all its inputs. */
-export function mixValue(key: Key, inputs: readonly number[]): number {
+function mixValue(key: Key, inputs: readonly number[]): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
   for (const input of inputs) hash = Math.imul(hash ^ input ^ (hash >>> 13), 0x85ebca6b);
   return hash >>> 0;
 }
 
-/** A number as a result of about so many bytes. */
-export function packValue(value: number, nbytes: number): Serialized {
-  return serializeValue([value, PADDING.slice(0, Math.max(nbytes - 8, 0))]);
+/**
+ * Returns a number as a result of about `nbytes` bytes. Unless `isPlain`, half of the results are of other
+ * kinds (`protocol/payload_kinds.ts`). The number chooses the kind, so all runs of a task agree.
+ */
+function packValue(value: number, nbytes: number, isPlain: boolean): Serialized {
+  const padding = PADDING.slice(0, Math.max(nbytes - 8, 0));
+  const words = () => new Uint32Array(Math.ceil(nbytes / 4)).fill(value);
+  switch (isPlain ? undefined : value % 8) {
+    case 0:
+      return serializeValue([value, padding, undefined]);
+    case 1:
+      return serializeValue([new Date(value), padding]);
+    case 2:
+      return serializeValue(words());
+    case 3:
+      return serializeValue(new Uint8Array(words().buffer));
+    default:
+      return serializeValue([value, padding]);
+  }
 }
 
 /** The number in a value that {@linkcode packValue} made; -1 if it is something else. */
 export function unpackValue(value: unknown): number {
-  return Array.isArray(value) && typeof value[0] === "number" ? value[0] : -1;
+  if (value instanceof Uint32Array) return value[0] ?? -1;
+  if (value instanceof Uint8Array) return unpackValue(new Uint32Array(value.slice(0, 4).buffer));
+  const first: unknown = Array.isArray(value) ? value[0] : undefined;
+  return typeof first === "number" || first instanceof Date ? Number(first) : -1;
 }
 
 /** The same of one that is still serialized. */
@@ -128,6 +147,11 @@ export class Catalogue {
     const value = mixValue(definition.key, definition.dependencies.map((one) => this.expected(one)));
     this.#expected.set(definition.key, value);
     return value;
+  }
+
+  /** Returns the result of a run with these inputs. The simulated roles of Python read only plain data. */
+  resultOf({ key, nbytes }: Definition, inputs: readonly number[]): Serialized {
+    return packValue(mixValue(key, inputs), nbytes, this.#profile.pythonShare > 0);
   }
 
   /** Whether the run that ends now fails. */
