@@ -8,6 +8,7 @@ import {
 } from "@std/assert";
 import { Client, DistributedError, type Future, LocalCluster, SchedulerClosed, Security } from "../mod.ts";
 import { TestCa } from "../testing/pki/pki.ts";
+import { pollUntil } from "../testing/poll.ts";
 import { programCommand, rolePermissions, runToEnd } from "../testing/processes.ts";
 
 const SCHEMES = ["tls", "tcp", "inproc"] as const;
@@ -232,8 +233,7 @@ Deno.test("LocalCluster.scale that ran out of time takes the workers away all th
   await Promise.all(made.map((future) => future.exception()));
   const controller = new AbortController();
   const scaling = cluster.scale(1, { signal: controller.signal });
-  // Until it has begun:
-  while (cluster.workers.size === 2) await new Promise((resolve) => setTimeout(resolve));
+  await pollUntil(() => cluster.workers.size !== 2, 0); // it has begun
   controller.abort(new TypeError("no time"));
   await assertRejects(() => scaling, TypeError, "no time");
   await cluster.scale(2);
@@ -265,9 +265,7 @@ Deno.test("LocalCluster.adapt starts workers for tasks and closes them after, un
   await using cluster = await LocalCluster.start({ nWorkers: 0, protocol: "inproc" });
   await using client = await cluster.connectClient();
   cluster.adapt({ maximum: 2, interval: 20, waitCount: 2 });
-  const sizeIs = async (wanted: number) => {
-    while (cluster.workers.size !== wanted) await new Promise((resolve) => setTimeout(resolve, 5));
-  };
+  const sizeIs = (wanted: number) => pollUntil(() => cluster.workers.size === wanted);
   assertEquals(await sumOfSquares(client, 20), 2470);
   await sizeIs(0);
   assertEquals(await sumOfSquares(client, 10), 285);

@@ -2,6 +2,7 @@
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { DistributedError, SSHCluster } from "../mod.ts";
+import { pollUntil } from "../testing/poll.ts";
 import { isAlive, programCommand, runToEnd, TestProcess, untilEnded } from "../testing/processes.ts";
 import { SSHD, SshServer } from "../testing/ssh_server.ts";
 
@@ -56,9 +57,7 @@ Deno.test({
     assert(after !== before && isAlive(after));
     const workers = Object.keys(await client.nthreads());
     assertEquals(workers.length, 1);
-    while (cluster.workers.get("0") !== workers[0]) { // the news comes by another way
-      await new Promise((resolve) => setTimeout(resolve, 5));
-    }
+    await pollUntil(() => cluster.workers.get("0") === workers[0]); // the news comes by another way
   },
 });
 

@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { pollUntil } from "../testing/poll.ts";
 import { programCommand, runToEnd } from "../testing/processes.ts";
 import { collectGarbage, onCollected, restAfter } from "./garbage.ts";
 
@@ -10,11 +11,13 @@ Deno.test("collectGarbage frees what nothing refers to, also in a large heap", a
   let ends = 0;
   onCollected(() => ends++);
   dropped = [];
-  for (let looks = 0; used() > before - 200e6 || ends === 0; looks++) {
-    assert(looks < 3000, "nothing was freed"); // it rests longer on a busy machine
+  let looks = 0;
+  // No event tells that a rest is over, or that the system has the memory back.
+  await pollUntil(() => {
+    assert(looks++ < 3000, "nothing was freed"); // it rests longer on a busy machine
     collectGarbage();
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
+    return ends > 0 && used() <= before - 200e6;
+  }, 10);
   assertEquals([large.length, dropped.length], [1e6, 0]);
 });
 

@@ -1,4 +1,5 @@
 import { assertEquals, assertNotStrictEquals, assertRejects } from "@std/assert";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Address, Key } from "../../messages/common.ts";
 import { serializeValue } from "../../protocol/values.ts";
 import type { KeyState } from "../state/key_state.ts";
@@ -33,7 +34,7 @@ function busyFetches() {
   for (let i = 0; i < 8; i++) void fetch(`z${i}`);
   assertEquals(asked.splice(0).length, 8);
   const news = async () => {
-    await new Promise((resolve) => setTimeout(resolve));
+    await nextTurn(); // fetches begin in microtasks, which have all run by then
     return asked.splice(0);
   };
   return { fetch, news };

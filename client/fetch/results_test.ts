@@ -6,6 +6,7 @@ import {
   assertStrictEquals,
   assertThrows,
 } from "@std/assert";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { systemClock } from "../../internal/clock.ts";
 import { CommClosed, CommTimeoutError } from "../../comm/errors.ts";
 import { systemPlatform } from "../../comm/platform.ts";
@@ -70,7 +71,7 @@ Deno.test("ResultFetcher asks the scheduler if a busy worker did not answer anot
     },
   } as Pick<ConnectionPool, "call">;
   const sleep = (milliseconds: number, signal?: AbortSignal) =>
-    orAborted(new Promise<void>((resolve) => void (milliseconds < 1000 && setTimeout(resolve))), signal);
+    orAborted(milliseconds < 1000 ? nextTurn() : new Promise<void>(() => {}), signal);
   const platform = { ...systemPlatform, clock: { ...systemClock, sleep } };
   const fetcher = new ResultFetcher(pool, NOWHERE, platform);
   await Promise.all([1, 2].map(() => fetcher.fetch([finished([WORKER])], new Map(), undefined)));
