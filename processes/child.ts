@@ -58,21 +58,7 @@ const REST_MS = 1000;
 
 const encoder = new TextEncoder();
 
-/**
- * A running process. It ends when this process does, whatever ended that: its stdin ends then.
- *
- * ```ts ignore
- * await using child = Child.start({
- *   module: import.meta.resolve("./entry.ts"),
- *   task: { scheduler: "tls://10.0.0.5:8786", security },
- *   flags: ["--allow-net", "--allow-read"],
- *   onMessage: (message) => console.log("it says", message),
- *   onLine: ({ text }) => console.error(text),
- * });
- * child.send({ op: "close" });
- * console.log(await child.ended); // { code: 0, signal: null }
- * ```
- */
+/** A running process. It ends when this process does, whatever ended that: its stdin ends then. */
 export class Child implements AsyncDisposable {
   /** Its id. */
   readonly pid: number;
