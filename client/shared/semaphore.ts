@@ -84,6 +84,10 @@ export class Semaphore {
    * A client can wait for 512 locks and semaphores at a time; further waits begin when one of these has
    * ended.
    *
+   * Dask's own scheduler can't take a request back, so after an abort the client gives the lease back when it
+   * comes. If the client is closed by then, the lease stays taken for the lease time-out, 30 s by default. A
+   * wait that ends by `timeout` leaves no request behind.
+   *
    * @throws {TimeoutError} If `timeout` passes first.
    * @throws {RpcError} If the semaphore exists with another number of leases.
    */
@@ -103,6 +107,7 @@ export class Semaphore {
       await gate.enter(deadline.signal);
     }
     // Dask's own scheduler can't take a request back. So it goes on, and keeps its place in the gate.
+    // Short requests in a row would each go to the end of its line, and might never get a busy lock.
     const asking = this.#ask(this.#host.isPython ? undefined : options?.signal, until).finally(() => {
       gate.leave();
       if (gate.inside === 0) gates.delete(id);
