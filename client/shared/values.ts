@@ -7,14 +7,22 @@
 
 import { getLogger } from "../../config/logging.ts";
 import { Deadline, orAborted, timeoutMs } from "../../internal/deadline.ts";
-import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
+import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { checkOptions } from "../../internal/options.ts";
 import type { Key } from "../../messages/common.ts";
 import type { SharedRecord } from "../../messages/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, isFuture } from "../futures/future.ts";
-import { askWithin, isTimeOver, type SharedHost, sharedKey, unlessClosed, withPatience } from "./host.ts";
+import {
+  askWithin,
+  gaveUp,
+  isTimeOver,
+  type SharedHost,
+  sharedKey,
+  unlessClosed,
+  withPatience,
+} from "./host.ts";
 import { type PlainValue, takePlain } from "./plain.ts";
 
 const logger = getLogger("distributed.client");
@@ -127,6 +135,9 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   readonly name: string;
   readonly #host: SharedHost;
   readonly #closed = new AbortController();
+  /** Calls of `get` that may have to put an item back at Dask's own scheduler. */
+  readonly #gets = new Set<Promise<T>>();
+  #closing: Promise<void> | undefined;
 
   /** Use `Client.queue`. */
   constructor(host: SharedHost, name: string) {
@@ -144,10 +155,6 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   async put(item: T, options?: WaitOptions): Promise<void> {
     checkOptions("Queue.put", options, WAIT_OPTIONS);
     this.#closed.signal.throwIfAborted(); // a later close does not end it: the item may be in the queue
-    await this.#put(item, options);
-  }
-
-  async #put(item: T, options?: WaitOptions): Promise<void> {
     // Dask's own scheduler has one limit for both waits: for the task of a Future, and for room.
     const needsLimit = isFuture(item) && timeoutMs(options?.timeout) === Infinity && !this.#host.isPython;
     const limit = needsLimit && { arrival: ARRIVAL_MS / 1000 };
@@ -160,7 +167,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
    * Takes out the oldest item. Waits while there is none.
    *
    * With Dask's own scheduler, a `get` with a `signal` notices an item up to 0.25 s late. An item that is on
-   * its way at the abort is put back, at the end of the queue; the call waits up to 2 s for that.
+   * its way at the abort is put back, at the end of the queue; the call waits up to 2 s for that. Await the
+   * call, or {@linkcode Queue.close}, before you close the client: else that item is lost.
    *
    * @throws {TimeoutError} If `timeout` passes first.
    */
@@ -168,22 +176,26 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     checkOptions("Queue.get", options, WAIT_OPTIONS);
     const limits = this.#whileOpen(options);
     if (this.#host.isPython && limits?.signal !== undefined) {
-      return await this.#getFromDask(
-        timeoutMs(limits.timeout),
-        AbortSignal.any([limits.signal, this.#closed.signal]),
-      );
+      const signal = AbortSignal.any([limits.signal, this.#closed.signal]);
+      const getting = this.#getFromDask(timeoutMs(limits.timeout), signal);
+      this.#gets.add(getting);
+      return await getting.finally(() => this.#gets.delete(getting));
     }
     return this.#itemOf(await this.#take(this.name as Key, limits));
   }
 
   /** Dask's own scheduler can't take a request back: an item that comes too late is put back. */
-  async #getFromDask(milliseconds: number, signal: AbortSignal): Promise<T> {
-    const taking = this.#takeInRounds(milliseconds, signal);
+  async #getFromDask(timeout: number, aborted: AbortSignal): Promise<T> {
+    const { clock } = this.#host.platform;
+    const tooLate = () => gaveUp(`queue "${this.name}"`, { timeout });
+    using deadline = new Deadline(withPatience({ timeout, signal: aborted }), tooLate, clock);
+    const { signal = aborted } = deadline;
+    const taking = this.#takeInRounds(timeout, signal);
     try {
       return this.#itemOf(await orAborted(taking, signal));
     } catch (error) {
       const undone = taking.then((record) => this.#putBack(record), () => {});
-      using limit = new Deadline({ timeout: LAST_ROUND_MS }, () => error as Error, this.#host.platform.clock);
+      using limit = new Deadline({ timeout: LAST_ROUND_MS }, () => error as Error, clock);
       await orAborted(undone, limit.signal); // the caller may close the client next
       throw error;
     }
@@ -202,16 +214,16 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     for (let pause = LOOK_MS.first;; pause = Math.min(2 * pause, LOOK_MS.most)) {
       signal.throwIfAborted();
       const left = Math.max(until - clock.now(), 0);
-      const limits = withPatience({ timeout: left });
       try {
-        if (await this.#host.ask(size, { name }, { ...limits, signal }, what) > 0) {
+        if (await this.#host.ask(size, { name }, { signal }, what) > 0) {
           const request = { name, batch: false, timeout: ROUND_MS / 1000 };
-          return await this.#host.ask(get, request, limits, what) as SharedRecord;
+          // The client never gives up on this answer, which has the only copy of the item.
+          return await this.#host.ask(get, request, undefined, what) as SharedRecord;
         }
       } catch (error) {
         if (!isTimeOver(error)) throw error;
       }
-      if (left === 0) throw new TimeoutError(`Gave up waiting for ${what} after ${milliseconds} ms`);
+      if (left === 0) throw gaveUp(what, { timeout: milliseconds });
       await clock.sleep(Math.min(pause, left), signal);
     }
   }
@@ -219,8 +231,11 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   async #putBack(record: SharedRecord): Promise<void> {
     try {
       const item = this.#itemOf(record);
-      using _future = isFuture(item) ? item : undefined;
-      await this.#put(item);
+      using future = isFuture(item) ? item : undefined;
+      // Data is not checked: Python may have put what `put` refuses, such as a set.
+      const fields = future === undefined ? { key: null, data: item } : fieldsOf(this.#host, future);
+      const request = { name: this.name as Key, ...fields };
+      await askWithin(this.#host, SCHEDULER_OPERATIONS.queue_put, request, undefined, `queue "${this.name}"`);
     } catch (error) {
       logger.warning(`An item that was put back into queue "${this.name}" may be lost: ${messageOf(error)}`);
     }
@@ -276,18 +291,22 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
    * that is closed or lost before that leaves the queue and its items on the scheduler. Idempotent.
    *
    * Further calls of this object fail with code `QUEUE_CLOSED`. So does a `get` that waits; with Dask's
-   * own scheduler, only one that has a `signal`. A `put` that is under way goes on.
+   * own scheduler, only one that has a `signal`, and `close` waits up to 2 s for it to put its item back. A
+   * `put` that is under way goes on.
    */
   close(): Promise<void> {
-    if (this.#closed.signal.aborted) return Promise.resolve();
+    return this.#closing ??= this.#close();
+  }
+
+  async #close(): Promise<void> {
     const text = `Queue "${this.name}" is closed: open it again with client.queue`;
     this.#closed.abort(new DistributedError("QUEUE_CLOSED", text));
+    if (this.#gets.size > 0) await Promise.allSettled(this.#gets); // the caller may close the client next
     try {
       this.#host.say({ op: "queue_release", name: this.name as Key });
     } catch (error) {
       unlessClosed(error);
     }
-    return Promise.resolve();
   }
 
   /** Same as {@linkcode Queue.close}. */

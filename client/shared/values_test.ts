@@ -1,8 +1,10 @@
-import { assertRejects } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { systemPlatform } from "../../comm/platform.ts";
+import { Deadline, type DeadlineOptions, orAborted } from "../../internal/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import type { Address } from "../../messages/common.ts";
 import { RpcError } from "../../rpc/errors.ts";
+import { ManualClock } from "../../testing/manual_clock.ts";
 import type { SharedHost } from "./host.ts";
 import { Queue, Variable } from "./values.ts";
 
@@ -14,4 +16,55 @@ Deno.test("Queue and Variable reject with a TimeoutError if the scheduler notice
   await assertRejects(() => new Queue<number>(host, "q").put(1, { timeout: 20 }), TimeoutError, gaveUp);
   await assertRejects(() => new Queue<number>(host, "q").get({ timeout: 20 }), TimeoutError, gaveUp);
   await assertRejects(() => new Variable<number>(host, "v").set(1, { timeout: 20 }), TimeoutError);
+});
+
+/** Begins a `get` at Dask's own scheduler. Returns when its item is taken out, but has not arrived. */
+async function itemOnItsWay() {
+  const clock = new ManualClock();
+  const taken = Promise.withResolvers<void>();
+  const answer = Promise.withResolvers<unknown>();
+  const returned = Promise.withResolvers<unknown>();
+  const heard: string[] = [];
+  const say = ({ op }: { op: string }) => heard.push(op);
+  const ask = async ({ op }: { op: string }, { data }: { data: unknown }, limits?: DeadlineOptions) => {
+    say({ op });
+    if (op === "queue_qsize") return 1;
+    if (op === "queue_put") return returned.resolve(data);
+    using deadline = new Deadline(limits, () => new TimeoutError("No answer"), clock);
+    taken.resolve();
+    return { type: "msgpack", value: await orAborted(answer.promise, deadline.signal) };
+  };
+  const queue = new Queue({ ask, say, isPython: true, platform: { clock } } as unknown as SharedHost, "q");
+  const failure = assertRejects(
+    () => queue.get({ signal: new AbortController().signal, timeout: 10 }),
+    Error,
+  );
+  await taken.promise;
+  return { queue, clock, heard, failure, arrive: answer.resolve, returned: returned.promise };
+}
+
+Deno.test("Queue.close puts an item back at Dask's scheduler before it leaves the queue", async () => {
+  const { queue, heard, failure, arrive } = await itemOnItsWay();
+  void queue.close();
+  arrive(7);
+  await queue.close();
+  assertEquals(heard, ["queue_qsize", "queue_get", "queue_put", "queue_release"]);
+  await failure;
+});
+
+Deno.test("Queue.get puts an item back that Dask's scheduler sends after a long silence", async () => {
+  const { clock, heard, failure, arrive, returned } = await itemOnItsWay();
+  clock.expire();
+  arrive(7);
+  assertEquals([(await failure).name, heard.at(-1)], ["TimeoutError", "queue_put"]);
+  assertEquals(await returned, 7);
+});
+
+Deno.test("Queue.get puts an item of Python back that Queue.put would refuse", async () => {
+  const { queue, heard, failure, arrive, returned } = await itemOnItsWay();
+  const closing = queue.close();
+  arrive(new Set([1]));
+  await Promise.all([closing, failure]);
+  assertEquals(heard.includes("queue_put"), true);
+  assertEquals(await returned, new Set([1]));
 });
