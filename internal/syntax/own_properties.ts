@@ -16,6 +16,8 @@ const BUILT_IN: readonly string[] = ["length", "name", "prototype", "arguments",
 const DEFINING: ReadonlySet<unknown> = new Set(["=", "??=", "||="]);
 /** Stands for a name that is not known before the code runs. */
 const ANY = "";
+/** Functions of `Object` that can read any property of an argument. */
+const LISTING = /^(assign|create|entries|keys|values|hasOwn|getOwnProperty.*)$/;
 
 /** Returns the test for a function; undefined if it uses no property of its own. */
 export function findOwnProperties(fn: SyntaxNode): PropertyTest | undefined {
@@ -38,7 +40,7 @@ export function findStaticProperties(type: SyntaxNode): PropertyTest | undefined
     if (node.type !== "ThisExpression") return nameOf(node) === "constructor";
     return statics.some(({ start, end }) => start <= node.start && node.end <= end);
   };
-  return testOf(type, isClass, statics.map(keyOf));
+  return testOf(type, isClass, statics.map(knownKeyOf));
 }
 
 /** Returns the test for the properties that are used on some nodes; undefined if there are none. */
@@ -51,10 +53,14 @@ function testOf(
   const defined = new Set<string | symbol>([...BUILT_IN, ...declared]);
   for (const parent of nodesIn(root)) {
     for (const node of childrenOf(parent)) {
-      if (isOwner(node)) { for (const name of namesRead(parent, node)) used.add(name); }
+      if (isOwner(node)) {
+        const given = namesGiven(parent, node);
+        for (const name of given ?? []) defined.add(name);
+        if (given === undefined) { for (const name of namesRead(parent, node)) used.add(name); }
+      }
       if (node !== parent["left"] || !DEFINING.has(parent["operator"])) continue;
       const object = asNode(node["object"]);
-      if (object !== undefined && isOwner(object)) defined.add(nameOf(node));
+      if (object !== undefined && isOwner(object)) defined.add(knownKeyOf(node));
     }
   }
   if (used.size === 0) return undefined;
@@ -64,9 +70,39 @@ function testOf(
 
 /** Returns the names that `parent` reads of `owner`. A function that is passed on is mostly just called. */
 function namesRead(parent: SyntaxNode, owner: SyntaxNode): readonly string[] {
-  if (owner === parent["object"]) return [nameOf(parent)];
+  if (owner === parent["object"]) return [knownKeyOf(parent)];
+  if (owner === parent["right"] && parent["operator"] === "in") return [literalOf(asNode(parent["left"]))];
   const pattern = asNode(parent["id"] ?? parent["left"]);
-  if (pattern?.type === "ObjectPattern") return nodesOf(pattern["properties"]).map(keyOf);
-  const isListed = asNode(asNode(parent["callee"])?.["object"])?.["name"] === "Object";
+  if (pattern?.type === "ObjectPattern") return nodesOf(pattern["properties"]).map(knownKeyOf);
+  const isListed = LISTING.test(objectFunctionOf(parent)) || parent.type === "ForInStatement";
   return isListed || parent.type === "SpreadElement" ? [ANY] : [];
+}
+
+/** Returns the names that a call defines on `owner`; undefined if `parent` is no such call. */
+function namesGiven(parent: SyntaxNode, owner: SyntaxNode): readonly string[] | undefined {
+  const [target, ...rest] = nodesOf(parent["arguments"]);
+  if (target !== owner) return undefined;
+  const name = objectFunctionOf(parent);
+  if (name === "defineProperty") return [literalOf(rest[0])];
+  if (name !== "assign" && name !== "defineProperties") return undefined;
+  return rest.flatMap((source) => nodesOf(source["properties"]).map(knownKeyOf));
+}
+
+/** Returns the name of the function of `Object` that a node calls; empty if it calls none. */
+function objectFunctionOf(call: SyntaxNode): string {
+  const callee = asNode(call["callee"]);
+  return callee !== undefined && asNode(callee["object"])?.["name"] === "Object" ? keyOf(callee) : "";
+}
+
+/** As `keyOf`, but a private name keeps its `#`, and a template with gaps can be any name. */
+function knownKeyOf(property: SyntaxNode): string {
+  const key = asNode(property["key"] ?? property["property"]);
+  if (key?.type === "PrivateIdentifier") return `#${keyOf(property)}`;
+  return nodesOf(key?.["expressions"]).length > 0 ? ANY : keyOf(property);
+}
+
+/** Returns the name that an expression stands for. */
+function literalOf(node: SyntaxNode | undefined): string {
+  if (node?.type === "PrivateIdentifier") return `#${node["name"]}`;
+  return node?.type === "Literal" ? String(node["value"]) : ANY;
 }
