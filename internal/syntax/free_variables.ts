@@ -29,6 +29,13 @@ export function findDependencies(fn: SyntaxNode): Dependencies {
   return { free: [...analysis.free.values()], bound: analysis.bound };
 }
 
+/** Returns the names that a statement uses, except those that a block or function within it declares. */
+export function outerNamesOf(statement: SyntaxNode): ReadonlyMap<string, NameUse> {
+  const analysis = new Analysis();
+  analysis.visit(statement, new Scope(undefined));
+  return analysis.free;
+}
+
 class Scope {
   readonly names = new Set<string>();
   readonly parent: Scope | undefined;
@@ -213,6 +220,13 @@ function hoistVars(node: SyntaxNode, scope: Scope): void {
     for (const declarator of nodesOf(node["declarations"])) declarePattern(asNode(declarator["id"]), scope);
   }
   for (const child of childrenOf(node)) hoistVars(child, scope);
+}
+
+/** Returns the variables that a pattern declares, or assigns to. */
+export function namesInPattern(pattern: SyntaxNode | undefined): ReadonlySet<string> {
+  const scope = new Scope(undefined);
+  declarePattern(pattern, scope);
+  return scope.names;
 }
 
 /** Adds the names that a binding pattern declares. */

@@ -4,32 +4,66 @@
  * @module
  */
 
+import { namesInPattern, outerNamesOf } from "./free_variables.ts";
 import { asNode, childrenOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
+
+const ASSIGNING: ReadonlySet<string> = new Set([
+  "AssignmentExpression",
+  "UpdateExpression",
+  "ForInStatement",
+  "ForOfStatement",
+]);
 
 /** Describes the first such code in a function; undefined if there is none. */
 export function findStrictDifference(fn: SyntaxNode): string | undefined {
   /** @param owner The function that gives `this` and `arguments` to `node`. */
   function visit(node: SyntaxNode, owner: SyntaxNode, isMethod: boolean): string | undefined {
-    if (node.type === "ClassBody") return undefined; // always strict
+    if (node.type === "ClassBody" || saysStrict(node)) return undefined; // always strict
     if (node.type === "ThisExpression" && !isMethod) return '"this" in a function that is no method';
     if (node["name"] === "arguments" && changesParameters(owner)) {
       return '"arguments" beside parameters that change';
     }
     if (asNode(node["callee"])?.["name"] === "eval") return '"eval"';
-    if (nameOf(node) === "length" && asNode(node["object"])?.["name"] === "arguments") return undefined;
+    if (asNode(node["object"])?.["name"] === "arguments" && isNoParameter(node, owner)) return undefined;
     for (const child of childrenOf(node)) {
       if (isPropertyName(child, node)) continue;
       if (child.type === "ThisExpression" && child === node["object"]) continue; // throws without a receiver
+      if (child.type === "ThisExpression" && asksForNew(node, owner)) continue;
       const isBlock = child.type === "SwitchCase" || (child.type === "BlockStatement" && !("params" in node));
       if (isBlock && leaksFunction(child, owner)) return "the name of a function outside its block";
       const found = child.type === "FunctionExpression" || child.type === "FunctionDeclaration"
-        ? visit(child, child, node.type === "Property" || asNode(node["left"])?.type === "MemberExpression")
+        ? visit(child, child, hasReceiver(child, node, fn))
         : visit(child, owner, isMethod);
       if (found !== undefined) return found;
     }
     return undefined;
   }
   return visit(fn, fn, false);
+}
+
+function saysStrict(fn: SyntaxNode): boolean {
+  return nodesOf(asNode(fn["body"])?.["body"]).some(({ directive }) => directive === "use strict");
+}
+
+/** Whether a member of `arguments` is its length, or an element after the parameters of `fn`. */
+function isNoParameter(member: SyntaxNode, fn: SyntaxNode): boolean {
+  const index = asNode(member["property"])?.["value"];
+  return nameOf(member) === "length" || (typeof index === "number" && index >= nodesOf(fn["params"]).length);
+}
+
+/** Whether a node is `… instanceof F` within `F`. Without a receiver that is false in both modes. */
+function asksForNew(node: SyntaxNode, fn: SyntaxNode): boolean {
+  const name = asNode(fn["id"])?.["name"];
+  return node["operator"] === "instanceof" && name !== undefined && asNode(node["right"])?.["name"] === name;
+}
+
+/** Whether a function is a method, or `root` calls it by name, and always with `new`. */
+function hasReceiver(fn: SyntaxNode, parent: SyntaxNode, root: SyntaxNode): boolean {
+  if (parent.type === "Property" || asNode(parent["left"])?.type === "MemberExpression") return true;
+  const name = asNode(parent["id"] ?? fn["id"])?.["name"];
+  if (name === undefined || !nodesIn(fn).some(({ type }) => type === "ThisExpression")) return false;
+  const calls = nodesIn(root).filter((node) => asNode(node["callee"])?.["name"] === name);
+  return calls.length > 0 && calls.every(({ type }) => type === "NewExpression");
 }
 
 function isPropertyName(node: SyntaxNode, parent: SyntaxNode): boolean {
@@ -42,22 +76,40 @@ function changesParameters(fn: SyntaxNode): boolean {
   if (parameters.length === 0 || parameters.some(({ type }) => type !== "Identifier")) return false;
   const names = new Set(["arguments", ...parameters.map((parameter) => parameter["name"])]);
   return nodesIn(fn).some((node) => {
-    if (node.type !== "AssignmentExpression" && node.type !== "UpdateExpression") return false;
-    const target = asNode(node["left"] ?? node["argument"]);
-    return names.has(target?.["name"]) || asNode(target?.["object"])?.["name"] === "arguments";
-  });
+    const target = targetOf(node);
+    if (target === undefined) return false;
+    return asNode(target["object"])?.["name"] === "arguments" ||
+      [...namesInPattern(target)].some((name) => names.has(name));
+  }) || redeclares(fn, names);
 }
 
-/** Whether a block declares a function whose name `owner` has elsewhere, too. */
+/** Returns what a node assigns to, if anything. */
+function targetOf(node: SyntaxNode): SyntaxNode | undefined {
+  return ASSIGNING.has(node.type) ? asNode(node["left"] ?? node["argument"]) : undefined;
+}
+
+/** Whether a `var` within a node declares one of `names`. Inner functions have their own variables. */
+function redeclares(node: SyntaxNode, names: ReadonlySet<unknown>): boolean {
+  return childrenOf(node).some((child) =>
+    node["kind"] === "var"
+      ? [...namesInPattern(asNode(child["id"]))].some((name) => names.has(name))
+      : !("params" in child) && redeclares(child, names)
+  );
+}
+
+/** Whether a block declares a function whose name `owner` uses where no inner scope declares it. */
 function leaksFunction(block: SyntaxNode, owner: SyntaxNode): boolean {
-  return childrenOf(block).some((statement) => {
-    if (statement.type !== "FunctionDeclaration") return false;
-    const name = asNode(statement["id"])?.["name"];
-    return nodesIn(owner).some((parent) =>
-      childrenOf(parent).some((node) =>
-        node["name"] === name && !isPropertyName(node, parent) &&
-        (node.start < block.start || node.end > block.end)
-      )
+  return childrenOf(block).some((declaration) => {
+    if (declaration.type !== "FunctionDeclaration") return false;
+    const name = String(asNode(declaration["id"])?.["name"]);
+    const isAround = (node: SyntaxNode) => node.start <= block.start && block.end <= node.end;
+    const scope = nodesIn(owner).findLast((node) => "params" in node && isAround(node)) ?? owner;
+    const statements = nodesOf(asNode(scope["body"])?.["body"]);
+    if (statements.some((statement) => outerNamesOf(statement).has(name))) return true;
+    return nodesIn(scope).some((node) =>
+      // `outerNamesOf` leaves `typeof` out
+      node["operator"] === "typeof" && asNode(node["argument"])?.["name"] === name &&
+      (node.start < block.start || node.end > block.end)
     );
   });
 }
