@@ -29,12 +29,17 @@ export async function whilePresent<T>(
 ): Promise<T> {
   const over = new AbortController();
   const given = signal === undefined ? over.signal : AbortSignal.any([signal, over.signal]);
-  const watching = watch(look, over, given, clock);
+  // Most calls end before the first check. They need no abort, which builds an error with its stack.
+  let watching: Promise<void> | undefined;
+  const cancelTimer = clock.timer(LOOK_MS, () => watching = watch(look, over, given, clock));
   try {
     return await call(given);
   } finally {
-    over.abort();
-    await watching;
+    cancelTimer();
+    if (watching !== undefined) {
+      over.abort();
+      await watching;
+    }
   }
 }
 
@@ -45,7 +50,7 @@ async function watch(
   clock: Clock,
 ): Promise<void> {
   try {
-    let reason: Error | undefined;
+    let reason = await look(signal);
     while (reason === undefined) {
       await clock.sleep(LOOK_MS, signal);
       reason = await look(signal);

@@ -104,22 +104,27 @@ Deno.test("ResultFetcher warns once of a worker that refuses this client, or tha
   }
 });
 
+/** A clock whose waits end at once. */
+const HASTY = {
+  ...systemClock,
+  sleep: () => Promise.resolve(),
+  timer: (_: number, callback: () => void) => systemClock.timer(0, callback),
+};
+
 Deno.test("whilePresent ends a call whose worker is given up, and looks no more once it is over", async () => {
-  const clock = { ...systemClock, sleep: () => Promise.resolve() };
   let looks = 0;
   const look = () => Promise.resolve(++looks === 3 ? new CommClosed(WORKER, "it is gone") : undefined);
   const hangs = (signal: AbortSignal) => orAborted(new Promise<never>(() => {}), signal);
-  await assertRejects(() => whilePresent(hangs, look, undefined, clock), CommClosed, "it is gone");
+  await assertRejects(() => whilePresent(hangs, look, undefined, HASTY), CommClosed, "it is gone");
   assertEquals(looks, 3);
   assertEquals(await whilePresent(() => Promise.resolve(1), look, undefined, systemClock), 1);
   assertEquals(looks, 3);
 });
 
 Deno.test("whilePresent ends a call when nobody can tell of the worker, or the caller gives up", async () => {
-  const clock = { ...systemClock, sleep: () => Promise.resolve() };
   const hangs = (signal: AbortSignal) => orAborted(new Promise<never>(() => {}), signal);
   const fails = () => Promise.reject(new CommClosed(WORKER, "no scheduler"));
-  await assertRejects(() => whilePresent(hangs, fails, undefined, clock), CommClosed, "no scheduler");
+  await assertRejects(() => whilePresent(hangs, fails, undefined, HASTY), CommClosed, "no scheduler");
   const signal = AbortSignal.abort(new Error("enough"));
   await assertRejects(() => whilePresent(hangs, fails, signal, systemClock), Error, "enough");
 });
