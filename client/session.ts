@@ -38,7 +38,7 @@ import {
   makeFuture,
   noteRun,
   noteSeen,
-  tellUnseen,
+  tellLastUnseen,
 } from "./futures/future.ts";
 import type { ProgressReport } from "./futures/progress_report.ts";
 import type { Watchers } from "./futures/watchers.ts";
@@ -585,7 +585,7 @@ export class Session implements FutureOwner {
     this.#link.stopPulse();
     this.#closed.abort(new SchedulerClosed(this.schedulerAddress, "This client is closed"));
     await this.#return;
-    for (const state of this.#performer.failures()) tellUnseen(this, state);
+    tellLastUnseen(this, this.#performer.failures());
     if (this.#lost === undefined) {
       this.#performer.handle([{ op: "flush" }, { op: "disconnect", reason }]);
       await this.#link.leave();

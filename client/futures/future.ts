@@ -18,6 +18,7 @@ import { REASON } from "../../messages/names.ts";
 import { keyText } from "../../protocol/keys.ts";
 import type { FutureStatus, KeyState } from "../state/key_state.ts";
 import type { ProgressReport } from "./progress_report.ts";
+import { UnseenLog } from "./unseen_log.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -157,15 +158,23 @@ export function noteWaitedFor(futures: readonly Future<unknown>[]): void {
   for (const future of futures) waitedFor.add(stateOf(future));
 }
 
+const unseenLogs = new WeakMap<FutureOwner, UnseenLog>();
+
 /** Logs the error of a task that failed, if the program never looked at it. */
-export function tellUnseen(owner: FutureOwner, state: KeyState): void {
+function tellUnseen(owner: FutureOwner, state: KeyState): void {
   const isUnseen = state.status === "error" && !waitedFor.has(state) &&
     !seenErrors.has(state.blame?.path[0] ?? state.key);
   if (!isUnseen) return;
-  const error = owner.errorOf(state);
-  logger.error(
-    `Task "${keyText(state.key)}" failed, and the program never looked at its Future: ${error.stack}`,
-  );
+  noteSeen(state);
+  const log = unseenLogs.get(owner) ?? new UnseenLog(owner.platform.clock);
+  unseenLogs.set(owner, log);
+  log.add(state);
+}
+
+/** Logs the unseen ones among the last failures of a client, and how many were only counted. */
+export function tellLastUnseen(owner: FutureOwner, failures: readonly KeyState[]): void {
+  for (const state of failures) tellUnseen(owner, state);
+  unseenLogs.get(owner)?.flush();
 }
 
 /** Releases Futures that were garbage collected. */

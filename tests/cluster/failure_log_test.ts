@@ -121,3 +121,24 @@ Deno.test("A program that is done and does not end is told that its client is op
   await program.line(/^.+\n.+\n/, { stream: "stdout", deadline });
   assertEquals(program.stdout, "2\npending\n");
 });
+
+Deno.test("A client logs the first unseen failures of each kind, and counts the others", async () => {
+  using log = new LogWatch();
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  const { client } = cluster;
+  const fail = (x: number) => {
+    throw x < 20 ? new RangeError(`no ${x}`) : new TypeError("rare");
+  };
+  const futures = client.map(fail, Array(21).keys());
+  const dependents = client.map((x: unknown) => x, futures); // they are not failures of their own
+  await wait(dependents);
+  for (const future of futures.slice(0, 10)) future.release();
+  await client.close();
+  const told = log.lines.filter((line) => line.includes("never looked at its Future"));
+  assertEquals(told.map((line) => line.match(/\w+Error/)?.[0]), [
+    ...Array(5).fill("RangeError"),
+    "TypeError",
+  ]);
+  assertMatch(log.lines.join("\n"), /not logged: 15 of "fail" with RangeError/);
+  assertEquals(dependents.length, 21);
+});
