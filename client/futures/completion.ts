@@ -77,6 +77,24 @@ export interface AsCompleted<T> extends AsyncIterableIterator<Future<T>> {
    * @throws {TypeError} If one is no Future, or the loop has ended because no Future was left.
    */
   add(futures: Future<T> | Iterable<Future<T>>): void;
+  /**
+   * Yields all Futures that have ended since the last step, and waits if there is none. Gathering a batch
+   * takes one request per worker, where `result()` takes one for each result over 1 KiB. Source:
+   * https://distributed.dask.org/en/stable/api.html#distributed.as_completed.batches
+   *
+   * ```ts
+   * import { asCompleted, Client } from "jsr:@dask/distributed";
+   *
+   * await using client = await Client.connect();
+   * const futures = client.map((n: number) => new Uint8Array(n), [2000, 3000, 4000]);
+   * let nbytes = 0;
+   * for await (const batch of asCompleted(futures).batches()) {
+   *   for (const bytes of await client.gather(batch)) nbytes += bytes.length;
+   * }
+   * console.log(nbytes); // 9000
+   * ```
+   */
+  batches(): AsyncIterableIterator<Future<T>[]>;
 }
 
 /**
@@ -106,8 +124,11 @@ export function asCompleted<F extends Future<unknown>>(
   const clock = clockOf(all);
   const until = clock.now() + timeoutMs(options.timeout);
   const ends = new Ends(all);
-  const steps = yieldEnded(ends, options.signal, until, clock);
+  const loop = <Step>(take: () => Step | undefined) =>
+    disposingOf(ends, yieldEnded(ends, take, options.signal, until, clock));
   return {
+    ...loop(() => ends.take()),
+    batches: () => loop(() => ends.takeAll()),
     add(more): void {
       if (ends.ranDry) {
         throw wrongArgument(
@@ -117,8 +138,17 @@ export function asCompleted<F extends Future<unknown>>(
       }
       ends.add(futuresOf("asCompleted.add", isFuture(more) ? [more] : more));
     },
+  };
+}
+
+/** Returns `steps` as an iterator that disposes of `ends` when it is left. */
+function disposingOf<Step>(
+  ends: Disposable,
+  steps: AsyncGenerator<Step, undefined>,
+): AsyncIterableIterator<Step> {
+  return {
     next: () => steps.next(),
-    return(): Promise<IteratorResult<Future<T>>> {
+    return(): Promise<IteratorResult<Step>> {
       ends[Symbol.dispose](); // a generator that never started would not
       return steps.return(undefined);
     },
@@ -128,25 +158,26 @@ export function asCompleted<F extends Future<unknown>>(
   };
 }
 
-async function* yieldEnded<T>(
+async function* yieldEnded<T, Step>(
   ends: Ends<T>,
+  take: () => Step | undefined,
   signal: AbortSignal | undefined,
   until: number,
   clock: Clock,
-): AsyncGenerator<Future<T>, undefined> {
+): AsyncGenerator<Step, undefined> {
   using watched = ends;
   while (watched.left > 0) {
     signal?.throwIfAborted();
-    const future = watched.take();
-    if (future !== undefined) {
-      yield future;
+    const step = take();
+    if (step !== undefined) {
+      yield step;
       continue;
     }
     const timeout = Math.max(until - clock.now(), 0);
     using deadline = new Deadline({ signal, timeout }, () => gaveUp(watched.left, undefined), clock);
     await watched.next(deadline.signal);
   }
-  watched.ranDry = !watched.isDisposed;
+  watched.ranDry ||= !watched.isDisposed;
   return undefined;
 }
 
@@ -200,6 +231,13 @@ class Ends<T> implements Disposable {
     const future = this.#queue[this.#taken];
     if (future !== undefined) this.#taken++;
     return future;
+  }
+
+  /** Returns all that ended and were not taken yet, if there are any. */
+  takeAll(): Future<T>[] | undefined {
+    const futures = this.#queue.slice(this.#taken);
+    this.#taken += futures.length;
+    return futures.length > 0 ? futures : undefined;
   }
 
   /** Waits until another one has ended. */

@@ -171,3 +171,27 @@ Deno.test("Client.nthreads, hasWhat and processing tell of each worker", async (
     {},
   ]);
 });
+
+Deno.test("asCompleted.batches yields all that have ended since the last step, also added ones", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  const early = client.map((x: number) => x, [1, 2, 3]);
+  await wait(early);
+  const completed = asCompleted(early);
+  const seen: number[][] = [];
+  for await (const batch of completed.batches()) {
+    if (seen.push(await client.gather(batch)) === 1) completed.add(client.submit(() => 4));
+  }
+  assertEquals(seen, [[1, 2, 3], [4]]);
+  assertThrows(() => completed.add(early), TypeError, "its loop has ended");
+});
+
+Deno.test("asCompleted.batches gives up by time-out, and can be left while it waits", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const future = cluster.client.submit(() => 1);
+  await assertRejects(() => asCompleted([future], { timeout: 1 }).batches().next(), TimeoutError);
+  const batches = asCompleted([future]).batches();
+  const waiting = batches.next();
+  await batches.return?.();
+  assertEquals(await waiting, { done: true, value: undefined });
+});

@@ -115,14 +115,14 @@ export const NOTES: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
   },
   as_completed: {
     add: ["same", "`add(futures)`"],
-    batches: ["different", "every step gives one Future; results that are here cost nothing"],
+    batches: ["same", "`batches()`"],
     clear: ["different", "leave the loop"],
     condition: ["needless", PYTHON],
     count: ["different", "count the Futures that you gave"],
     has_ready: ["different", "`future.done()`"],
     is_empty: ["different", "the loop ends"],
     next: ["same", "`next()`"],
-    next_batch: ["different", "see `batches`"],
+    next_batch: ["different", "`batches().next()`"],
     update: ["same", "`add(futures)`"],
   },
   LocalCluster: {
