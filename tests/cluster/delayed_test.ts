@@ -114,3 +114,20 @@ Deno.test("compute refuses different calls with one key", async () => {
   assertThrows(() => client.compute(load(load(1))), TypeError, '"load"');
   assertEquals(await client.gather(client.compute([load(5), load(5)])), [6, 6]);
 });
+
+Deno.test("compute submits inputs anew while their Futures are held: they may be out of date", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  const numbers = [1, 2];
+  const first = sum(numbers);
+  const second = inc(first);
+  const held = client.compute([first, second]);
+  await wait(held);
+  numbers.push(10);
+  assertEquals(await client.compute(inc(second)).result(), 15);
+  numbers.pop();
+  const cancelling = held[0].cancel();
+  assertEquals(held[1].status, "finished", "the client has not heard that this one is cancelled, too");
+  assertEquals(await client.compute(inc(second)).result(), 5);
+  await cancelling;
+});
