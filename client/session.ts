@@ -42,6 +42,7 @@ import {
 } from "./futures/future.ts";
 import type { ProgressReport } from "./futures/progress_report.ts";
 import type { Watchers } from "./futures/watchers.ts";
+import type { FetchWindow } from "./futures/fetch_window.ts";
 import { follow } from "./fetch/follow.ts";
 import type { Fetched } from "./fetch/joint_fetches.ts";
 import { areHere, ResultFetcher, valuesOf } from "./fetch/results.ts";
@@ -436,15 +437,15 @@ export class Session implements FutureOwner {
   }
 
   /** Returns the values of states when all have ended. A result that is lost meanwhile is awaited again. */
-  async fetch(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<unknown[]> {
-    using deadline = this.deadline(options, describeTasks(states));
+  async fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]> {
+    using deadline = this.deadline(wait, describeTasks(states));
     const fetched: Fetched = new Map();
     const rounds = new Rounds();
     for (;;) {
       await this.waitFor(states, deadline);
       for (const state of states) if (!this.#isAvailable(state, fetched)) throw this.errorOf(state);
       if (areHere(states, fetched)) return valuesOf(states, fetched); // small ones came with their reports
-      const missing = await this.#bring(states, fetched, rounds, deadline.signal);
+      const missing = await this.#bring(states, fetched, rounds, deadline.signal, ahead);
       const [first] = missing;
       if (first === undefined) {
         if (areHere(states, fetched)) return valuesOf(states, fetched);
@@ -467,9 +468,10 @@ export class Session implements FutureOwner {
     fetched: Fetched,
     rounds: Rounds,
     signal: AbortSignal | undefined,
+    ahead: FetchWindow | undefined,
   ): Promise<KeyState[]> {
     try {
-      return await this.#fetcher.fetch(states, fetched, signal);
+      return await this.#fetcher.fetch(states, fetched, signal, ahead);
     } catch (error) {
       if (!(error instanceof CommClosed)) throw error;
       // Closing released them.

@@ -48,10 +48,15 @@ export class JointFetches {
     this.#fetch = fetch;
   }
 
-  /** See {@linkcode Fetch}. */
-  readonly fetch: Fetch = async (states, fetched, signal) => {
+  /** See {@linkcode Fetch}. A result that is expected to be small is joined even if few are under way. */
+  readonly fetch = async (
+    states: readonly KeyState[],
+    fetched: Fetched,
+    signal: AbortSignal | undefined,
+    isSmall = false,
+  ): Promise<KeyState[]> => {
     const [state] = states;
-    if (state !== undefined && states.length === 1 && this.#alone >= ALONE_MAX) {
+    if (state !== undefined && states.length === 1 && (isSmall || this.#alone >= ALONE_MAX)) {
       const missing = await this.#join(state, fetched, signal);
       if (missing !== undefined) return missing;
     }

@@ -20,7 +20,8 @@ import type { GetDataReply } from "../../messages/results.ts";
 import { Serialized } from "../../protocol/serialized.ts";
 import { deserializeInline, deserializeValue } from "../../protocol/values.ts";
 import { isolated, sharesMemory } from "../submit/isolate.ts";
-import { type Fetch, type Fetched, JointFetches } from "./joint_fetches.ts";
+import type { FetchWindow } from "../futures/fetch_window.ts";
+import { type Fetched, JointFetches } from "./joint_fetches.ts";
 import { whilePresent } from "./presence.ts";
 import type { KeyState } from "../state/key_state.ts";
 
@@ -56,6 +57,7 @@ export class ResultFetcher {
   #unreachable = new Map<Address, number>();
   /** Why workers did not answer the last time, by address. */
   #failures = new Map<Address, Error>();
+  readonly #joint = new JointFetches((...args) => this.#fetch(...args));
 
   constructor(
     pool: Pick<ConnectionPool, "call">,
@@ -70,8 +72,21 @@ export class ResultFetcher {
     this.#sharesMemory = sharesMemory(scheduler);
   }
 
-  /** See {@linkcode Fetch}. */
-  readonly fetch: Fetch = new JointFetches((...args) => this.#fetch(...args)).fetch;
+  /**
+   * Adds the results of finished tasks to `fetched`. Returns the tasks whose results no holder gave.
+   *
+   * @param ahead The window of the stream that asks. It learns the sizes of the results.
+   */
+  async fetch(
+    states: readonly KeyState[],
+    fetched: Fetched,
+    signal: AbortSignal | undefined,
+    ahead?: FetchWindow,
+  ): Promise<KeyState[]> {
+    const missing = await this.#joint.fetch(states, fetched, signal, ahead?.areSmall);
+    if (ahead !== undefined) fetched.forEach((result) => ahead.note(result));
+    return missing;
+  }
 
   async #fetch(
     states: readonly KeyState[],

@@ -16,6 +16,7 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import { REASON } from "../../messages/names.ts";
 import { keyText } from "../../protocol/keys.ts";
+import type { FetchWindow } from "./fetch_window.ts";
 import type { FutureStatus, KeyState } from "../state/key_state.ts";
 import type { ProgressReport } from "./progress_report.ts";
 import { UnseenLog } from "./unseen_log.ts";
@@ -41,8 +42,8 @@ export interface FutureOwner {
   readonly schedulerAddress: Address;
   /** Resolves when the tasks have ended; rejects if the wait is cancelled or times out. */
   waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
-  /** Returns the values of tasks, in order, when all have ended. */
-  fetch(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<unknown[]>;
+  /** Returns the values of tasks, in order, when all have ended. A stream passes its window as `ahead`. */
+  fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]>;
   /** Cancels the tasks; see {@linkcode Future.cancel}. */
   cancel(states: readonly KeyState[], options: CancelOptions | undefined): Promise<void>;
   /** Runs failed tasks again. */

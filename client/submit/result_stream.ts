@@ -8,13 +8,12 @@
 import { orAborted } from "../../internal/deadline.ts";
 import { BOOLEAN, SIGNAL, whole } from "../../internal/kinds.ts";
 import type { Kinds } from "../../internal/options.ts";
+import { FetchWindow } from "../futures/fetch_window.ts";
 import { type Future, ownerOf, stateOf } from "../futures/future.ts";
 import { Change, Source, type StreamHost } from "./source.ts";
 
 /** Elements under way, if no other number is asked for. */
 const CONCURRENCY = 100;
-/** Results that are fetched before they are read; the others stay on their workers. */
-const FETCHED_AHEAD = 8;
 
 /** Options of {@linkcode Client.mapStream}. */
 export interface MapStreamOptions {
@@ -59,6 +58,9 @@ export class Results<E, T> implements ResultStream<T> {
   readonly #unread = new Set<Unread<T>>();
   /** Those that can be read next, in order. */
   readonly #next: Unread<T>[] = [];
+  /** How many of these are being fetched, or were. The other results stay on their workers. */
+  #asked = 0;
+  readonly #window = new FetchWindow();
   /** Set when the source has ended; its error is thrown behind the last result. */
   #end: { readonly error?: unknown } | undefined;
   /** Why the signal was aborted, until the loop has heard it. */
@@ -137,6 +139,7 @@ export class Results<E, T> implements ResultStream<T> {
     this.#fetch();
     const value = await orAborted(first.value as Promise<T>, this.#options.signal);
     this.#next.shift();
+    this.#asked--;
     this.#unread.delete(first);
     first.future.release();
     this.#fetch();
@@ -146,9 +149,10 @@ export class Results<E, T> implements ResultStream<T> {
 
   /** Fetches the results that are read next. */
   #fetch(): void {
-    for (const one of this.#next.slice(0, FETCHED_AHEAD)) {
-      if (one.value !== undefined) continue;
-      one.value = one.future.result();
+    for (const one of this.#next.slice(this.#asked, this.#asked + this.#window.room(this.#asked))) {
+      this.#asked++;
+      const values = ownerOf(one.future).fetch([stateOf(one.future)], undefined, this.#window);
+      one.value = values.then(([value]) => value as T);
       one.value.catch(() => {}); // told when it is read
     }
   }
