@@ -9,15 +9,14 @@ import { CommClosed, CommTimeoutError } from "../comm/errors.ts";
 import { type DeadlineOptions, orAborted } from "../internal/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
 import { showAs } from "../internal/inspect.ts";
-import type { ActorReplies, ActorReply } from "../messages/actors.ts";
+import { type ActorReplies, type ActorReply, sizeOf } from "../messages/actors.ts";
 import type { Address, Key } from "../messages/common.ts";
 import type { TaskArguments } from "../messages/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
 import { decodeError } from "../protocol/remote_error.ts";
-import { Serialized } from "../protocol/serialized.ts";
 import { adviseAgainstSending } from "../protocol/unsendable.ts";
-import { deserializeValue, serializeArguments } from "../protocol/values.ts";
+import { deserializeInline, deserializeValue, serializeArguments } from "../protocol/values.ts";
 import { CancelledError } from "./futures/errors.ts";
 import { taskError } from "./futures/task_error.ts";
 import { type Future, isReleased, keyOfFuture, stateOf } from "./futures/future.ts";
@@ -258,7 +257,10 @@ export class RemoteActor {
     if (call === undefined) return;
     const { method, resolve, reject } = call;
     try {
-      if (reply.status === "OK") return resolve(deserializeValue(reply.result));
+      if (reply.status === "OK") {
+        const { result } = reply;
+        return resolve(result instanceof Uint8Array ? deserializeInline(result) : deserializeValue(result));
+      }
       if (reply.exception === undefined) return reject(this.#lost(worker, method));
       const path = [`${this.key}.${method}` as Key];
       const error = taskError(this.key, decodeError(reply.exception), { path, worker, attempt: 1 });
@@ -372,11 +374,6 @@ export class RemoteActor {
       await this.#future.retry();
     }
   }
-}
-
-/** Bytes of serialized arguments. */
-function sizeOf(args: TaskArguments): number {
-  return args instanceof Serialized ? args.nbytes : args.byteLength;
 }
 
 /** Whether a call failed because its worker can't be reached. */

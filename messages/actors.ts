@@ -20,14 +20,14 @@ export interface ActorExecute {
 
 /**
  * What came of a call: the serialized result or error, or that the worker has no such actor (any more). If
- * its thread ended under this call, `exception` says why.
+ * its thread ended under this call, `exception` says why. A small result is an inline value.
  */
 export type ActorReply =
-  | { readonly status: "OK"; readonly result: Serialized }
+  | { readonly status: "OK"; readonly result: Uint8Array | Serialized }
   | { readonly status: "error"; readonly exception: Serialized }
   | { readonly status: "lost"; readonly exception?: Serialized };
 
-/** What came of the next calls. After one that says "lost", no other call was begun. */
+/** What came of the next calls. "lost" ends the answer: calls without a reply did not begin. */
 export interface ActorReplies {
   /** In the order of the calls. */
   readonly replies: readonly ActorReply[];
@@ -51,4 +51,9 @@ export function parseActorExecute(message: RawMessage): ActorExecute {
 export function isActorReplies(value: unknown): value is ActorReplies {
   return isRecord(value) && Array.isArray(value["replies"]) && value["replies"].every(isRecord) &&
     typeof value["hasMore"] === "boolean";
+}
+
+/** Returns the bytes of the arguments of a call, or of its result. */
+export function sizeOf(value: Uint8Array | Serialized): number {
+  return value instanceof Uint8Array ? value.byteLength : value.nbytes;
 }

@@ -9,9 +9,10 @@ import type { Clock } from "../internal/clock.ts";
 import { orAborted } from "../internal/deadline.ts";
 import { TextMap } from "../internal/text_map.ts";
 import type { FunctionHash, Key } from "../messages/common.ts";
-import type { ActorReplies, ActorReply } from "../messages/actors.ts";
+import { type ActorReplies, type ActorReply, sizeOf } from "../messages/actors.ts";
 import type { TaskArguments } from "../messages/run_spec.ts";
 import { encodeMsgpack } from "../protocol/msgpack.ts";
+import { toInline } from "../protocol/payload_kinds.ts";
 import { deserializeFrame, serializeArguments } from "../protocol/values.ts";
 import type {
   ExecutionOutcome,
@@ -29,11 +30,15 @@ const CALL = "call-actor" as FunctionHash;
 const CALL_BODY = encodeMsgpack({ kind: "actor-call" });
 
 const LOST: ActorReply = { status: "lost" };
+const UNKNOWN = { kind: "unknown" } as const;
 
 /** Milliseconds that answers wait for the next call to end. */
 const PATIENCE_MS = 2;
 /** Bytes of results that are sent as one part of an answer. */
 const PART_BYTES = 2 ** 20;
+/** Calls in the first series of a request, and in any series. Their outcomes fit the line of a thread. */
+const SERIES_FIRST = 32;
+const SERIES_MAX = 256;
 
 /** Parts of {@linkcode Actors}. */
 export interface ActorsParts {
@@ -113,20 +118,34 @@ export class Actors implements AsyncDisposable {
    * its time. None begins after one that finds the actor lost.
    */
   async *call(key: Key, calls: readonly TaskArguments[], signal: AbortSignal): AsyncGenerator<ActorReplies> {
+    const actor = this.#actors.get(key);
+    if (actor === undefined || actor.making !== undefined) return yield { replies: [LOST], hasMore: false };
     let replies: ActorReply[] = [];
     let bytes = 0;
-    for (const args of calls) {
-      const next = this.#call(key, args, signal);
+    let answered = 0;
+    /** Calls that were handed over and are not answered, and the index at which their series began. */
+    let series: Call[] = [];
+    let first = 0;
+    while (answered < calls.length && replies.at(-1)?.status !== "lost") {
+      signal.throwIfAborted();
+      if (series.length === 0) {
+        // Calls that a series does not reach are packed in vain, so its length follows that of the last one.
+        const count = answered === 0 ? SERIES_FIRST : Math.min(2 * (answered - first), SERIES_MAX);
+        first = answered;
+        series = actor.call(key, calls.slice(first, first + Math.max(count, 1)));
+      }
+      const next = orAborted(this.#takeReplies(key, actor, series), signal);
       if (replies.length > 0 && (bytes >= PART_BYTES || !await this.#isSoon(next))) {
         next.catch(() => {}); // it is looked at below
         yield { replies, hasMore: true };
         replies = [];
         bytes = 0;
       }
-      const reply = await next;
-      replies.push(reply);
-      if (reply.status === "lost") break;
-      bytes += reply.status === "OK" ? reply.result.nbytes : 0;
+      for (const reply of await next) {
+        replies.push(reply);
+        answered++;
+        bytes += reply.status === "OK" ? sizeOf(reply.result) : 0;
+      }
     }
     yield { replies, hasMore: false };
   }
@@ -144,17 +163,31 @@ export class Actors implements AsyncDisposable {
     }
   }
 
-  async #call(key: Key, args: TaskArguments, signal: AbortSignal): Promise<ActorReply> {
-    const actor = this.#actors.get(key);
-    if (actor === undefined || actor.making !== undefined) return LOST;
-    const outcome = await orAborted(actor.call(key, args), signal);
-    if (outcome.kind === "success") return { status: "OK", result: outcome.result };
-    const exception = outcome.kind === "failure" ? outcome.error : undefined;
-    if (exception !== undefined && await actor.isAlive(key)) return { status: "error", exception };
-    if (this.#actors.get(key) !== actor) return LOST;
+  /** Waits for the first call of a series. Removes the calls that are over, and returns their replies. */
+  async #takeReplies(key: Key, actor: Actor, series: Call[]): Promise<ActorReply[]> {
+    await series[0]?.ended();
+    const replies: ActorReply[] = [];
+    for (const { outcome } of series) { // hot: per call
+      if (outcome?.kind !== "success") break;
+      replies.push({ status: "OK", result: toInline(outcome.result) ?? outcome.result });
+    }
+    series.splice(0, replies.length);
+    return replies.length > 0 ? replies : await this.#endSeries(key, actor, series.splice(0));
+  }
+
+  /** Returns the replies to the rest of a series, from the first call that did not return. */
+  async #endSeries(key: Key, actor: Actor, rest: readonly Call[]): Promise<ActorReply[]> {
+    for (const call of rest) await call.ended();
+    // More than one may have begun if outcomes were lost with the actor.
+    const begun = rest.slice(0, rest.findLastIndex(({ outcome }) => outcome?.kind !== "withdrawn") + 1);
+    if (begun.length === 0) return [];
+    const outcome = begun[0]?.outcome;
+    const exception = outcome?.kind === "failure" ? outcome.error : undefined;
+    if (exception !== undefined && await actor.isAlive(key)) return [{ status: "error", exception }];
+    if (this.#actors.get(key) !== actor) return begun.map(() => LOST);
     this.#end(key);
     this.#parts.onLost(key);
-    return exception === undefined ? LOST : { status: "lost", exception };
+    return begun.map(() => exception === undefined ? LOST : { status: "lost", exception });
   }
 
   #end(key: Key): void {
@@ -177,6 +210,23 @@ export class Actors implements AsyncDisposable {
   }
 }
 
+/** A call that was handed to the executor of an actor. */
+class Call {
+  /** What came of it. `"withdrawn"`: it did not begin. `"unknown"`: the actor was closed first. */
+  outcome: ExecutionOutcome | typeof UNKNOWN | undefined = undefined;
+  #wake: (() => void) | undefined = undefined;
+
+  /** Lets one caller wait for the outcome. Most calls have it before they are looked at. */
+  ended(): Promise<void> | undefined {
+    return this.outcome === undefined ? new Promise((resolve) => this.#wake = resolve) : undefined;
+  }
+
+  end(outcome: ExecutionOutcome | typeof UNKNOWN): void {
+    this.outcome = outcome;
+    this.#wake?.();
+  }
+}
+
 /** One actor, and the calls that it has not answered. */
 class Actor {
   /** Request that makes it, as long as it is not made. */
@@ -185,7 +235,7 @@ class Actor {
   stopReason: StopReason | undefined;
   /** Its executor, once that has started. */
   started: Executor | undefined;
-  readonly #calls = new TextMap<Key, (outcome: ExecutionOutcome) => void>();
+  readonly #calls = new TextMap<Key, Call>();
   readonly #onMade: (outcome: ExecutionOutcome) => void;
   readonly #executor: Promise<Executor>;
   #count = 0;
@@ -210,35 +260,51 @@ class Actor {
   }
 
   #take(outcome: ExecutionOutcome): void {
-    const answer = this.#calls.get(outcome.key);
-    if (answer !== undefined) {
+    const call = this.#calls.get(outcome.key);
+    if (call !== undefined) {
       this.#calls.delete(outcome.key);
-      return answer(outcome);
+      return call.end(outcome);
     }
     this.making = undefined;
     this.#onMade(outcome);
   }
 
-  call(actor: Key, args: TaskArguments): Promise<ExecutionOutcome> { // hot: per call
-    const { promise, resolve } = Promise.withResolvers<ExecutionOutcome>();
-    const key = `${actor}#${++this.#count}` as Key; // is seen in the log beside what the method writes
-    if (this.#isClosed) resolve({ kind: "withdrawn", key, runId: 1 });
-    this.#calls.set(key, resolve);
-    this.started?.execute([{ key, runId: 1, functionHash: CALL, args, references: [], dependencies: [] }]);
-    return promise;
+  /** Hands over calls as a series, or only the first one if its executor runs no series. */
+  call(actor: Key, calls: readonly TaskArguments[]): Call[] {
+    if (this.#isClosed) {
+      const call = new Call();
+      call.end(UNKNOWN);
+      return [call];
+    }
+    const requests: ExecutionRequest[] = [];
+    const handed = this.started?.runsSeries ? calls : calls.slice(0, 1);
+    const series = handed.map((args) => { // hot: per call
+      const key = `${actor}#${++this.#count}` as Key; // is seen in the log beside what the method writes
+      const after = requests.at(-1)?.key;
+      requests.push({ key, runId: 1, functionHash: CALL, args, references: [], dependencies: [], after });
+      const call = new Call();
+      this.#calls.set(key, call);
+      return call;
+    });
+    this.started?.execute(requests);
+    return series;
   }
 
   /** Whether its thread still has it. A thread that ended was replaced by one without it. */
   async isAlive(key: Key): Promise<boolean> {
-    const outcome = await this.call(key, serializeArguments([null]));
-    return outcome.kind === "success" && deserializeFrame(outcome.result.frames[0] as Uint8Array) === true;
+    const [call] = this.call(key, [serializeArguments([null])]);
+    await call?.ended();
+    const outcome = call?.outcome;
+    return outcome?.kind === "success" && deserializeFrame(outcome.result.frames[0] as Uint8Array) === true;
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const [key, answer] of this.#calls) answer({ kind: "withdrawn", key, runId: 1 });
-    this.#calls.clear();
+    // Clients may send again what did not begin. The executor tells that in the next microtask.
+    if (this.started?.runsSeries) this.started.withdraw([...this.#calls.keys()]);
     const executor = await this.#executor.catch(() => undefined);
+    for (const call of this.#calls.values()) call.end(UNKNOWN);
+    this.#calls.clear();
     await executor?.close();
   }
 }

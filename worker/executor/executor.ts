@@ -37,6 +37,12 @@ export interface ExecutionRequest {
   readonly permissions?: Permissions | undefined;
   /** Identity of the span below which it runs, for its own spans. Default: it has none. */
   readonly traceparent?: string;
+  /**
+   * The request before it in a series; only where {@linkcode Executor.runsSeries}. It begins only right after
+   * that one has returned, and only while the series has taken little time and memory. Else it is withdrawn.
+   * It never runs twice. Default: it follows none.
+   */
+  readonly after?: Key | undefined;
 }
 
 /** A task returned. */
@@ -131,6 +137,8 @@ export interface Executor extends AsyncDisposable {
   readonly nthreads: number;
   /** Whether requests can have permissions of their own. Default: false. */
   readonly isSandbox?: boolean;
+  /** Whether requests can have {@linkcode ExecutionRequest.after}. Default: false. */
+  readonly runsSeries?: boolean;
   /** What other processes use for tasks, with those that have ended. Default: there are none. */
   readonly usage?: ProcessUsage;
   /** Takes over requests, in order of priority. Each has exactly one outcome. */
@@ -220,7 +228,7 @@ export interface ExecutorOptions {
   readonly validate?: boolean;
   /**
    * Whether tasks need what those before them have left, so that threads and processes are replaced only if
-   * they have ended. Default: false.
+   * they have ended. Each outcome is then reported before the next task begins. Default: false.
    */
   readonly keepsState?: boolean;
   /** Bytes of JavaScript heap that each task may use; typed arrays don't count. Default: 2 GiB. */

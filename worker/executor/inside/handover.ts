@@ -102,9 +102,10 @@ export class TaskPacker<Large> {
         request.references.length === 0 ? NONE : packReferences(request),
         request.dependencies.length === 0 ? NONE : request.dependencies.map((input) => pack(input[1])),
       ];
-      const { attempt = 1, timeout = Infinity, traceparent, carried } = request;
+      const { attempt = 1, timeout = Infinity, traceparent, carried, after } = request;
       if (
-        attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined || carried !== undefined
+        attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined || carried !== undefined ||
+        after !== undefined
       ) {
         task.push(extrasOf(request, isAlone, packer));
       }
@@ -124,7 +125,7 @@ export class TaskPacker<Large> {
 }
 
 function extrasOf<Large>(
-  { attempt = 1, timeout = Infinity, traceparent, carried }: ExecutionRequest,
+  { attempt = 1, timeout = Infinity, traceparent, carried, after }: ExecutionRequest,
   isAlone: boolean,
   packer: Packer<Large>,
 ): PackedExtras {
@@ -133,6 +134,7 @@ function extrasOf<Large>(
     ...timeout < Infinity && { timeout },
     ...isAlone && { alone: true },
     ...traceparent !== undefined && { traceparent },
+    ...after !== undefined && { after },
     ...carried !== undefined && { carried: [packer.frame(carried[0]), carried[0].byteLength, carried[1]] },
   };
 }
@@ -164,6 +166,7 @@ export function unpackOutcome(
   thread: number,
 ): ExecutionOutcome { // hot: per task
   if (row[1] === OutcomeKind.rescheduled) return { kind: "rescheduled", key, runId };
+  if (row[1] === OutcomeKind.declined) return { kind: "withdrawn", key, runId };
   const payload = unpackPayload(bytes, row[9], row, 10, Copied.small);
   const start = (timeOrigin + row[2] / 1000) / 1000;
   const stop = (timeOrigin + row[3] / 1000) / 1000;

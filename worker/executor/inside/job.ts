@@ -140,6 +140,11 @@ export class Job {
     return this.task[7]?.alone === true;
   }
 
+  /** The task before it in a series. */
+  get after(): Key | undefined {
+    return this.task[7]?.after;
+  }
+
   /** Milliseconds that it may take. */
   get timeout(): number {
     return this.task[7]?.timeout ?? Infinity;

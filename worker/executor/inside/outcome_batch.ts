@@ -69,8 +69,8 @@ export class OutcomeBatch<Large> {
     this.#add(slot, OutcomeKind.failure, start, stop, text, traceback, encodeError(error, cleanStack));
   }
 
-  /** Adds a task without a result: one that was withdrawn, or that asks to be assigned anew. */
-  empty(slot: number, kind: typeof OutcomeKind.skipped | typeof OutcomeKind.rescheduled): void {
+  /** Adds a task without a result: one that did not begin, or that asks to be assigned anew. */
+  empty(slot: number, kind: typeof OutcomeKind["skipped" | "declined" | "rescheduled"]): void {
     this.#rows.push([slot, kind, 0, 0, "", "", 0, 0, 0, 0]);
   }
 

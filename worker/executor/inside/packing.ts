@@ -47,6 +47,8 @@ export interface PackedExtras {
   readonly alone?: true;
   /** Identity of the span below which it runs; default: it has none. */
   readonly traceparent?: string;
+  /** The task before it in a series; default: none. */
+  readonly after?: Key;
   /** Inputs that it carries: the frame of their list, and their places; default: none. */
   readonly carried?: readonly [place: number, length: number, places: CarriedInputs[1]];
 }
@@ -93,6 +95,8 @@ export const OutcomeKind = {
   skipped: 2,
   /** The task asked to be assigned anew. */
   rescheduled: 3,
+  /** The task did not begin, as its series had ended. */
+  declined: 4,
 } as const;
 
 /**

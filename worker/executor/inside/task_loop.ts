@@ -31,6 +31,7 @@ import {
   type ThreadReport,
 } from "./packing.ts";
 import { RunSpans } from "./run_spans.ts";
+import { Series } from "./series.ts";
 import { type Slots, StopOrder } from "./slots.ts";
 import { announceChecks, CHECKS, type CheckTexts, SHARED_CHECKS, type StopChecks } from "./stop_checks.ts";
 import { checkLent, decodeArguments, functionOf } from "./task_arguments.ts";
@@ -101,6 +102,8 @@ export class TaskLoop<Large> {
   readonly #functions = new Map<FunctionHash, LoadedFunction>();
   readonly #outcomes: OutcomeBatch<Large>;
   readonly #spans = RunSpans.open();
+  /** Only where tasks keep a state. */
+  readonly #series: Series | undefined;
   #firstLetter: Letter | undefined = undefined;
   #lastLetter: Letter | undefined = undefined;
   #queue: Job[] = [];
@@ -141,6 +144,7 @@ export class TaskLoop<Large> {
     this.#outcomes = new OutcomeBatch(parts.large);
     this.#slots = parts.slots;
     this.#rules = parts.rules;
+    this.#series = parts.rules.keepsState ? new Series() : undefined;
     const { loopChecks, tasksPerThread } = parts.rules;
     this.#texts = !loopChecks ? undefined : tasksPerThread > 1 ? SHARED_CHECKS : CHECKS;
     const flag = parts.slots.stops;
@@ -302,6 +306,12 @@ export class TaskLoop<Large> {
       if (this.#awaited.size > 0 && !this.#canOverlap(job)) break;
       if (job.fn?.longest === Infinity && this.#isDoubtful && this.#inspect(this.#previous)) break;
       this.#next++;
+      if (this.#series?.admit(job.after, now()) === false) {
+        this.#outcomes.empty(job.slot, OutcomeKind.declined);
+        continue;
+      }
+      // This task may block or end the thread, and those before it can't run again.
+      if (this.#rules.keepsState) this.flush();
       if (!this.#claim(job)) {
         this.#outcomes.empty(job.slot, OutcomeKind.skipped);
         continue;
@@ -433,6 +443,7 @@ export class TaskLoop<Large> {
     const stop = now();
     job.fn?.ran(stop - job.start);
     this.#outcomes.success(job, ended, stop, typenameOf(value), result);
+    this.#series?.noteResult(job.key, result.nbytes);
     this.#end(job);
     if (this.#outcomes.hasLarge) this.flush(); // before its task can change it
   }

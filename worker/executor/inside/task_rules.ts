@@ -30,6 +30,8 @@ export interface TaskRules {
   readonly grace: number;
   /** Whether shared results are compared before and after a task. */
   readonly validate: boolean;
+  /** Whether tasks need what those before them have left, so that they can't run again. */
+  readonly keepsState: boolean;
   /** Characters that messages of errors can have. */
   readonly errorLength: number;
   /** How threads look at their stacks, if they do. */
@@ -47,6 +49,7 @@ export function rulesOf(options: ExecutorOptions): TaskRules {
     loopChecks: options.loopChecks ?? true,
     grace: options.grace ?? GRACE_MS_DEFAULT,
     validate: options.validate ?? false,
+    keepsState: options.keepsState ?? false,
     errorLength: messageMax,
     sampling: options.sampling,
   };

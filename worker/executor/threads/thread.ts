@@ -113,6 +113,7 @@ export class ExecutorThread {
   #isClosing = false;
   /** Whether checks in loops find out which task is meant. */
   readonly #overlaps: boolean;
+  readonly #keepsState: boolean;
   #error: unknown = undefined;
   #isOutOfMemory = false;
   #reason: string | undefined = undefined;
@@ -129,6 +130,7 @@ export class ExecutorThread {
     this.number = number;
     this.#listener = listener;
     this.#overlaps = options.rules.tasksPerThread > 1;
+    this.#keepsState = options.rules.keepsState;
     this.#serveLinks = options.serveLinks;
     this.#freeSlots = Int32Array.from({ length: SLOTS }, (_, i) => SLOTS - 1 - i);
     const { worker, port, mail, slots, startedAt } = launchThread(
@@ -278,6 +280,7 @@ export class ExecutorThread {
   /**
    * After the end: what it ran when it ended, and what it had not begun or not reported. A task that ends its
    * thread just after its own end may do so each time, so it counts as running when that happens again.
+   * Tasks that keep a state can't run again, and count at once.
    */
   takeEntries(): { readonly begun: Entry[]; readonly others: Entry[] } {
     const begun: Entry[] = [];
@@ -285,8 +288,14 @@ export class ExecutorThread {
     for (const entry of [...this.#entries]) {
       this.#entries.delete(entry);
       entry.thread = undefined;
-      const state = Atomics.load(this.#slots.states, entry.slot);
-      const isLost = state === SlotState.finished && ++entry.lostOutcomes > 1;
+      // A thread that was terminated can go on for a moment, and must not begin it then.
+      const state = Atomics.compareExchange(
+        this.#slots.states,
+        entry.slot,
+        SlotState.queued,
+        SlotState.withdrawn,
+      );
+      const isLost = state === SlotState.finished && (this.#keepsState || ++entry.lostOutcomes > 1);
       (state === SlotState.begun || isLost ? begun : others).push(entry);
     }
     this.#seceded.clear();
@@ -348,6 +357,7 @@ export class ExecutorThread {
         break;
       }
       if (state === SlotState.begun) {
+        if (this.#keepsState) return []; // their outcomes were sent before this one began
         for (const one of finished) this.#release(one);
         return finished;
       }

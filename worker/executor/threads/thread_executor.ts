@@ -58,6 +58,8 @@ export interface ThreadExecutorOptions extends ExecutorOptions {
  * alone and is replaced.
  */
 export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
+  /** See {@linkcode Executor.runsSeries}. */
+  readonly runsSeries: boolean;
   readonly #onThreads: (threads: Threads) => void;
   readonly #threadOptions: ThreadOptions;
   readonly #closeGraceMs: number;
@@ -76,6 +78,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
 
   private constructor(options: ThreadExecutorOptions) {
     super(options);
+    this.runsSeries = options.keepsState ?? false;
     this.#stacks = options.sampling === undefined ? undefined : new StackHistory();
     this.#onThreads = options.onThreads ?? (() => {});
     this.#closeGraceMs = options.closeGraceMs ?? CLOSE_GRACE_MS_DEFAULT;
@@ -365,7 +368,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
    * run one by one.
    */
   #isDoubtful([first, ...more]: readonly Entry[], { reason }: ThreadEnd): boolean {
-    if (first === undefined || first.isAlone) return false;
+    if (first === undefined || first.isAlone || this.#threadOptions.rules.keepsState) return false;
     // One that has just ended can have left the thread unusable for the others.
     return more.length > 0 || (reason !== undefined && this.#threadOptions.rules.tasksPerThread > 1);
   }

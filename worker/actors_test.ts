@@ -1,0 +1,134 @@
+import { assert, assertEquals } from "@std/assert";
+import { systemClock } from "../internal/clock.ts";
+import type { ActorReplies, ActorReply } from "../messages/actors.ts";
+import type { FunctionHash, Key } from "../messages/common.ts";
+import { encodeMsgpack } from "../protocol/msgpack.ts";
+import { deserializeInline, deserializeValue, serializeArguments } from "../protocol/values.ts";
+import { Actors } from "./actors.ts";
+import type { StartExecutor } from "./executor/executor.ts";
+import { ProcessExecutor } from "./executor/processes/process_executor.ts";
+import { ThreadExecutor } from "./executor/threads/thread_executor.ts";
+
+const KEY = "counter" as Key;
+
+function counter() {
+  let count = 0;
+  return {
+    add: () => ++count,
+    later: () => Promise.resolve(count).then((before) => count = before + 1),
+    slow: () => (Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5), ++count),
+    large: () => (count++, new Uint8Array(2 ** 20)),
+    fail: () => JSON.parse(""),
+    exit: () => Deno.exit(1),
+    hang: () => new Promise(() => {}),
+    garble: () => void (JSON.stringify = () => "?"),
+    note: (file: string) => Deno.writeTextFileSync(file, "x", { append: true }),
+    blockUntilNoted: (file: string) => {
+      while (Deno.statSync(file).size === 0);
+    },
+  };
+}
+
+/** Makes an actor, and calls it until its thread takes its calls for short. */
+async function startActor(start: StartExecutor = ThreadExecutor.start) {
+  const file = await Deno.makeTempFile();
+  const made = Promise.withResolvers<unknown>();
+  const counts = { handovers: 0 };
+  const actors = new Actors({
+    clock: systemClock,
+    onOutcome: made.resolve,
+    onLost: () => {},
+    start: async (options) => {
+      const executor = await start(options);
+      const execute = executor.execute.bind(executor);
+      executor.execute = (batch) => (counts.handovers++, execute(batch));
+      return executor;
+    },
+  });
+  const args = serializeArguments([]);
+  actors.make(
+    { key: KEY, runId: 1, functionHash: "f" as FunctionHash, args, references: [], dependencies: [] },
+    encodeMsgpack({ kind: "source", name: "counter", source: String(counter) }),
+  );
+  await made.promise;
+  const call = (methods: readonly (string | null)[]) =>
+    actors.call(KEY, methods.map((name) => serializeArguments([name, file])), new AbortController().signal);
+  await read(call(Array(100).fill(null)));
+  const close = () => actors.close().then(() => Deno.remove(file));
+  return { actors, call, counts, file, [Symbol.asyncDispose]: close };
+}
+
+/** Reads parts until it has `count` replies. Returns their results, or else their status. */
+async function read(parts: AsyncIterator<ActorReplies>, count = Infinity): Promise<unknown[]> {
+  const replies: ActorReply[] = [];
+  while (replies.length < count) {
+    const { done, value } = await parts.next();
+    if (done) break;
+    replies.push(...value.replies);
+  }
+  return replies.map((reply) => {
+    if (reply.status !== "OK") return reply.status;
+    const { result } = reply;
+    return result instanceof Uint8Array ? deserializeInline(result) : deserializeValue(result);
+  });
+}
+
+Deno.test("Actors hands short calls to a thread together", async () => {
+  await using actor = await startActor();
+  const results = await read(actor.call(Array(1000).fill("add")));
+  assertEquals(results, Array.from({ length: 1000 }, (_, i) => i + 1));
+  assert(actor.counts.handovers < 500, `${actor.counts.handovers} handovers`);
+});
+
+Deno.test("Actors answers with small results in the body of the message", async () => {
+  await using actor = await startActor();
+  assertEquals<unknown>(await Array.fromAsync(actor.call(["add"])), [
+    { replies: [{ status: "OK", result: Uint8Array.of(1) }], hasMore: false },
+  ]);
+});
+
+Deno.test("Actors answers each call that ran, also if its report can't be read", async () => {
+  await using actor = await startActor();
+  await read(actor.call(["note"]));
+  const replies = await read(actor.call(["garble", "note", "note", "note"]));
+  assertEquals(replies.at(-1), "lost");
+  assert(replies.length >= (await Deno.stat(actor.file)).size);
+});
+
+for (const { name, start } of [ThreadExecutor, ProcessExecutor]) {
+  Deno.test(`Actors runs each call once and in order, and none after a loss (${name})`, async () => {
+    await using actor = await startActor(start);
+    const methods = ["add", "later", "fail", "add", "slow", "later", "add", "exit", "note", "note"];
+    assertEquals(await read(actor.call(methods)), [1, 2, "error", 3, 4, 5, 6, "lost"]);
+    assertEquals(await Deno.readTextFile(actor.file), "");
+  });
+
+  Deno.test(`Actors answers calls while the next one blocks the thread (${name})`, async () => {
+    await using actor = await startActor(start);
+    const parts = actor.call(["add", "add", "blockUntilNoted", "add"]);
+    assertEquals(await read(parts, 2), [1, 2]);
+    await Deno.writeTextFile(actor.file, "x");
+    assertEquals(await read(parts), [undefined, 3]);
+  });
+
+  Deno.test(`Actors lets clients take turns (${name})`, async () => {
+    await using actor = await startActor(start);
+    const both = [actor.call(["slow", "slow"]), actor.call(["slow", "slow"])];
+    assertEquals(await Promise.all(both.map((parts) => read(parts))), [[1, 3], [2, 4]]);
+  });
+
+  Deno.test(`Actors makes at most one large result ahead of its reader (${name})`, async () => {
+    await using actor = await startActor(start);
+    await read(actor.call(Array(20).fill("large")), 1);
+    const [count] = await read(actor.call(["add"]));
+    assert(Number(count) <= 3);
+  });
+
+  Deno.test(`Actors tells which calls did not begin when it closes (${name})`, async () => {
+    await using actor = await startActor(start);
+    const parts = actor.call(["add", "hang", "add", "add"]);
+    assertEquals(await read(parts, 1), [1]);
+    await actor.actors.close();
+    assertEquals(await read(parts), ["lost"]);
+  });
+}
