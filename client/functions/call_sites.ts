@@ -165,7 +165,7 @@ function placeOf(site: Site | undefined, line: number, column: number): string {
   const asSent = `line ${line} of the function as it was sent`;
   if (site === undefined) return asSent;
   if (unread.length > 0) readStacks();
-  site.places ??= find(site);
+  if (site.places === undefined) site.places = find(site); // null is kept: a search reads all modules
   const place = site.places?.(line, column);
   if (place !== undefined) return place;
   const calls = site.calls.map((call) => `${urlOf(call)}:${call.position}`);

@@ -1,0 +1,18 @@
+import { assertEquals } from "@std/assert";
+import { pathToFileURL } from "node:url";
+import { rememberSite, withOwnLines } from "./call_sites.ts";
+
+Deno.test("withOwnLines looks only once for a function that it can't find", async () => {
+  const hash = "0123456789abcdef";
+  // Files of this folder are no call sites.
+  const file = await Deno.makeTempFile({ suffix: ".mjs" });
+  await Deno.writeTextFile(file, "export const submit = (act) => act();");
+  const { submit } = await import(pathToFileURL(file).href);
+  submit(() => rememberSite(hash, "() => missing", rememberSite, (act) => act()));
+  const stack = `Error\n    at task:f/${hash}:1:20`;
+  const first = withOwnLines(stack);
+  await Deno.writeTextFile(file, "() => missing"); // another search would find it
+  const second = withOwnLines(stack);
+  await Deno.remove(file);
+  assertEquals(second, first);
+});
