@@ -282,7 +282,10 @@ export const TO_PYTHON: unique symbol = Symbol("toPython");
 
 /** Returns the pickle of one of Python's exceptions that says the same. */
 export function pickleError(error: unknown, cleaned?: (stack: string) => string): Uint8Array {
-  const info = errorInfo(error, cleaned);
+  return pickleOf(error, errorInfo(error, cleaned));
+}
+
+function pickleOf(error: unknown, info: RemoteErrorInfo): Uint8Array {
   if (error instanceof Error && TO_PYTHON in error) {
     const { callable, args } = (error as { [TO_PYTHON](): PyObject })[TO_PYTHON]();
     return encodePickle(new PyObject(callable, args, { javascript: attributeOf(info) }));
@@ -551,21 +554,29 @@ function reprItems(items: readonly unknown[], most: number, room: number, depth:
 
 /** Returns the text of the field `exception_text`: `RangeError("Invalid array length")`. */
 export function exceptionText(error: unknown): string {
-  const { name, message } = errorInfo(error);
+  return headlineOf(errorInfo(error));
+}
+
+function headlineOf({ name, message }: RemoteErrorInfo): string {
   return `${name}(${JSON.stringify(message)})`;
 }
 
 /** Returns the text of the field `traceback_text`: the stacks of an error and of its causes. */
 export function tracebackText(error: unknown, cleaned?: (stack: string) => string): string {
-  const texts: string[] = [];
-  for (
-    let info: RemoteErrorInfo | undefined = errorInfo(error, cleaned);
-    info !== undefined;
-    info = info.cause
-  ) {
-    texts.push(info.stack ?? `${info.name}: ${info.message}`);
-  }
-  return texts.join("\nCaused by: ");
+  return stacksOf(errorInfo(error, cleaned));
+}
+
+function stacksOf({ name, message, stack = `${name}: ${message}`, cause }: RemoteErrorInfo): string {
+  return cause === undefined ? stack : `${stack}\nCaused by: ${stacksOf(cause)}`;
+}
+
+/** Returns the payload of an error and both texts, for which it is described only once. */
+export function encodeFailure(
+  error: unknown,
+  cleaned: (stack: string) => string,
+): readonly [payload: Serialized, exceptionText: string, tracebackText: string] {
+  const info = errorInfo(error, cleaned);
+  return [bytesPayload(pickleOf(error, info)), headlineOf(info), stacksOf(info)];
 }
 
 /**

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { encodeError, exceptionText, tracebackText } from "../../../protocol/remote_error.ts";
+import { encodeFailure } from "../../../protocol/remote_error.ts";
 import type { Serialized } from "../../../protocol/serialized.ts";
 import type { Job } from "./job.ts";
 import { OutcomeKind, type PackedOutcome, Packer, type ThreadReport } from "./packing.ts";
@@ -64,9 +64,8 @@ export class OutcomeBatch<Large> {
 
   /** Adds the failure of a task. */
   failure(slot: number, start: number, stop: number, error: unknown): void {
-    const text = exceptionText(error);
-    const traceback = tracebackText(error, cleanStack);
-    this.#add(slot, OutcomeKind.failure, start, stop, text, traceback, encodeError(error, cleanStack));
+    const [payload, text, traceback] = encodeFailure(error, cleanStack);
+    this.#add(slot, OutcomeKind.failure, start, stop, text, traceback, payload);
   }
 
   /** Adds a task without a result: one that did not begin, or that asks to be assigned anew. */
