@@ -90,6 +90,32 @@ function chain(length: number): Graph {
   });
 }
 
+/** Independent tasks, whose results are added to a total one by one. */
+function fold(count: number): Graph {
+  return build((to) => {
+    const parts = range(count).map((i) => to.add("increment", i));
+    parts.reduce((total, part) => to.add("add", { task: total }, { task: part }));
+  });
+}
+
+/** Rounds of eight tasks of 10 ms, which all need the sum of the round before. */
+function forkJoin(rounds: number): Graph {
+  return build((to) => {
+    let last = to.add("increment", 0);
+    for (let i = 0; i < rounds; i++) {
+      last = to.add("sum", { tasks: range(8).map(() => to.add("sleep", 10, { task: last })) });
+    }
+  });
+}
+
+/** A task of 10 ms that two others need, each of them two more, and so on. */
+function split(count: number): Graph {
+  return build((to) => {
+    to.add("sleep", 10, 1);
+    for (let i = 0; i < count - 1; i++) to.add("sleep", 10, { task: i >> 1 });
+  }, true);
+}
+
 /** Tasks that sleep in their thread, or keep it busy. */
 function timed(name: "sleep" | "busy", count: number, ms: number): Workload {
   return {
@@ -154,6 +180,9 @@ export const workloads: Readonly<Record<string, Workload>> = {
   "merge-10k": sized("merge of 10,000 tasks", 10_000, merge),
   "tree-13": sized("tree of 2^13 numbers", 2 ** 13, tree),
   "chain-1000": sized("chain of 1,000 tasks", 1000, chain),
+  "fold-500": sized("500 results, added one by one", 500, fold),
+  "fork-16": sized("16 rounds of fork and join, 8 tasks of 10 ms", 16, forkJoin),
+  "split-127": { ...sized("127 tasks of 10 ms that split in two", 127, split), taskSeconds: 0.01 },
   "sleep-1": timed("sleep", 2000, 1),
   "sleep-10": timed("sleep", 400, 10),
   "busy-1": timed("busy", 2000, 1),

@@ -7,6 +7,9 @@ Deno.test("Graphs of the benchmarks can run in their order, and come to known re
     "merge-10k": 10 * 9999 * 5000,
     "tree-13": 2 ** 12 * (2 ** 13 + 1),
     "chain-1000": 1000,
+    "fold-500": 250 * 501,
+    "fork-16": 8 ** 16,
+    "split-127": Array.from({ length: 127 }, () => 1),
     "empty-10k": Array.from({ length: 10_000 }, () => null),
     "sleep-10": Array.from({ length: 400 }, (_, i) => i),
   };

@@ -58,11 +58,11 @@ function mayFollow(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean
   if (ts.state !== State.WAITING || ts.waitingOn.size !== 1) return false;
   if (ts.pool !== ws.pool || ts.isActor || ts.suspicious > 0 || ts.argumentBytes > LARGE_BYTES) return false;
   if (ts.restrictions !== null || ts.resources !== null || m.pauses.has(ts)) return false;
-  return ts.dependencies.size === 1 || hasLittleToFetch(m, ts, ws);
+  return ts.dependencies.size === 1 || hasLittleToFetch(ts, ws);
 }
 
 /** Whether a worker has those inputs of a task that exist, or gets them cheaply. */
-function hasLittleToFetch(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
+function hasLittleToFetch(ts: TaskState, ws: WorkerState): boolean {
   if (ts.dependencies.size > INPUTS_MAX || ts.shunned !== null) return false;
   let nbytes = 0;
   for (const dts of ts.dependencies.list) if (dts.whoHas.size > 0 && !dts.whoHas.has(ws)) nbytes += dts.size;
