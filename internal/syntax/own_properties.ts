@@ -18,6 +18,8 @@ const DEFINING: ReadonlySet<unknown> = new Set(["=", "??=", "||="]);
 const ANY = "";
 /** Functions of `Object` that can read any property of an argument. */
 const LISTING = /^(assign|create|entries|keys|values|hasOwn|getOwnProperty.*)$/;
+/** Those that return their first argument. */
+const RETURNING = /^(assign|definePropert.*|freeze|seal|preventExtensions|setPrototypeOf)$/;
 
 /** Returns the test for a function; undefined if it uses no property of its own. */
 export function findOwnProperties(fn: SyntaxNode): PropertyTest | undefined {
@@ -46,9 +48,12 @@ export function findStaticProperties(type: SyntaxNode): PropertyTest | undefined
 /** Returns the test for the properties that are used on some nodes; undefined if there are none. */
 function testOf(
   root: SyntaxNode,
-  isOwner: (node: SyntaxNode) => boolean,
+  namesOwner: (node: SyntaxNode) => boolean,
   declared: readonly string[],
 ): PropertyTest | undefined {
+  const isOwner = (node: SyntaxNode): boolean =>
+    namesOwner(node) ||
+    (RETURNING.test(objectFunctionOf(node)) && nodesOf(node["arguments"]).slice(0, 1).some(isOwner));
   const used = new Set<string | symbol>();
   const defined = new Set<string | symbol>([...BUILT_IN, ...declared]);
   for (const parent of nodesIn(root)) {
@@ -70,7 +75,10 @@ function testOf(
 
 /** Returns the names that `parent` reads of `owner`. A function that is passed on is mostly just called. */
 function namesRead(parent: SyntaxNode, owner: SyntaxNode): readonly string[] {
-  if (owner === parent["object"]) return [knownKeyOf(parent)];
+  if (owner === parent["object"]) return [nameOf(parent) === "hasOwnProperty" ? ANY : knownKeyOf(parent)];
+  if (/^(get|has)$/.test(objectFunctionOf(parent, "Reflect"))) {
+    return [literalOf(nodesOf(parent["arguments"])[1])];
+  }
   if (owner === parent["right"] && parent["operator"] === "in") return [literalOf(asNode(parent["left"]))];
   const pattern = asNode(parent["id"] ?? parent["left"]);
   if (pattern?.type === "ObjectPattern") return nodesOf(pattern["properties"]).map(knownKeyOf);
@@ -88,10 +96,10 @@ function namesGiven(parent: SyntaxNode, owner: SyntaxNode): readonly string[] | 
   return rest.flatMap((source) => nodesOf(source["properties"]).map(knownKeyOf));
 }
 
-/** Returns the name of the function of `Object` that a node calls; empty if it calls none. */
-function objectFunctionOf(call: SyntaxNode): string {
+/** Returns the name of the function of a global object that a node calls; empty if it calls none. */
+function objectFunctionOf(call: SyntaxNode, object = "Object"): string {
   const callee = asNode(call["callee"]);
-  return callee !== undefined && asNode(callee["object"])?.["name"] === "Object" ? keyOf(callee) : "";
+  return callee !== undefined && asNode(callee["object"])?.["name"] === object ? keyOf(callee) : "";
 }
 
 /** As `keyOf`, but a private name keeps its `#`, and a template with gaps can be any name. */

@@ -26,6 +26,10 @@ Deno.test("Functions and classes miss a property that they only look for", () =>
   const texts = [
     "return 'by' in f",
     "for (x in f) return x",
+    "return Object.freeze(f).by",
+    "return Object.assign(f, { calls: 1 }).by",
+    "return f.hasOwnProperty('by')",
+    "return Reflect.has(f, 'by')",
     "return f[`b${x}`]",
     "const { [`b${x}`]: y } = f; return y",
     "f['calls'] = 1; return f['by']",

@@ -28,7 +28,7 @@ export function findStrictDifference(fn: SyntaxNode): string | undefined {
     for (const child of childrenOf(node)) {
       if (isPropertyName(child, node)) continue;
       if (child.type === "ThisExpression" && child === node["object"]) continue; // throws without a receiver
-      if (child.type === "ThisExpression" && asksForNew(node, owner)) continue;
+      if (child.type === "ThisExpression" && isInstanceofSelf(node, owner)) continue;
       const isBlock = child.type === "SwitchCase" || (child.type === "BlockStatement" && !("params" in node));
       if (isBlock && leaksFunction(child, owner)) return "the name of a function outside its block";
       const found = child.type === "FunctionExpression" || child.type === "FunctionDeclaration"
@@ -52,18 +52,25 @@ function isNoParameter(member: SyntaxNode, fn: SyntaxNode): boolean {
 }
 
 /** Whether a node is `… instanceof F` within `F`. Without a receiver that is false in both modes. */
-function asksForNew(node: SyntaxNode, fn: SyntaxNode): boolean {
+function isInstanceofSelf(node: SyntaxNode, fn: SyntaxNode): boolean {
   const name = asNode(fn["id"])?.["name"];
   return node["operator"] === "instanceof" && name !== undefined && asNode(node["right"])?.["name"] === name;
 }
 
-/** Whether a function is a method, or `root` calls it by name, and always with `new`. */
+/** Whether a function is a method, or `root` uses it by name, and only as a constructor. */
 function hasReceiver(fn: SyntaxNode, parent: SyntaxNode, root: SyntaxNode): boolean {
   if (parent.type === "Property" || asNode(parent["left"])?.type === "MemberExpression") return true;
   const name = asNode(parent["id"] ?? fn["id"])?.["name"];
   if (name === undefined || !nodesIn(fn).some(({ type }) => type === "ThisExpression")) return false;
-  const calls = nodesIn(root).filter((node) => asNode(node["callee"])?.["name"] === name);
-  return calls.length > 0 && calls.every(({ type }) => type === "NewExpression");
+  let isConstructed = false;
+  for (const user of nodesIn(root)) {
+    for (const node of childrenOf(user)) {
+      if (node["name"] !== name || node === user["id"] || isPropertyName(node, user)) continue;
+      if (user.type === "NewExpression" && node === user["callee"]) isConstructed = true;
+      else if (nameOf(user) !== "prototype" && user["operator"] !== "instanceof") return false;
+    }
+  }
+  return isConstructed;
 }
 
 function isPropertyName(node: SyntaxNode, parent: SyntaxNode): boolean {
