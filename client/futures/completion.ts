@@ -6,6 +6,7 @@
 
 import { type Clock, systemClock } from "../../internal/clock.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
+import { Fifo } from "../../internal/fifo.ts";
 import { Deadline, orAborted, timeoutMs } from "../../internal/deadline.ts";
 import { oneOf } from "../../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../../internal/options.ts";
@@ -79,7 +80,8 @@ export interface AsCompleted<T> extends AsyncIterableIterator<Future<T>> {
   add(futures: Future<T> | Iterable<Future<T>>): void;
   /**
    * Yields all Futures that have ended since the last step, and waits if there is none. Gathering a batch
-   * takes one request per worker, where `result()` takes one for each result over 1 KiB. Source:
+   * takes one request per worker, where `result()` takes one for each result over 1 KiB. A batch includes
+   * Futures that failed or were cancelled. Source:
    * https://distributed.dask.org/en/stable/api.html#distributed.as_completed.batches
    *
    * ```ts
@@ -189,7 +191,7 @@ class Ends<T> implements Disposable {
   ranDry = false;
   /** Whether it waits no longer. */
   isDisposed = false;
-  #queue: Future<T>[] = [];
+  readonly #queue = new Fifo<Future<T>>();
   #taken = 0;
   #change: PromiseWithResolvers<void> | undefined;
   #watchers = new Map<Future<T>, () => void>();
@@ -228,14 +230,17 @@ class Ends<T> implements Disposable {
 
   /** Returns the next one that ended, if there is one. */
   take(): Future<T> | undefined {
-    const future = this.#queue[this.#taken];
-    if (future !== undefined) this.#taken++;
+    const future = this.#queue.at(0);
+    if (future === undefined) return undefined;
+    this.#queue.drop();
+    this.#taken++;
     return future;
   }
 
   /** Returns all that ended and were not taken yet, if there are any. */
   takeAll(): Future<T>[] | undefined {
-    const futures = this.#queue.slice(this.#taken);
+    const futures = [...this.#queue];
+    this.#queue.drop(futures.length);
     this.#taken += futures.length;
     return futures.length > 0 ? futures : undefined;
   }

@@ -19,12 +19,14 @@ const logger = getLogger("distributed.client");
 const LOGGED_MAX = 5;
 /** Milliseconds after which failures are logged again: in a long run, later ones may have another cause. */
 const PERIOD_MS = 60_000;
+/** A frame in a stack of JavaScript or of Python. */
+const FRAME = /^ +(?:at|File) .*/gm;
 
 /** The unseen failures of one client. It has no timer, which could keep the program running. */
 export class UnseenLog {
   readonly #clock: Pick<Clock, "now">;
-  /** Failures in this period by kind: the names of the task that raised the error, and of the error. */
-  readonly #counts = new Map<string, number>();
+  /** Failures in this period by the name and the place of their error. The first one gives the title. */
+  readonly #kinds = new Map<string, { readonly title: string; count: number }>();
   #periodEnd = -Infinity;
 
   constructor(clock: Pick<Clock, "now">) {
@@ -39,23 +41,26 @@ export class UnseenLog {
       this.#periodEnd = now + PERIOD_MS;
     }
     const info = decodeError(exception);
-    const kind = `"${keySplit(keyText(blame?.path[0] ?? key))}" with ${info.name}`;
-    const count = (this.#counts.get(kind) ?? 0) + 1;
-    this.#counts.set(kind, count);
+    const title = `"${keySplit(keyText(blame?.path[0] ?? key))}" with ${info.name}`;
+    // The name of a task says little: all functions without a name are "lambda".
+    const id = `${info.name} ${info.stack?.match(FRAME)?.join() ?? title}`;
+    const kind = this.#kinds.get(id) ?? { title, count: 0 };
+    this.#kinds.set(id, kind);
+    const count = ++kind.count;
     if (count <= LOGGED_MAX) {
       const { stack } = taskError(key, info, blame);
       logger.error(`Task "${keyText(key)}" failed, and the program never looked at its Future: ${stack}`);
     } else if (count === LOGGED_MAX + 1) {
-      logger.error(`Further unseen failures of ${kind} are only counted for up to a minute`);
+      logger.error(`Further unseen failures of ${kind.title} are only counted for up to a minute`);
     }
   }
 
   /** Logs the counts, and resets them. */
   flush(): void {
-    for (const [kind, count] of this.#counts) {
+    for (const { title, count } of this.#kinds.values()) {
       if (count <= LOGGED_MAX) continue;
-      logger.error(`Unseen failures that were not logged: ${count - LOGGED_MAX} of ${kind}`);
+      logger.error(`Unseen failures that were not logged: ${count - LOGGED_MAX} of ${title}`);
     }
-    this.#counts.clear();
+    this.#kinds.clear();
   }
 }

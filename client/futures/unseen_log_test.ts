@@ -4,16 +4,16 @@ import { errorReply } from "../../protocol/remote_error.ts";
 import { captureLog } from "../../testing/logs.ts";
 import { UnseenLog } from "./unseen_log.ts";
 
-Deno.test("UnseenLog counts each function apart, and logs again after a minute", () => {
+Deno.test("UnseenLog counts each place of an error apart, and logs again after a minute", () => {
   let now = 0;
   const log = new UnseenLog({ now: () => now });
-  const { exception } = errorReply(new RangeError("no"));
-  const add = (key: string) =>
+  const usual = errorReply(new RangeError("no"));
+  const add = (key: string, { exception } = usual) =>
     captureLog(() => log.add({ key: key as Key, exception, blame: undefined })).join("\n");
   for (let i = 0; i < 5; i++) assertMatch(add(`load-${i}`), /never looked at/);
   assertMatch(add("load-5"), /"load" with RangeError are only counted/);
-  assertEquals(add("load-6"), "");
-  assertMatch(add("save-0"), /never looked at/);
+  assertEquals(add("other-6"), "");
+  assertMatch(add("load-0", errorReply(new RangeError("no"))), /never looked at/);
   now = 60_000;
   assertMatch(add("load-7"), /not logged: 2 of "load" with RangeError\n.*"load-7" failed/);
   assertEquals(captureLog(() => log.flush()), []);
