@@ -27,7 +27,10 @@ export type ActorReply =
   | { readonly status: "error"; readonly exception: Serialized }
   | { readonly status: "lost"; readonly exception?: Serialized };
 
-/** What came of the next calls. "lost" ends the answer: calls without a reply did not begin. */
+/**
+ * What came of the next calls. If the actor is lost, each call that may have begun is answered with "lost".
+ * The remaining calls get no reply, and did not begin.
+ */
 export interface ActorReplies {
   /** In the order of the calls. */
   readonly replies: readonly ActorReply[];

@@ -36,7 +36,10 @@ const UNKNOWN = { kind: "unknown" } as const;
 const PATIENCE_MS = 2;
 /** Bytes of results that are sent as one part of an answer. */
 const PART_BYTES = 2 ** 20;
-/** Calls in the first series of a request, and in any series. Their outcomes fit the line of a thread. */
+/**
+ * Calls in the first series of a request, and in any series. Their outcomes fit the memory of
+ * `executor/inside/line.ts`. Time and bytes of a series are limited in `series.ts` beside it.
+ */
 const SERIES_FIRST = 32;
 const SERIES_MAX = 256;
 

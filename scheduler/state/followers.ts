@@ -20,7 +20,7 @@ import type { WorkerState } from "./worker_state.ts";
 /** Arguments with more bytes are not sent ahead: the first task of a chain would wait for them, too. */
 const LARGE_BYTES = 64 * 1024;
 /** A task that would fetch more bytes is not sent ahead: it may run better where these are. */
-const FETCHED_BYTES = 64 * 1024;
+const FETCH_BYTES_MAX = 64 * 1024;
 /** Nor is one with more inputs: they would be looked through at each step of the chain. */
 const INPUTS_MAX = 8;
 
@@ -47,6 +47,7 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
     if (!m.followers.has(next)) {
       if (!mayFollow(m, next, ws)) return;
       m.followers.set(next, ws);
+      if (next.dependencies.size > 1) ws.fetchingFollowers.add(next);
       sendTask(m, next, ws);
     }
     last = next;
@@ -66,7 +67,7 @@ function hasLittleToFetch(ts: TaskState, ws: WorkerState): boolean {
   if (ts.dependencies.size > INPUTS_MAX || ts.shunned !== null) return false;
   let nbytes = 0;
   for (const dts of ts.dependencies.list) if (dts.whoHas.size > 0 && !dts.whoHas.has(ws)) nbytes += dts.size;
-  return nbytes <= FETCHED_BYTES;
+  return nbytes <= FETCH_BYTES_MAX;
 }
 
 /**
@@ -81,12 +82,17 @@ export function promoteFollower(m: SchedulerMachine, ts: TaskState): boolean { /
     takeBack(m, ts);
     return false;
   }
-  m.followers.delete(ts);
+  removeFollower(m, ts, ws);
   ts.readyAt = tickOf(m.now);
   ts.setState(State.PROCESSING);
   addToProcessing(m, ts, ws);
   notePlaced(m, ts);
   return true;
+}
+
+function removeFollower(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task
+  m.followers.delete(ts);
+  if (ws.fetchingFollowers.size > 0) ws.fetchingFollowers.delete(ts);
 }
 
 /** Takes back a task that was sent ahead, and those that follow it. */
@@ -95,7 +101,7 @@ export function takeBack(m: SchedulerMachine, ts: TaskState): void {
   if (ws === undefined) return;
   assert(ts.state === State.WAITING, "A task counts as sent ahead, and does not wait");
   takeBackFollowers(m, ts); // before it, so that none of them misses its input
-  m.followers.delete(ts);
+  removeFollower(m, ts, ws);
   if (!ws.hasLeft) m.outbox.freeKey(ws, ts.key, m.stimulusId);
 }
 

@@ -60,7 +60,8 @@ export interface SchedulerStateOptions {
   readonly allowedFailures?: number;
   /**
    * Seconds between two looks for tasks that wait behind others while a thread idles elsewhere
-   * (`work-stealing-interval`). `Infinity` turns it off (`work-stealing`). Default: 0.1.
+   * (`work-stealing-interval`). `Infinity` turns that off, and `spreading.ts` with it (`work-stealing`).
+   * Default: 0.1.
    */
   readonly stealingInterval?: number;
   /**

@@ -1,5 +1,6 @@
 /**
- * Chooses a worker for a task (`distributed/scheduler.py`, `decide_worker*`, `check_idle_saturated`).
+ * Chooses a worker for a task (`distributed/scheduler.py`, `decide_worker*`, `check_idle_saturated`). If that
+ * one is busy, `spreading.ts` may choose another.
  *
  * @module
  */

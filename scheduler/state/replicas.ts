@@ -48,7 +48,7 @@ export function removeReplica(ts: TaskState, ws: WorkerState): void {
  */
 export function isToFetch(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   if (ws.needsWhat.has(ts)) return true;
-  if (m.followers.size > 0 && ts.waiters.list.some((dts) => m.followers.get(dts) === ws)) return true;
+  for (const { dependencies } of ws.fetchingFollowers) if (dependencies.has(ts)) return true;
   for (const { asked } of m.retirements.values()) if (asked.get(ts) === ws) return true;
   return m.extensions.isToFetch(ts, ws);
 }

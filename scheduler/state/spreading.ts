@@ -29,7 +29,7 @@ const RECALL_SECONDS_MIN = 0.005;
 /** Tasks with more inputs stay: these would be looked through for each worker. */
 const INPUTS_MAX = 32;
 /** Maximum number of tasks that are looked at for one free thread. */
-const LOOKED_AT = 256;
+const EXAMINED_MAX = 256;
 
 /** Returns the worker for a task: `holder`, chosen for its inputs, or one that would begin it earlier. */
 // hot: per task
@@ -40,7 +40,7 @@ export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState):
   let [found, earliest] = [holder, new Thief(m, holder).startOf(ts) - LATENCY_SECONDS];
   for (const ws of candidates(holder.pool)) {
     if (!hasLearned && !hasFreeThread(ws)) continue; // a guess is no reason to wait elsewhere
-    const start = new Thief(m, ws).startOf(ts);
+    const start = new Thief(m, ws).startOf(ts) + secondsBehindOthers(m, ts, ws);
     if (start < earliest && isWorthFetching(m, ts, ws, duration)) [found, earliest] = [ws, start];
   }
   return found;
@@ -61,8 +61,11 @@ export function noteFreedThread(m: SchedulerMachine, ws: WorkerState): void { //
 
 /** Asks for one waiting task for each thread that was noted, and is still free at the end of the batch. */
 export function recallForFreedThreads(m: SchedulerMachine): void {
+  const served = new Map<WorkerState, number>(); // a thread is noted after each step of a chain
   for (const to of m.freedThreads.splice(0)) {
-    if (!hasFreeThread(to) || !to.pool.running.has(to) || !maySpread(m, to.pool)) continue;
+    const count = served.get(to) ?? 0;
+    served.set(to, count + 1);
+    if (to.busy + count >= to.nthreads || !to.pool.running.has(to) || !maySpread(m, to.pool)) continue;
     const ts = latestWaiting(m, to);
     if (ts === null || ts.processingOn === null) continue;
     ts.processingOn.addRecalled(ts, { to, look: m.looks });
@@ -74,7 +77,7 @@ export function recallForFreedThreads(m: SchedulerMachine): void {
 /** Returns the task that was sent last, of those worth moving to a worker: it has most likely not begun. */
 function latestWaiting(m: SchedulerMachine, to: WorkerState): TaskState | null {
   let found: TaskState | null = null;
-  let left = LOOKED_AT;
+  let left = EXAMINED_MAX;
   for (const ws of to.pool.crowded.values().take(MANY_WORKERS)) {
     if (ws.busy - ws.recalled.size <= ws.nthreads || ws.processing.size > left) continue;
     left -= ws.processing.size;
@@ -111,11 +114,24 @@ function isMovable(ts: TaskState): boolean {
 /** Whether a task takes much longer than its share of the fetches. One fetch serves all tasks that wait. */
 function isWorthFetching(m: SchedulerMachine, ts: TaskState, ws: WorkerState, seconds: number): boolean {
   const most = ts.group.prefix.hasLearned ? FETCH_SECONDS_MAX : GUESSED_FETCH_SECONDS_MAX;
-  if (secondsToFetch(m, ts, ws) > most) return false;
+  if (secondsToFetch(m, ts, ws) + secondsBehindOthers(m, ts, ws) > most) return false;
   if (ws.memoryLimit > 0 && inputBytes(ts) > ws.memoryLimit) return false;
   let share = 0;
   for (const dts of ts.dependencies.list) {
     if (!ws.hasWhat.has(dts)) share += (LATENCY_SECONDS + dts.size / m.bandwidth) / dts.waiters.size;
   }
   return 2 * share < seconds;
+}
+
+/** Estimates how long the holders of a task's inputs are busy with copies for other workers than `ws`. */
+function secondsBehindOthers(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number {
+  const { networkBytes, running } = ws.pool;
+  let nbytes = 0;
+  for (const dts of ts.dependencies.list) {
+    if (ws.hasWhat.has(dts)) continue;
+    // Nobody counts the fetches of one result. They can't exceed those of all results, nor one for each user.
+    const users = Math.min(dts.waiters.size, running.size) - 1;
+    nbytes += Math.min(networkBytes - ws.networkBytes, users * dts.size) / dts.whoHas.size;
+  }
+  return nbytes / m.bandwidth;
 }

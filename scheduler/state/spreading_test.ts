@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../messages/common.ts";
+import type { Address, Key } from "../../messages/common.ts";
 import { A, ALICE, B, SchedulerFixture, status } from "../../testing/scheduler_fixture.ts";
-import { updateGraph } from "../../testing/scheduler_simulation.ts";
+import { taskFinished, updateGraph } from "../../testing/scheduler_simulation.ts";
 import type { SchedulerStateOptions } from "./machine.ts";
 
 /** What differs between cases. */
@@ -88,4 +88,27 @@ Deno.test("A thread that runs out of work gets a task that waits elsewhere, with
 
 Deno.test("A short task is not asked back for a free thread", () => {
   assertEquals(drain(fork({ seconds: 0.003 }), 0.003), [[], []]);
+});
+
+Deno.test("An input is not copied to more workers than its holder can serve in the time of the tasks", () => {
+  const fixture = new SchedulerFixture({});
+  fixture.addWorker(A);
+  fixture.client(ALICE, updateGraph([["b-0"]]));
+  fixture.finish("b-0", 2e6, 0.002);
+  for (let i = 0; i < 16; i++) fixture.addWorker(`tls://10.0.1.${i}:1` as Address);
+  fixture.client(ALICE, updateGraph(Array.from({ length: 30 }, (_, i) => [`b-${i + 1}`, ["b-0"]])));
+  // A copy takes 20 ms, and all tasks together 60.
+  assertEquals(fixture.state.workers.values().filter((ws) => ws.needsWhat.size > 0).toArray().length, 2);
+});
+
+Deno.test("A thread that reports several steps of a chain at once gets one task", () => {
+  const steps = ["x", "y", "z"];
+  const before = (fixture: SchedulerFixture) => {
+    fixture.give(B, "start");
+    fixture.client(ALICE, updateGraph(steps.map((key, i) => [key, [steps[i - 1] ?? "start"]])));
+  };
+  const fixture = fork({ seconds: 0.02, options: { followersMax: 2 }, before });
+  const messages = steps.map((key) => taskFinished(key, fixture.state.tasks.get(key as Key)?.runId ?? NaN));
+  fixture.state.handle([{ op: "worker-messages", worker: B, messages }], fixture.now++);
+  assertEquals(fixture.flush().filter((line) => line.startsWith(A)), [`${A} recall-tasks b-4`]);
 });

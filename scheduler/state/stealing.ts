@@ -9,6 +9,8 @@
  *   leave one that is stuck, whatever their usual duration.
  * - Where a task goes is decided when it is given back, as more is known then.
  *
+ * Between two looks, `spreading.ts` moves tasks that are cheap to move.
+ *
  * @module
  */
 

@@ -135,6 +135,7 @@ function checkWorker(check: Check, ws: WorkerState): void {
   const { pool } = ws;
   check(pool.workers.includes(ws), `${name} is in no pool`);
   check((ws.status === "running") === pool.running.has(ws), `${name} is ${ws.status}`);
+  for (const ts of ws.fetchingFollowers) check(ts.state === State.WAITING, `${name} awaits "${ts.key}"`);
   for (const ts of ws.longRunning) check(ws.processing.has(ts), `${name} does not run "${ts.key}"`);
   if (pool.running.has(ws) && ws.processing.size < ws.nthreads) check(pool.idle.has(ws), `${name} is idle`);
   const needs = new Map<TaskState, number>();

@@ -124,6 +124,8 @@ class Replay {
     const options = {
       validate: true,
       workerQueueTime: 0, // Dask's rule for full workers, and nothing else
+      // Its second branch would go to the idle worker; see spreading.ts.
+      ...(vector.id === "diamond" && runtime === "deno" ? { stealingInterval: Infinity } : {}),
       ...(allowedFailures === undefined ? {} : { allowedFailures }),
       ...(saturation === "inf" ? { workerSaturation: Infinity } : {}),
     };

@@ -140,6 +140,8 @@ export class WorkerState {
   nbytes = 0;
   /** Results that it must fetch, with the number of its tasks that need each. */
   needsWhat: Map<TaskState, number> = NO_NEEDS;
+  /** Tasks with several inputs that were sent to it ahead. It may fetch these inputs, too. */
+  readonly fetchingFollowers: Set<TaskState> = new Set();
   /** Bytes that it must fetch. */
   networkBytes = 0;
   /** Marks of the sets of its pool that it is in. Owned by `WorkerSet`. */

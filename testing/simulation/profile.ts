@@ -96,7 +96,7 @@ function profileByLot(random: Random): Profile {
     sharing: sometimes(0.4, 0.5),
     silence: 2,
     breadth: random.pick([1, 1, 4]),
-    manyInputs: random.pick([1, 2, 32, 32]),
+    manyInputs: random.pick([1, 2, 4, 32]),
   };
 }
 

@@ -228,7 +228,8 @@ export interface ExecutorOptions {
   readonly validate?: boolean;
   /**
    * Whether tasks need what those before them have left, so that threads and processes are replaced only if
-   * they have ended. Each outcome is then reported before the next task begins. Default: false.
+   * they have ended. Then no task runs twice, each outcome is reported before the next task begins, and
+   * threads accept series. Default: false.
    */
   readonly keepsState?: boolean;
   /** Bytes of JavaScript heap that each task may use; typed arrays don't count. Default: 2 GiB. */

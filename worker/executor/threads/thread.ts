@@ -280,7 +280,7 @@ export class ExecutorThread {
   /**
    * After the end: what it ran when it ended, and what it had not begun or not reported. A task that ends its
    * thread just after its own end may do so each time, so it counts as running when that happens again.
-   * Tasks that keep a state can't run again, and count at once.
+   * Tasks that keep a state can't run again, and count as begun the first time.
    */
   takeEntries(): { readonly begun: Entry[]; readonly others: Entry[] } {
     const begun: Entry[] = [];
