@@ -137,6 +137,11 @@ export class TaskProcess {
   readonly #freeSlots = Array.from({ length: SLOTS }, (_, i) => SLOTS - 1 - i);
   /** Slots of requests that were taken back, and that the process has not passed yet. */
   readonly #passing = new Set<number>();
+  /** Requests that it has passed before it said that they were taken back: two of its threads report. */
+  readonly #passed = new Set<Entry>();
+  /** What each take-back without an answer asked for. By the answer, a slot may have another request. */
+  readonly #asked: ReadonlySet<Entry>[] = [];
+  readonly #keepsState: boolean;
   #isReady = false;
   #isEnded = false;
   #timeOrigin = 0;
@@ -180,6 +185,7 @@ export class TaskProcess {
     this.sandbox = sandbox;
     this.#listener = listener;
     this.#serveLinks = options.serveLinks;
+    this.#keepsState = options.rules.keepsState;
     this.#mostMemory = mostMemory(options.memoryBytes);
     this.#child = launch(options, sandbox.permissions, sandbox.byClient);
     this.#stdin = this.#child.stdin.getWriter();
@@ -253,14 +259,16 @@ export class TaskProcess {
     this.#tell({ op: "interrupt", slot: entry.slot });
   }
 
-  /** Asks for those of these requests that have not begun. */
-  takeBack(entries: Iterable<Entry>): void {
-    this.#write(withdrawParcel(Array.from(entries, ({ slot }) => slot), false));
+  /** Asks for those of these requests that have not begun; with `isLate`, also for those that have ended. */
+  takeBack(entries: Iterable<Entry>, isLate = false): void {
+    const asked = new Set(entries);
+    this.#asked.push(asked);
+    this.#write(withdrawParcel(Array.from(asked, ({ slot }) => slot), isLate));
   }
 
   /**
    * Called at regular intervals: takes back what waits while nothing has ended since the last call. In the
-   * end that is also what has ended, and whose outcomes wait for the end of a long task.
+   * end that is also what has ended, and whose outcomes wait for the end of a long task, if it can run again.
    */
   releaseWaiting(): void {
     const isSilent = this.#entries.size > 0 && this.#progressAt === this.#seenAt;
@@ -268,7 +276,7 @@ export class TaskProcess {
     this.#silentLooks = isSilent ? this.#silentLooks + 1 : 0;
     const isFirst = this.#silentLooks === 1 && this.#entries.size > 1;
     if (!isFirst && this.#silentLooks !== PATIENCE) return;
-    this.#write(withdrawParcel([...this.#entries.keys()], this.#silentLooks === PATIENCE));
+    this.takeBack(this.#entries.values(), this.#silentLooks === PATIENCE && !this.#keepsState);
   }
 
   /**
@@ -422,7 +430,6 @@ export class TaskProcess {
       }
       case "withdrawn": {
         const released = this.#release(report.slots);
-        this.#isBlocked ||= released.length > 0;
         return () => {
           if (this.#endTimer !== undefined) this.kill();
           listener.onTakenBack(this, released);
@@ -482,10 +489,10 @@ export class TaskProcess {
       const row = rows[i] as typeof rows[number];
       const slot = row[0];
       const entry = this.#entries.get(slot);
-      if (row[1] === OutcomeKind.skipped) {
-        if (this.#passing.delete(slot)) this.#freeSlots.push(slot);
-      } else if (entry === undefined) {
-        if (this.#passing.delete(slot)) this.#freeSlots.push(slot); // it was taken back, and had ended
+      if (entry === undefined) {
+        if (this.#passing.delete(slot)) this.#freeSlots.push(slot); // it was taken back
+      } else if (row[1] === OutcomeKind.skipped) {
+        this.#passed.add(entry);
       } else {
         const { request } = entry;
         outcomes.push(
@@ -511,11 +518,17 @@ export class TaskProcess {
 
   /** Forgets requests. Their slots are free when the process says that it passed them. */
   #release(slots: readonly number[]): Entry[] {
+    const asked = this.#asked.shift();
     const released: Entry[] = [];
     for (const slot of slots) {
       const entry = this.#entries.get(slot);
-      if (entry === undefined) continue;
-      this.#passing.add(slot);
+      if (entry === undefined || asked?.has(entry) !== true) continue;
+      if (this.#passed.delete(entry)) {
+        this.#freeSlots.push(slot);
+      } else {
+        this.#passing.add(slot);
+        this.#isBlocked = true;
+      }
       this.#forget(entry);
       released.push(entry);
     }
