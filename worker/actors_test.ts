@@ -26,6 +26,10 @@ function counter() {
     blockUntilNoted: (file: string) => {
       while (Deno.statSync(file).size === 0);
     },
+    blockAfterwards(file: string) {
+      setImmediate(() => this.blockUntilNoted(file));
+      return Promise.resolve(++count);
+    },
   };
 }
 
@@ -109,6 +113,14 @@ for (const { name, start } of [ThreadExecutor, ProcessExecutor]) {
     assertEquals(await read(parts, 2), [1, 2]);
     await Deno.writeTextFile(actor.file, "x");
     assertEquals(await read(parts), [undefined, 3]);
+  });
+
+  Deno.test(`Actors answers an asynchronous call before what it left behind runs (${name})`, async () => {
+    await using actor = await startActor(start);
+    const parts = actor.call(["blockAfterwards", "add"]);
+    assertEquals(await read(parts, 1), [1]);
+    await Deno.writeTextFile(actor.file, "x");
+    assertEquals(await read(parts), [2]);
   });
 
   Deno.test(`Actors lets clients take turns (${name})`, async () => {

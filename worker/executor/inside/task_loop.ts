@@ -416,7 +416,8 @@ export class TaskLoop<Large> {
     if (this.#awaited.delete(job)) this.#isAlone = false;
     else this.#seceded.delete(job);
     if (this.#awaited.size + this.#seceded.size === 0) this.#parts.onAwait(false);
-    if (this.#next === this.#queue.length) this.flush(); // nothing else is about to
+    // Nothing else is about to report it, or it can't run again and a timer may block the thread first.
+    if (this.#next === this.#queue.length || this.#rules.keepsState) this.flush();
     this.#runSoon();
   }
 
