@@ -476,6 +476,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     seeds: 60,
     sign: /not come to an end/,
     make: losing("refresh-who-has", 1),
+    profile: { gatherFailures: 0.7, aloof: 0, churn: 0, linkFaults: 0, pauses: 0, manyInputs: 32 },
   },
   {
     name: "a worker does not say what it can't fetch",
@@ -532,12 +533,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     sign: /keeps functions/,
     make: () => new HoardingClients(),
   },
-  {
-    name: "a timer is not cleared",
-    seeds: 5,
-    sign: /of its timers run/,
-    make: () => new ShellBug(keepTimer),
-  },
+  { name: "a timer is left on", seeds: 5, sign: /of its timers run/, make: () => new ShellBug(keepTimer) },
   {
     name: "a goodbye is lost",
     seeds: 5,
