@@ -393,6 +393,11 @@ export class SchedulerMachine {
     return copy;
   }
 
+  /** Whether the type of a result is known to have this name. */
+  hasType(ts: TaskState, typename: string): boolean {
+    return this.#types.get(typename) === ts.type;
+  }
+
   /** Names of the types that {@linkcode SchedulerMachine.typeOf} returned lately. */
   typenames(): ReadonlyMap<Uint8Array | null, string> {
     return new Map(Array.from(this.#types, ([name, type]) => [type, name]));

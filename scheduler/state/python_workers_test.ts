@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../messages/common.ts";
 import { canonicalForm } from "../../protocol/keys.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
-import { pythonGraph, taskErred } from "../../testing/scheduler_simulation.ts";
+import { pythonGraph, taskErred, taskFinished } from "../../testing/scheduler_simulation.ts";
 import type { SchedulerStateOptions } from "./machine.ts";
 import type { WorkerInfo } from "./worker_state.ts";
 
@@ -261,4 +261,22 @@ Deno.test("A Python worker gets tasks whose results very many others take by Das
     return tasksIn(fixture.finish(first)).length;
   };
   assertEquals([sent(8), sent(9)], [17, 1]);
+});
+
+Deno.test("Branches fill free threads of Python's workers, if they are long and their input is plain data", () => {
+  const moved = (typename: string, seconds: number, root = "b-0"): number | undefined => {
+    const fixture = new Fixture([A]);
+    fixture.submit([[root]], [root]);
+    const finished = taskFinished(root, fixture.state.tasks.get(root as Key)?.runId ?? NaN, 8, seconds);
+    assert(finished.op === "task-finished");
+    fixture.worker(A, { ...finished, typename, type: new TextEncoder().encode(typename) });
+    fixture.join(B);
+    const branches = ["b-1", "b-2", "b-3", "b-4", "b-5", "b-6"];
+    fixture.submit(branches.map((key) => [key, [root]]), branches);
+    return fixture.state.processing().get(B)?.length;
+  };
+  assertEquals(moved("numpy.ndarray", 0.02), 2);
+  assertEquals(moved("sqlite3.Connection", 0.02), 0);
+  assertEquals(moved("int", 0.003), 0);
+  assertEquals(moved("int", 0.02, "root"), 0, "their duration is unknown");
 });

@@ -30,6 +30,13 @@ const RECALL_SECONDS_MIN = 0.005;
 const INPUTS_MAX = 32;
 /** Maximum number of tasks that are looked at for one free thread. */
 const EXAMINED_MAX = 256;
+/** Shorter tasks stay on a Python worker, which takes some milliseconds to fetch anything. */
+const PYTHON_SECONDS_MIN = 0.01;
+/** Types that Python's workers measure. Others may be huge and count as 48 bytes, or have no pickle. */
+const PYTHON_DATA_TYPES: readonly string[] = [
+  ...["NoneType", "bool", "bytes", "float", "int", "str", "numpy.float64", "numpy.int64", "numpy.ndarray"],
+  ...["pandas.DataFrame", "pandas.Series", "pandas.core.frame.DataFrame", "pandas.core.series.Series"],
+];
 
 /** Returns the worker for a task: `holder`, chosen for its inputs, or one that would begin it earlier. */
 // hot: per task
@@ -37,9 +44,12 @@ export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState):
   const { duration, hasLearned } = ts.group.prefix;
   if (duration < SPREAD_SECONDS_MIN || ts.dependencies.size === 0 || hasFreeThread(holder)) return holder;
   if (!maySpread(m, holder.pool) || !isMovable(ts)) return holder;
+  const isPython = holder.pool.runtime === "python";
+  if (isPython && !isMovableInPython(m, ts)) return holder;
+  const mayWaitElsewhere = hasLearned && !isPython; // else the gain is too uncertain
   let [found, earliest] = [holder, new Thief(m, holder).startOf(ts) - LATENCY_SECONDS];
   for (const ws of candidates(holder.pool)) {
-    if (!hasLearned && !hasFreeThread(ws)) continue; // a guess is no reason to wait elsewhere
+    if (!mayWaitElsewhere && !hasFreeThread(ws)) continue;
     const start = new Thief(m, ws).startOf(ts) + secondsBehindOthers(m, ts, ws);
     if (start < earliest && isWorthFetching(m, ts, ws, duration)) [found, earliest] = [ws, start];
   }
@@ -56,7 +66,7 @@ function candidates({ idle, running, workers, placements }: Pool): Iterable<Work
 
 /** A task has ended on a worker. Notes its thread, if that has nothing to do while tasks wait elsewhere. */
 export function noteFreedThread(m: SchedulerMachine, ws: WorkerState): void { // hot: per task
-  if (hasFreeThread(ws) && ws.pool.crowded.size > 0) m.freedThreads.push(ws);
+  if (hasFreeThread(ws) && ws.pool.crowded.size > 0 && ws.pool.runtime === "deno") m.freedThreads.push(ws);
 }
 
 /** Asks for one waiting task for each thread that was noted, and is still free at the end of the batch. */
@@ -102,13 +112,17 @@ function hasFreeThread(ws: WorkerState): boolean { // hot: per task
 
 function maySpread(m: SchedulerMachine, pool: Pool): boolean {
   if (pool.queued.size > 0) return false; // all workers have enough to do
-  if (pool.runtime === "python") return false; // sizes of Python's objects are guesses
   return m.stealingInterval !== Infinity && m.reach.isWhole(m.now);
 }
 
 function isMovable(ts: TaskState): boolean {
   if (ts.dependencies.size > INPUTS_MAX || ts.isActor) return false;
   return ts.restrictions === null && ts.resources === null && ts.shunned === null;
+}
+
+function isMovableInPython(m: SchedulerMachine, { group, dependencies }: TaskState): boolean {
+  return group.prefix.durationAverage >= PYTHON_SECONDS_MIN &&
+    dependencies.list.every((dts) => PYTHON_DATA_TYPES.some((name) => m.hasType(dts, name)));
 }
 
 /** Whether a task takes much longer than its share of the fetches. One fetch serves all tasks that wait. */
