@@ -63,9 +63,10 @@ function testOf(
         for (const name of given ?? []) defined.add(name);
         if (given === undefined) { for (const name of namesRead(parent, node)) used.add(name); }
       }
-      if (node !== parent["left"] || !DEFINING.has(parent["operator"])) continue;
       const object = asNode(node["object"]);
-      if (object !== undefined && isOwner(object)) defined.add(knownKeyOf(node));
+      if (object === undefined || !isOwner(object)) continue;
+      if (node === parent["left"] && DEFINING.has(parent["operator"])) defined.add(knownKeyOf(node));
+      if (nameOf(node) === "hasOwnProperty") used.add(literalOf(nodesOf(parent["arguments"])[0]));
     }
   }
   if (used.size === 0) return undefined;
@@ -75,10 +76,9 @@ function testOf(
 
 /** Returns the names that `parent` reads of `owner`. A function that is passed on is mostly just called. */
 function namesRead(parent: SyntaxNode, owner: SyntaxNode): readonly string[] {
-  if (owner === parent["object"]) return [nameOf(parent) === "hasOwnProperty" ? ANY : knownKeyOf(parent)];
-  if (/^(get|has)$/.test(objectFunctionOf(parent, "Reflect"))) {
-    return [literalOf(nodesOf(parent["arguments"])[1])];
-  }
+  if (owner === parent["object"]) return [knownKeyOf(parent)];
+  const [target, key] = nodesOf(parent["arguments"]);
+  if (owner === target && /^(get|has)$/.test(objectFunctionOf(parent, "Reflect"))) return [literalOf(key)];
   if (owner === parent["right"] && parent["operator"] === "in") return [literalOf(asNode(parent["left"]))];
   const pattern = asNode(parent["id"] ?? parent["left"]);
   if (pattern?.type === "ObjectPattern") return nodesOf(pattern["properties"]).map(knownKeyOf);

@@ -15,6 +15,8 @@ Deno.test("Functions and classes do not miss a property that they define, or do 
     "return f['name']",
     "f['by'] ??= 1; return f.by",
     "return Object.is(f, x)",
+    "if (!f.hasOwnProperty('cache')) f.cache = {}",
+    "return Reflect.get(x, 'by', f)",
     "Object.assign(f, { by: 1 }); return f.by",
     "Object.defineProperty(f, 'by', { value: 1 }); return f.by",
     "class C { get() { return Object.getPrototypeOf(this.constructor) } }",

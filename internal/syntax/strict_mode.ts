@@ -5,7 +5,7 @@
  */
 
 import { namesInPattern, outerNamesOf } from "./free_variables.ts";
-import { asNode, childrenOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
+import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
 
 const ASSIGNING: ReadonlySet<string> = new Set([
   "AssignmentExpression",
@@ -67,10 +67,17 @@ function hasReceiver(fn: SyntaxNode, parent: SyntaxNode, root: SyntaxNode): bool
     for (const node of childrenOf(user)) {
       if (node["name"] !== name || node === user["id"] || isPropertyName(node, user)) continue;
       if (user.type === "NewExpression" && node === user["callee"]) isConstructed = true;
-      else if (nameOf(user) !== "prototype" && user["operator"] !== "instanceof") return false;
+      else if (mayCall(user)) return false;
     }
   }
   return isConstructed;
+}
+
+/** Whether a node that names a constructor may call it without `new`, or hand it to code that does. */
+function mayCall(user: SyntaxNode): boolean {
+  if (user.type === "MemberExpression") return ["", "call", "apply", "bind"].includes(nameOf(user));
+  if (user.type === "Property") return keyOf(user) !== "constructor";
+  return user["operator"] !== "instanceof" && nameOf(asNode(user["left"]) ?? user) !== "constructor";
 }
 
 function isPropertyName(node: SyntaxNode, parent: SyntaxNode): boolean {
