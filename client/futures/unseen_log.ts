@@ -17,6 +17,8 @@ const logger = getLogger("distributed.client");
 
 /** Failures of one kind that are logged in a period. */
 const LOGGED_MAX = 5;
+/** Stacks that are told apart in a period. A recursive function can have another one for each failure. */
+const PLACES_MAX = 20;
 /** Milliseconds after which failures are logged again: in a long run, later ones may have another cause. */
 const PERIOD_MS = 60_000;
 /** A frame in a stack of JavaScript or of Python. */
@@ -43,7 +45,8 @@ export class UnseenLog {
     const info = decodeError(exception);
     const title = `"${keySplit(keyText(blame?.path[0] ?? key))}" with ${info.name}`;
     // The name of a task says little: all functions without a name are "lambda".
-    const id = `${info.name} ${info.stack?.match(FRAME)?.join() ?? title}`;
+    const place = `${info.name} ${info.stack?.match(FRAME)?.join() ?? title}`;
+    const id = this.#kinds.size < PLACES_MAX || this.#kinds.has(place) ? place : title;
     const kind = this.#kinds.get(id) ?? { title, count: 0 };
     this.#kinds.set(id, kind);
     const count = ++kind.count;

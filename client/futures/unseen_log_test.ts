@@ -18,3 +18,14 @@ Deno.test("UnseenLog counts each place of an error apart, and logs again after a
   assertMatch(add("load-7"), /not logged: 2 of "load" with RangeError\n.*"load-7" failed/);
   assertEquals(captureLog(() => log.flush()), []);
 });
+
+Deno.test("UnseenLog logs a limited number of failures, even if each has another stack", () => {
+  const log = new UnseenLog({ now: () => 0 });
+  const lines = captureLog(() => {
+    for (let i = 0; i < 100; i++) {
+      const { exception } = errorReply(Object.assign(new Error(), { stack: `Error\n    at walk.ts:${i}:1` }));
+      log.add({ key: `walk-${i}` as Key, exception, blame: undefined });
+    }
+  });
+  assertEquals(lines.filter((line) => line.includes("never looked at")).length, 25);
+});
