@@ -267,7 +267,17 @@ class StreamComm implements Comm {
     if (this.#reading) throw new TypeError(`Cannot read from "${this.peerAddress}": another read is pending`);
     this.#reading = true;
     try {
-      const frames = await this.#nextFrames();
+      let frames = this.#framesOf(undefined);
+      if (frames === undefined && !this.#reader.isInside) { // hot: most messages come in one chunk
+        let chunk: Uint8Array | null;
+        try {
+          chunk = await this.#stream.read();
+        } catch (error) {
+          throw this.#broke(error);
+        }
+        frames = this.#framesOf(chunk);
+      }
+      frames ??= await this.#restOfMessage();
       const pause = pauseIfBusy("begin");
       if (pause !== undefined) await pause;
       if (this.#ended !== undefined) throw this.#ended; // meanwhile
@@ -284,34 +294,33 @@ class StreamComm implements Comm {
 
   readonly #isClosed = (): boolean => this.closed;
 
-  async #nextFrames(): Promise<Uint8Array[]> {
-    let frames = this.#framesOf(undefined);
+  /** Reads a message that has begun. */
+  async #restOfMessage(): Promise<Uint8Array[]> {
     let [began, last] = [-Infinity, -Infinity];
-    while (frames === undefined) {
-      let chunk: Uint8Array | null;
-      try {
-        chunk = await this.#stream.read(this.#room());
-      } catch (error) {
-        throw this.#fail(`Link to "${this.peerAddress}" broke: ${messageOf(error)}`, error);
-      }
-      if (chunk === null) {
-        const where = this.#reader.isInside ? " in the middle of a message" : "";
-        throw this.#fail(`Link to "${this.peerAddress}" was closed by the peer${where}`);
-      }
-      if (this.#prefault !== undefined) {
-        await this.#prefault.admit(chunk.length);
-        if (this.#prefault.isFull) this.#prefault = undefined;
-      }
-      frames = this.#framesOf(chunk);
-      if (frames !== undefined) break;
+    for (;;) {
       // More may be there at once, for long.
       const now = performance.now();
       if (now - last > SLOW_MS) began = now;
       const pause = pauseIfBusy("go on", began);
       if (pause !== undefined) await pause;
       last = performance.now();
+      let chunk: Uint8Array | null;
+      try {
+        chunk = await this.#stream.read(this.#room());
+      } catch (error) {
+        throw this.#broke(error);
+      }
+      if (chunk !== null && this.#prefault !== undefined) {
+        await this.#prefault.admit(chunk.length);
+        if (this.#prefault.isFull) this.#prefault = undefined;
+      }
+      const frames = this.#framesOf(chunk);
+      if (frames !== undefined) return frames;
     }
-    return frames;
+  }
+
+  #broke(error: unknown): CommClosed {
+    return this.#fail(`Link to "${this.peerAddress}" broke: ${messageOf(error)}`, error);
   }
 
   /** Returns memory to which the link may write its next bytes, if a big frame has begun. */
@@ -322,7 +331,12 @@ class StreamComm implements Comm {
     return this.#prefault?.readyPart(room) ?? room;
   }
 
-  #framesOf(chunk: Uint8Array | undefined): Uint8Array[] | undefined {
+  /** Returns the next message if it is complete with this chunk. Null is the end of the link. */
+  #framesOf(chunk: Uint8Array | null | undefined): Uint8Array[] | undefined {
+    if (chunk === null) {
+      const where = this.#reader.isInside ? " in the middle of a message" : "";
+      throw this.#fail(`Link to "${this.peerAddress}" was closed by the peer${where}`);
+    }
     try {
       if (chunk !== undefined) {
         this.receivedBytes += chunk.byteLength;
@@ -354,15 +368,15 @@ class StreamComm implements Comm {
     return encodeFrames(encodeMessage(message, this.#encoding));
   }
 
-  async #send(chunks: readonly Uint8Array[]): Promise<void> {
-    if (this.#ended !== undefined) throw this.#ended;
+  #send(chunks: readonly Uint8Array[]): Promise<void> { // hot: per batch
+    if (this.#ended !== undefined) return Promise.reject(this.#ended);
     for (let i = 0; i < chunks.length; i++) this.#givenBytes += chunks[i]?.byteLength ?? 0;
-    try {
-      await this.#stream.write(chunks);
-    } catch (error) {
-      throw this.#fail(`Cannot write to "${this.peerAddress}": ${messageOf(error)}`, error);
-    }
+    return this.#stream.write(chunks).then(undefined, this.#writeFailed);
   }
+
+  readonly #writeFailed = (error: unknown): never => {
+    throw this.#fail(`Cannot write to "${this.peerAddress}": ${messageOf(error)}`, error);
+  };
 
   close(): Promise<void> {
     return this.#closing ??= this.#close();

@@ -291,20 +291,17 @@ export class Server implements AsyncDisposable {
   }
 
   /** Small answers never wait. */
-  async #answer(asked: Asked, comm: Comm, answer: unknown): Promise<void> {
+  #answer(asked: Asked, comm: Comm, answer: unknown): Promise<void> { // hot: per request
     const peer = payerOf(comm);
     if (isLong(answer)) {
-      using lane = this.#lanes.tryEnter(peer);
-      return await (lane === undefined ? this.#answerLater(asked, comm) : this.#replyInSlices(comm, answer));
+      const lane = this.#lanes.tryEnter(peer);
+      if (lane === undefined) return this.#answerLater(asked, comm);
+      return this.#replyInSlices(comm, answer).finally(() => lane[Symbol.dispose]());
     }
-    if (this.#lanes.isFull(peer) && isLarge(answer)) return await this.#answerLater(asked, comm);
+    if (this.#lanes.isFull(peer) && isLarge(answer)) return this.#answerLater(asked, comm);
     const written = this.#reply(comm, answer);
-    const turn = (comm.queuedBytes ?? 0) < LARGE_BYTES ? undefined : this.#lanes.tryEnter(peer);
-    try {
-      await written;
-    } finally {
-      turn?.[Symbol.dispose]();
-    }
+    const lane = (comm.queuedBytes ?? 0) < LARGE_BYTES ? undefined : this.#lanes.tryEnter(peer);
+    return lane === undefined ? written : written.finally(() => lane[Symbol.dispose]());
   }
 
   /** Handles a request when it is the turn of its peer. Returns the answer, or a promise of it. */
@@ -423,14 +420,14 @@ export class Server implements AsyncDisposable {
     return errorReply(new Error(`Unknown operation ${what} for a ${this.#name}`));
   }
 
-  async #reply(comm: Comm, result: unknown): Promise<void> {
+  #reply(comm: Comm, result: unknown): Promise<void> { // hot: per request
+    let send: () => Promise<void>;
     try {
-      const send = charged(comm, () => comm.prepare(result ?? null));
-      await send(); // not charged: for the system, this is also the time to wake the peer
+      send = charged(comm, () => comm.prepare(result ?? null));
     } catch (error) {
-      if (error instanceof CommClosed) throw error;
-      await comm.write(errorReply(error));
+      return comm.write(errorReply(error));
     }
+    return send(); // not charged: for the system, this is also the time to wake the peer
   }
 
   /** Writes a long answer, with pauses in which others have their turn. */

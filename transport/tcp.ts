@@ -167,35 +167,27 @@ class TcpStream implements ByteStream {
     return buffer.subarray(0, count);
   }
 
-  async write(chunks: readonly Uint8Array[]): Promise<void> {
-    if (this.#ended !== undefined) throw this.#ended;
-    const turn = this.#pendingWrites === 0 ? this.#writeAll(chunks) : this.#afterTail(chunks);
-    this.#pendingWrites++;
-    this.#tail = turn;
-    try {
-      await turn;
-    } finally {
-      this.#pendingWrites--;
-    }
-  }
-
-  async #afterTail(chunks: readonly Uint8Array[]): Promise<void> {
-    await this.#tail;
-    await this.#writeAll(chunks);
+  write(chunks: readonly Uint8Array[]): Promise<void> { // hot: per batch
+    if (this.#ended !== undefined) return Promise.reject(this.#ended);
+    return this.#tail = this.#writeAll(chunks);
   }
 
   async #writeAll(chunks: readonly Uint8Array[]): Promise<void> {
     try {
+      if (this.#pendingWrites++ > 0) await this.#tail;
       for (let i = 0; i < chunks.length; i++) {
         let rest = chunks[i] as Uint8Array;
         while (rest.length > 0) {
           const count = await this.#conn.write(rest);
           this.sentBytes += count;
+          if (count === rest.length) break;
           rest = rest.subarray(count);
         }
       }
     } catch (error) {
       throw this.#dropped ?? this.#fail(error);
+    } finally {
+      this.#pendingWrites--;
     }
   }
 

@@ -7,8 +7,9 @@
 import type { TLSSocket } from "node:tls";
 import type { ByteStream, SocketAddress } from "../byte_stream.ts";
 import type { TlsInfo } from "../../security/peer.ts";
+import { directWrite, type Write } from "./direct_write.ts";
 import type { Inbox } from "./inbox.ts";
-import { type Done, SLICE_BYTES, Slices } from "./slices.ts";
+import { Slices } from "./slices.ts";
 import { asRefusal, type TlsPeer } from "../../security/verdict.ts";
 
 /** Messages up to this number of bytes are written as one buffer, and mostly as one TLS record. */
@@ -28,10 +29,11 @@ export class NodeStream implements ByteStream {
   sentBytes = 0;
   readonly #socket: TLSSocket;
   readonly #inbox: Inbox;
-  readonly #pending = new Set<(error: Error) => void>();
+  readonly #write: Write;
   readonly #closed: Promise<void>;
-  readonly #slices = new Slices();
-  #isSendingSlice = false;
+  readonly #slices = new Slices<PromiseWithResolvers<void>>();
+  /** The slice that the socket has. One at a time: it would join those that wait, and so copy them again. */
+  #sending: Uint8Array | undefined = undefined;
   #endsWhenSent = false;
   #error: Error | undefined;
   /** Whether keep-alive probes are allowed. */
@@ -52,6 +54,8 @@ export class NodeStream implements ByteStream {
     socket.allowHalfOpen = true; // else writes fail once the peer ends its side, and its last words are lost
     this.#keepsAlive = keepsAlive;
     this.#inbox = inbox;
+    const onWritten = (error?: Error | null) => this.#written(error);
+    this.#write = directWrite(socket, onWritten) ?? ((bytes) => void socket.write(bytes, onWritten));
     if (tls !== undefined) this.tls = tls;
     this.localAddr = { hostname: socket.localAddress ?? "", port: socket.localPort ?? 0 };
     this.remoteAddr = { hostname: socket.remoteAddress ?? "", port: socket.remotePort ?? 0 };
@@ -78,14 +82,14 @@ export class NodeStream implements ByteStream {
   // hot: per batch
   write(chunks: readonly Uint8Array[]): Promise<void> {
     if (this.#error !== undefined) return Promise.reject(this.#error);
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    this.#pending.add(reject);
-    this.#send(chunks, (error) => {
-      this.#pending.delete(reject);
-      if (error === undefined || error === null) resolve();
-      else reject(this.#error ?? error);
-    });
-    return promise;
+    let length = 0;
+    for (let i = 0; i < chunks.length; i++) length += chunks[i]?.length ?? 0;
+    if (length === 0) return Promise.resolve();
+    const writer = Promise.withResolvers<void>();
+    const isJoined = chunks.length > 1 && length <= COALESCE_BYTES;
+    this.#slices.push(isJoined ? [joined(chunks, length)] : chunks, length, writer);
+    if (this.#sending === undefined) this.#sendNext();
+    return writer.promise;
   }
 
   /** Linux sends a probe each time that the idle time is set to another one that is over. */
@@ -95,44 +99,18 @@ export class NodeStream implements ByteStream {
     this.#socket.setKeepAlive(true, this.#idleSeconds * 1000);
   }
 
-  #send(chunks: readonly Uint8Array[], done: Done): void {
-    const socket = this.#socket;
-    // Deno fails a write of no bytes (EPERM), so empty chunks must not get through.
-    let length = 0;
-    let last = -1;
-    for (let i = 0; i < chunks.length; i++) {
-      const size = chunks[i]?.length ?? 0;
-      length += size;
-      if (size > 0) last = i;
-    }
-    const end = chunks[last];
-    if (end === undefined) return void queueMicrotask(done);
-    if (this.#slices.isEmpty) { // else it must wait its turn
-      const sent: Done = (error) => {
-        this.sentBytes += length;
-        done(error);
-      };
-      if (end.length === length && length <= SLICE_BYTES) return void socket.write(end, sent);
-      if (length <= COALESCE_BYTES) return void socket.write(joined(chunks, length), sent);
-    }
-    this.#slices.push(chunks, done);
-    this.#sendSlice();
+  #sendNext(): void { // hot: per batch
+    this.#sending = this.#slices.next();
+    if (this.#sending !== undefined) this.#write(this.#sending);
+    else if (this.#endsWhenSent) this.#end();
   }
 
-  /** One at a time: the socket would join slices that wait, and so copy them once more. */
-  #sendSlice(): void {
-    const slice = this.#isSendingSlice ? undefined : this.#slices.next();
-    if (slice !== undefined) {
-      const [bytes, done] = slice;
-      this.#isSendingSlice = true;
-      this.#socket.write(bytes, (error) => {
-        this.#isSendingSlice = false;
-        this.sentBytes += bytes.length;
-        done?.(error);
-        this.#sendSlice();
-      });
-    }
-    if (this.#endsWhenSent && this.#slices.isEmpty) this.#end();
+  #written(error: Error | null | undefined): void { // hot: per batch
+    if (error !== undefined && error !== null) return this.#failWrites(error);
+    const slice = this.#sending as Uint8Array;
+    this.sentBytes += slice.length;
+    this.#slices.sent(slice)?.resolve();
+    this.#sendNext();
   }
 
   #end(): void {
@@ -145,7 +123,7 @@ export class NodeStream implements ByteStream {
       this.#error = new Error("Link was closed by this side");
       // Discarding what still comes in lets the peer's end be seen.
       this.#inbox.discard(this.#error);
-      if (this.#slices.isEmpty) this.#end();
+      if (this.#sending === undefined) this.#end();
       else this.#endsWhenSent = true;
     }
     return this.#closed;
@@ -164,10 +142,12 @@ export class NodeStream implements ByteStream {
   #fail(error: Error): void {
     this.#error ??= error;
     this.#inbox.fail(this.#error);
-    this.#slices.clear();
-    const pending = [...this.#pending];
-    this.#pending.clear();
-    for (const reject of pending) reject(this.#error);
+    this.#failWrites(error);
+  }
+
+  /** A failed write is followed by the socket's error, which ends the reads. Nothing is sent any more. */
+  #failWrites(error: Error): void {
+    for (const { reject } of this.#slices.clear()) reject(this.#error ?? error);
   }
 }
 

@@ -139,6 +139,40 @@ Deno.test("NodeStream.abort rejects what waits here and ends the peer's link", a
   }
 });
 
+Deno.test("NodeStream sends writes of all sizes that overlap whole and in order, and counts their bytes", async () => {
+  await using pair = await StreamPair.make(security);
+  const bytes = pattern(3_000_000);
+  for (const [name, from, to] of directions(pair)) {
+    const writes: Promise<void>[] = [];
+    for (let at = 0, i = 0; at < bytes.length; i++) {
+      const part = bytes.subarray(at, at += [1, 300, 0, 50_000, 200_000][i % 5] ?? 0);
+      writes.push(from.write(i % 2 === 0 ? [part] : [part.subarray(0, 7), part.subarray(7)]));
+    }
+    const hash = createHash("sha256");
+    for (let left = bytes.length; left > 0;) {
+      const chunk = await to.read();
+      assert(chunk !== null, name);
+      hash.update(chunk);
+      left -= chunk.length;
+    }
+    await Promise.all(writes);
+    assertEquals([hash.digest("hex"), from.sentBytes], [sha(bytes), bytes.length], name);
+  }
+});
+
+Deno.test("NodeStream rejects all writes that wait, and later ones, when the peer is gone", async () => {
+  for (const end of ["dialled", "accepted"] as const) {
+    await using pair = await StreamPair.make(security);
+    const [from, to] = end === "dialled" ? [pair.dialled, pair.accepted] : [pair.accepted, pair.dialled];
+    const writes = Promise.allSettled([64 * 2 ** 20, 1].map((size) => from.write([new Uint8Array(size)])));
+    await to.read();
+    to.abort();
+    assertEquals((await writes).map(({ status }) => status), ["rejected", "rejected"], end);
+    await assertRejects(() => from.write([new Uint8Array(1)]), Error);
+    await from.close();
+  }
+});
+
 Deno.test("NodeStream refuses a second reader", async () => {
   await using pair = await StreamPair.make(security);
   const first = pair.dialled.read();
