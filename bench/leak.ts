@@ -51,7 +51,8 @@ async function leftovers(
 ): Promise<[className: string, count: number, isLeak: boolean][]> {
   const counts: [string, number, boolean][] = [];
   for (const [module, className, most = 0] of classes) {
-    const count = await inspector.countOf(new URL(`../${module}`, import.meta.url), className);
+    // One of each is a specimen (`internal/specimens.ts`).
+    const count = await inspector.countOf(new URL(`../${module}`, import.meta.url), className) - 1;
     counts.push([className, count, count > most]);
   }
   return counts;

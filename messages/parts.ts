@@ -143,15 +143,21 @@ function* cutGraph(
   const rows: RawRow[] = [];
   const hashes: unknown[] = [];
   let isLinked = false;
-  for (const { function: hash, tasks } of groups) {
-    for (const item of tasks as readonly unknown[]) {
-      const row: RawRow = Array.isArray(item) ? item : [];
-      const references = row[2];
-      isLinked ||= Array.isArray(references) && references.length > 0;
-      rows.push(row);
-      hashes.push(hash);
-      if (rows.length % ROWS_AT_ONCE === 0) yield undefined;
+  // One loop: V8 left its optimized code at each end of an inner one, and there can be a group for each row.
+  for (let group = 0, at = 0; group < groups.length;) {
+    const { function: hash, tasks } = groups[group] as { function: unknown; tasks: readonly unknown[] };
+    if (at === tasks.length) {
+      group++;
+      at = 0;
+      continue;
     }
+    const item = tasks[at++];
+    const row: RawRow = Array.isArray(item) ? item : [];
+    const references = row[2];
+    isLinked ||= Array.isArray(references) && references.length > 0;
+    rows.push(row);
+    hashes.push(hash);
+    if (rows.length % ROWS_AT_ONCE === 0) yield undefined;
   }
   const order = isLinked ? yield* orderOf(rows) : undefined; // without links, it is that of the message
   for (let start = 0; start < rows.length; start += size) {

@@ -6,6 +6,7 @@
  */
 
 import { Slab } from "../internal/slab.ts";
+import { keepSpecimen } from "../internal/specimens.ts";
 import type { Compression } from "./compression.ts";
 import { KnownStrings } from "./known_strings.ts";
 import { type DecodeLimits, Decoder, type PayloadSource } from "./msgpack_decode.ts";
@@ -203,3 +204,5 @@ class FramePayloads implements PayloadSource {
     return pickled ? new Pickled(fields, frames) : new Serialized(fields, frames);
   }
 }
+
+keepSpecimen(new FramePayloads([]));

@@ -5,6 +5,7 @@
  */
 
 import { isLongNumber } from "../internal/text_map.ts";
+import { keepSpecimen } from "../internal/specimens.ts";
 import { MsgpackError } from "./msgpack_encode.ts";
 
 /** What was rare about the keys of a record so far. */
@@ -114,6 +115,8 @@ export class ListInProgress implements Container {
   }
 }
 
+keepSpecimen(new ListInProgress([], 0, 0));
+
 /** A map of which entries are missing. */
 export class MapInProgress implements Container {
   /** A record; a `Map` from the first key that is not a string. */
@@ -160,6 +163,8 @@ export class MapInProgress implements Container {
     this.#numbers?.add(key);
   }
 }
+
+keepSpecimen(new MapInProgress(0, 0));
 
 /** Returns a `Map` with the entries of a record. */
 export function mapOf(record: Readonly<Record<string, unknown>>): Map<unknown, unknown> {

@@ -36,6 +36,7 @@ import {
   type ShortForms,
   type ValueReader,
 } from "./short_forms.ts";
+import { RecordSpecimens } from "./record_specimens.ts";
 
 /** Limits on a decoded value. Headers of payloads count together with the message that they are in. */
 export interface DecodeLimits {
@@ -96,6 +97,8 @@ const OPENED = Symbol("opened");
 
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const NO_BYTES = new Uint8Array(0);
+
+const specimens = new RecordSpecimens(); // of all decoders of this thread
 
 /** Reads one value at a time. Not re-entrant. */
 export class Decoder implements ValueReader {
@@ -258,6 +261,7 @@ export class Decoder implements ValueReader {
     if (container instanceof HeaderInProgress) return container.leave();
     this.#depth--;
     const { value, count, isMarked } = container as MapInProgress; // an array has no marks
+    if (container instanceof MapInProgress) specimens.note(value as object, count);
     if (!isMarked) return value;
     const record = value as Record<string, unknown>;
     const placeholder = this.#placeholder(record, count);
@@ -431,6 +435,7 @@ export class Decoder implements ValueReader {
       else rare = putRare(record, key, value, rare);
     }
     this.#depth--;
+    specimens.note(record, count);
     if ((rare & MARKED) === 0) return record;
     const placeholder = this.#placeholder(record, count);
     return placeholder === undefined ? this.#unmark(record, count) : this.#payload(placeholder);

@@ -5,6 +5,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
+import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Blame } from "../../messages/scheduler_client.ts";
 import type { Address, FunctionHash, Key } from "../../messages/common.ts";
 
@@ -159,6 +160,8 @@ export class KeyRecord {
     this.blame = undefined;
   }
 }
+
+keepSpecimen(new Want(new KeyRecord("" as Key, 0), 0, 0, undefined));
 
 /** Names one task, or tells how many there are. */
 export function describeTasks(states: readonly KeyState[]): string {

@@ -9,6 +9,7 @@ import { showAs } from "../../internal/inspect.ts";
 import { FUNCTION } from "../../internal/kinds.ts";
 import { checkArgument } from "../../internal/options.ts";
 import type { WaitOptions } from "../../internal/wait_options.ts";
+import { keepSpecimen } from "../../internal/specimens.ts";
 import { adviseAgainstSending } from "../../protocol/unsendable.ts";
 import { functionBody } from "../functions/function_source.ts";
 import type { Future } from "../futures/future.ts";
@@ -113,6 +114,8 @@ export class Delayed<out T> {
     return await future.result(options);
   }
 }
+
+keepSpecimen(newDelayed("", { fn: () => {}, args: [], options: {}, token: undefined }));
 
 showAs(Delayed.prototype, ({ name }) => ({ name }));
 adviseAgainstSending(Delayed.prototype, "a delayed task is no value; client.compute(task) gives its Future");

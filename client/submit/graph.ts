@@ -6,6 +6,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { wrongArgument } from "../../internal/errors.ts";
+import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Reference } from "../../messages/run_spec.ts";
 import { type Future, isFuture, noteRun, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
@@ -220,6 +221,8 @@ export class GraphSubmission {
     return submitter;
   }
 }
+
+keepSpecimen(new GraphSubmission({} as SubmitHost, {}));
 
 function isHandle(value: unknown): value is Handle {
   return isDelayed(value) || isFuture(value);

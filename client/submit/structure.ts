@@ -5,6 +5,7 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
+import { keepSpecimen } from "../../internal/specimens.ts";
 import { isPlainPrototype } from "../../protocol/plain_data.ts";
 import { type Future, isFuture } from "../futures/future.ts";
 
@@ -235,6 +236,8 @@ class Walk<Handle extends object> {
     return copies;
   }
 }
+
+keepSpecimen(new Walk((_): _ is object => false, () => {}, {}));
 
 function isInSet(node: Node): boolean {
   for (let at: Node | undefined = node; at !== undefined; at = at.parent) {

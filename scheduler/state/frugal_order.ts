@@ -8,6 +8,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
+import { keepSpecimen } from "../../internal/specimens.ts";
 
 /** A task among those that are ordered. */
 export interface Orderable {
@@ -89,6 +90,8 @@ class Step<T> {
   }
 }
 
+keepSpecimen(new Step({}));
+
 class Walk<T> {
   readonly #order: T[] = [];
   /** Results that may have users yet, the newest last. */
@@ -144,3 +147,5 @@ class Walk<T> {
     if (step.users.length === 0 || step.inputs.some(({ unused }) => unused === 1)) this.#free.push(step);
   }
 }
+
+keepSpecimen(new Walk());

@@ -6,6 +6,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
+import { keepSpecimen } from "../../internal/specimens.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import { frugalOrder, heldResults } from "./frugal_order.ts";
 import type { TaskRow } from "../../messages/client_scheduler.ts";
@@ -52,6 +53,8 @@ export class GraphRow {
     else (this.dependencies as GraphRow[]).push(other);
   }
 }
+
+keepSpecimen(new GraphRow("" as FunctionHash, ["" as Key, new Uint8Array(), []], ""));
 
 /**
  * Sets the position of each row, and refuses rows that depend on themselves or on refused rows.

@@ -60,9 +60,10 @@ export class OutboxBuilder {
     const last = ws.outbox.at(-1);
     if (last?.op === "free-keys" && last.stimulus_id === stimulusId && (last.quiet === true) === isQuiet) {
       (last as FreeKeys & { readonly keys: Key[] }).keys.push(key);
+    } else if (isQuiet) {
+      this.tellWorker(ws, { op: "free-keys", keys: [key], stimulus_id: stimulusId, quiet: true });
     } else {
-      const message = { op: "free-keys", keys: [key], stimulus_id: stimulusId } as const;
-      this.tellWorker(ws, isQuiet ? { ...message, quiet: true } : message);
+      this.tellWorker(ws, { op: "free-keys", keys: [key], stimulus_id: stimulusId });
     }
   }
 

@@ -7,6 +7,7 @@
 import { assert } from "../../internal/assert.ts";
 import { noteDropped } from "../../internal/shared_memory.ts";
 import { KeyTable } from "../../internal/key_table.ts";
+import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import type { Held, Store, StoredBytes } from "./store.ts";
@@ -78,3 +79,5 @@ export class HeldInMemory implements Held {
   /** Does nothing. */
   [Symbol.dispose](): void {}
 }
+
+keepSpecimen(new HeldInMemory([]));

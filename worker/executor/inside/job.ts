@@ -19,6 +19,7 @@ import type { PackedBytes, PackedTask, PackedValue } from "./packing.ts";
 import { type Slots, StopOrder } from "./slots.ts";
 import type { CheckTexts } from "./stop_checks.ts";
 import { cancelledError, timeoutError } from "../stop_errors.ts";
+import { keepSpecimen } from "../../../internal/specimens.ts";
 
 /** How fast the longest run of a function is forgotten. */
 const LONGEST_DECAY = 0.9;
@@ -61,6 +62,8 @@ export class LoadedFunction {
     this.longest = milliseconds > before ? milliseconds : before;
   }
 }
+
+keepSpecimen(new LoadedFunction("" as FunctionHash, new Uint8Array(), undefined));
 
 /** Data that the tasks of one message share. */
 export interface Batch {
@@ -157,6 +160,14 @@ export class Job {
       : timeoutError(this.key, this.timeout);
   }
 }
+
+keepSpecimen(
+  Object.assign(new Job([0, "" as Key, 0, 0, 0, [], []], "" as FunctionHash, undefined, NO_BATCH), {
+    start: 0.5,
+    called: 0.5,
+    waited: 0.5,
+  }),
+);
 
 /** A task as it sees itself. */
 export class JobFacts implements CurrentTask {

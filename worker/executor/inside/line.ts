@@ -7,6 +7,7 @@
 
 import type { MessagePort } from "node:worker_threads";
 import { listenTo, type PackedBytes } from "./packing.ts";
+import { keepSpecimen } from "../../../internal/specimens.ts";
 
 /** Bytes of batches that the shared memory takes. */
 const ROOM = 32 * 1024;
@@ -200,7 +201,8 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   /** Hands on all batches that wait. To be called once more when the other end is gone. */
   take(): void {
     for (let count = this.#in.waiting; count > 0; count--) {
-      this.#onMessage({ op: this.#batchOps[1], ...this.#in.take() } as unknown as Heard, count === 1);
+      const { text, bytes } = this.#in.take();
+      this.#onMessage({ op: this.#batchOps[1], text, bytes } as unknown as Heard, count === 1);
     }
   }
 
@@ -211,3 +213,8 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     notify(this.#in.cells, Cell.never);
   }
 }
+
+// A batch as it comes by the port.
+keepSpecimen(
+  structuredClone({ op: "", text: "", bytes: { arena: new ArrayBuffer(0), buffers: [], headers: [] } }),
+);
