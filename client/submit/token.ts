@@ -10,6 +10,7 @@
  */
 
 import { createHash, type Hash } from "node:crypto";
+import { setImmediate } from "node:timers";
 import type { Ids } from "../../internal/ids.ts";
 import type { Kind } from "../../internal/kinds.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
@@ -53,39 +54,61 @@ export function valueToken(value: Serialized): string {
 export const PIECE_BYTES: number = 4 * 2 ** 20;
 /** Smaller pieces are not worth the way to another thread. */
 const THREAD_BYTES = 64 * 1024;
-/** Pieces that are hashed at the same time. */
-const PIECES_AT_ONCE = 4;
+/** Maximum number of other threads that hash. This one copies each piece for them, and can't feed more. */
+const THREADS_MAX = 4;
 
 /**
  * Token of a large scattered value: a hash of the hashes of its pieces. Most processors have instructions
  * for SHA-256, which make it three times as fast as SHA-512.
  *
- * @param inThreads Whether other threads do the work, while the program goes on. The token is the same.
+ * @param inThreads Whether other threads help, and the program goes on meanwhile. The token is the same.
  */
 export async function largeValueToken(
   value: Serialized,
   inThreads: boolean,
   signal: AbortSignal | undefined,
 ): Promise<string> {
-  const digest = async (piece: Uint8Array) =>
-    inThreads && piece.length >= THREAD_BYTES
-      ? new Uint8Array(await crypto.subtle.digest("SHA-256", piece as Uint8Array<ArrayBuffer>))
-      : createHash("sha256").update(piece).digest();
   const pieces: Uint8Array[] = [];
   for (const frame of value.frames) {
     for (let at = 0; at < frame.length; at += PIECE_BYTES) pieces.push(frame.subarray(at, at + PIECE_BYTES));
   }
   const digests: Uint8Array[] = [];
   const waiting = pieces.entries();
-  await Promise.all(Array.from({ length: PIECES_AT_ONCE }, async () => {
+  const hashBy = async (digest: (piece: Uint8Array) => Uint8Array | Promise<Uint8Array>) => {
     for (const [index, piece] of waiting) {
       signal?.throwIfAborted();
-      digests[index] = await digest(piece);
+      digests[index] = await (piece.length < THREAD_BYTES ? digestOf(piece) : digest(piece));
     }
-  }));
+  };
+  // With few cores this thread hashes, too: that needs no copy, and no new memory for one.
+  const threads = Math.min(availableCores() - 1, THREADS_MAX);
+  const ways = [
+    ...Array.from({ length: threads }, () => digestInThread),
+    ...threads < 2 ? [digestInTurn] : [],
+  ];
+  await Promise.all((inThreads ? ways : [digestOf]).map(hashBy));
   const hash = createHash("sha256").update(shapeOf(value));
   for (const part of digests) hash.update(part);
   return hash.digest("hex").slice(0, TOKEN_LENGTH);
+}
+
+function digestOf(piece: Uint8Array): Uint8Array {
+  return createHash("sha256").update(piece).digest();
+}
+
+/** Lets the program go on first. */
+async function digestInTurn(piece: Uint8Array): Promise<Uint8Array> {
+  await new Promise((resolve) => setImmediate(resolve));
+  return digestOf(piece);
+}
+
+async function digestInThread(piece: Uint8Array): Promise<Uint8Array> {
+  return new Uint8Array(await crypto.subtle.digest("SHA-256", piece as Uint8Array<ArrayBuffer>));
+}
+
+/** Node 20 does not tell. */
+function availableCores(): number {
+  return globalThis.navigator?.hardwareConcurrency ?? THREADS_MAX;
 }
 
 /** Random token, for a unique key. */
