@@ -274,7 +274,8 @@ export function parseUpdateData(message: RawMessage): UpdateData {
 function parseUpdateGraph(message: RawMessage): UpdateGraph | PickledGraph {
   if ("expr_ser" in message) return parsePickledGraph(message);
   for (const group of checkArray(message, "groups")) {
-    const raw = { op: "update-graph", ...group as RawMessage };
+    const { function: hash, tasks } = (group ?? {}) as RawMessage;
+    const raw = { op: "update-graph", function: hash, tasks };
     checkName(raw, "function");
     for (const row of checkArray(raw, "tasks")) {
       // hot: per task

@@ -314,7 +314,8 @@ const keysToFree = aboutKeys("free-keys");
 
 function parseFreeKeys(message: RawMessage): FreeKeys {
   const parsed = keysToFree(message);
-  return message["quiet"] === true ? { ...parsed, quiet: true } : parsed;
+  if (message["quiet"] !== true) return parsed;
+  return { op: parsed.op, keys: parsed.keys, stimulus_id: parsed.stimulus_id, quiet: true };
 }
 
 function parseAboutTask<T extends StealRequest | CancelCompute>(message: RawMessage): T {

@@ -6,11 +6,12 @@
  */
 
 import { assertTask } from "../../internal/assert.ts";
+import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Reschedule, TaskFinished } from "../../messages/worker_scheduler.ts";
 import { beginCancelledRun } from "./cancelled_runs.ts";
 import type { WorkerMachine } from "./machine.ts";
-import { type Payload, State, type TaskState } from "./task_state.ts";
+import { type Payload, State, TaskState } from "./task_state.ts";
 import { beginTimedRun } from "./timed_runs.ts";
 import { isEnding, toCancelled, toReleased } from "./transitions_release.ts";
 
@@ -193,19 +194,29 @@ export function sendTaskFinished(m: WorkerMachine, ts: TaskState, payload: Paylo
   assertTask(ts.state === State.MEMORY, ts, "is said to be finished, and its result is not here");
   const success = payload?.op === "execute-success" ? payload : null;
   assertTask(success === payload, ts, "is said to be finished, and ended otherwise");
-  const message: { -readonly [Field in keyof TaskFinished]: TaskFinished[Field] } = {
+  const message = finishedMessage(ts, success === null ? ts.runId : success.run_id, m.stimulusId);
+  if (ts.inlineResult && success?.result !== undefined) message.result = success.result;
+  m.instructions.push(message);
+}
+
+type Writable<T> = { -readonly [Field in keyof T]: T[Field] };
+
+function finishedMessage(ts: TaskState, runId: number, stimulusId: string): Writable<TaskFinished> {
+  return {
     op: "task-finished",
     status: "OK",
     key: ts.key,
-    run_id: success === null ? ts.runId : success.run_id,
+    run_id: runId,
     nbytes: ts.nbytes,
     type: ts.type ?? UNKNOWN_TYPE,
     typename: ts.type === null ? "object" : ts.typename,
     metadata: NO_METADATA,
     thread: ts.thread,
     startstops: ts.startstops,
-    stimulus_id: m.stimulusId,
+    stimulus_id: stimulusId,
   };
-  if (ts.inlineResult && success?.result !== undefined) message.result = success.result;
-  m.instructions.push(message);
 }
+
+keepSpecimen(
+  Object.assign(finishedMessage(new TaskState("" as Key, [0, 0, 0], 0), 0, ""), { result: new Uint8Array() }),
+);
