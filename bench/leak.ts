@@ -26,7 +26,7 @@ const SETTLE_SECONDS = 30;
 /** Number of errors of tasks that a scheduler keeps (`erred-tasks.max-history`). */
 const ERRORS_KEPT = 100;
 
-/** A class, and how many live objects of it are no leak. Default: none. */
+/** A class that has one specimen, and how many other live objects of it are no leak. Default: none. */
 type Counted = readonly [module: string, className: string, most?: number];
 
 /** A process, and the classes without more live objects at the end. */

@@ -298,7 +298,7 @@ class StreamComm implements Comm {
   async #restOfMessage(): Promise<Uint8Array[]> {
     let [began, last] = [-Infinity, -Infinity];
     for (;;) {
-      // More may be there at once, for long.
+      // A fast peer always has the next chunk ready, and would keep all others waiting.
       const now = performance.now();
       if (now - last > SLOW_MS) began = now;
       const pause = pauseIfBusy("go on", began);
@@ -331,7 +331,11 @@ class StreamComm implements Comm {
     return this.#prefault?.readyPart(room) ?? room;
   }
 
-  /** Returns the next message if it is complete with this chunk. Null is the end of the link. */
+  /**
+   * Returns the next message, if it is complete.
+   *
+   * @param chunk What was read; null at the end of the link; undefined to look at earlier chunks.
+   */
   #framesOf(chunk: Uint8Array | null | undefined): Uint8Array[] | undefined {
     if (chunk === null) {
       const where = this.#reader.isInside ? " in the middle of a message" : "";

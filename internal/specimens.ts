@@ -5,15 +5,17 @@
  * code that was optimized for it. An idle role has no tasks, so its next graph would run as slowly as its
  * first. One object of each such class prevents that.
  *
+ * A literal keeps its own hidden class. A copy by spread does not, so hot code writes its objects out.
+ *
  * @module
  */
 
 const specimens: object[] = [];
 
-/**
- * Keeps a made-up object for ever. A field that holds fractions in real objects must hold one here, too:
- * else these get another hidden class.
- */
+/** For the fields of a specimen that hold fractions in real objects: else these get another hidden class. */
+export const FRACTION = 0.5;
+
+/** Keeps a made-up object for ever. */
 export function keepSpecimen(specimen: object): void {
   specimens.push(specimen);
 }

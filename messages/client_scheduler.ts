@@ -275,7 +275,7 @@ function parseUpdateGraph(message: RawMessage): UpdateGraph | PickledGraph {
   if ("expr_ser" in message) return parsePickledGraph(message);
   for (const group of checkArray(message, "groups")) {
     const { function: hash, tasks } = (group ?? {}) as RawMessage;
-    const raw = { op: "update-graph", function: hash, tasks };
+    const raw = { op: "update-graph", function: hash, tasks }; // no spread: see `internal/specimens.ts`
     checkName(raw, "function");
     for (const row of checkArray(raw, "tasks")) {
       // hot: per task

@@ -143,7 +143,7 @@ function* cutGraph(
   const rows: RawRow[] = [];
   const hashes: unknown[] = [];
   let isLinked = false;
-  // One loop: V8 left its optimized code at each end of an inner one, and there can be a group for each row.
+  // One loop: V8 deoptimized at each end of an inner one, and there can be a group for each row.
   for (let group = 0, at = 0; group < groups.length;) {
     const { function: hash, tasks } = groups[group] as { function: unknown; tasks: readonly unknown[] };
     if (at === tasks.length) {

@@ -6,14 +6,17 @@
  * @module
  */
 
-/** Peers choose the names, so the number of kinds is limited, and so are the names of one. */
+import { FRACTION } from "../internal/specimens.ts";
+
+/** Peers choose the names, so the number of kinds is limited. The one that was seen longest ago goes. */
 export const KINDS_MAX = 200;
 const FIELDS_MAX = 20;
+/** Names of fields: no keys of tasks, no numbers, and not `__proto__`. */
 const FIELD = /^[a-z][a-z_]{0,31}$/i;
 
-/** At last one in so many records is looked at. It is a prime, so that kinds that take turns are all seen. */
+/** In the end, only one in so many records is looked at. A prime, so that kinds that take turns are seen. */
 const STRIDE_MAX = 61;
-/** The stride grows by one after so many looks. */
+/** It grows by one after so many looks: at first all records are looked at, so that rare kinds are seen. */
 const LOOKS_PER_STRIDE = 16;
 
 /** One record for each list of names that was seen, without its values. */
@@ -27,7 +30,7 @@ export class RecordSpecimens {
     return this.#byNames.values();
   }
 
-  /** Notes a record with `count` fields. Most calls do nothing else than to count. */
+  /** Notes a record with `count` fields. Most calls only count. */
   note(record: object, count: number): void { // hot: per record
     if (count <= FIELDS_MAX && --this.#untilLook <= 0) this.#look(record);
   }
@@ -38,7 +41,8 @@ export class RecordSpecimens {
     const names = Object.keys(record);
     if (!names.every((name) => FIELD.test(name))) return;
     const kind = names.join();
-    if (this.#byNames.size >= KINDS_MAX && !this.#byNames.has(kind)) return;
+    this.#byNames.delete(kind);
+    if (this.#byNames.size >= KINDS_MAX) this.#byNames.delete(this.#byNames.keys().next().value ?? "");
     const specimen: Record<string, unknown> = {};
     for (const name of names) specimen[name] = standIn(Reflect.get(record, name));
     this.#byNames.set(kind, specimen); // the latest: the first fraction in a field makes another hidden class
@@ -48,5 +52,5 @@ export class RecordSpecimens {
 /** Returns a value that V8 stores in the same way. */
 function standIn(value: unknown): number | null {
   if (typeof value !== "number") return null;
-  return (value | 0) === value ? 0 : 0.5;
+  return (value | 0) === value ? 0 : FRACTION;
 }

@@ -14,7 +14,7 @@ Deno.test("RecordSpecimens keeps the names of each kind once, in their order, an
     run_id: 8,
     start: 1.25,
   }]);
-  assertEquals(JSON.stringify(kept), `[{"op":null,"run_id":0,"start":0.5},{"data":null}]`);
+  assertEquals(JSON.stringify(kept), `[{"data":null},{"op":null,"run_id":0,"start":0.5}]`);
 });
 
 Deno.test("RecordSpecimens leaves out tables, and names that no field has", () => {
@@ -23,10 +23,11 @@ Deno.test("RecordSpecimens leaves out tables, and names that no field has", () =
   assertEquals(specimensOf([table, ...odd]), []);
 });
 
-Deno.test("RecordSpecimens has a limit, however many kinds a peer makes up", () => {
+Deno.test("RecordSpecimens has a limit, however many kinds a peer makes up, and has room for later ones", () => {
   const nameOf = (i: number) => i.toString(26).replace(/\d/g, (digit) => "qrstuvwxyz".charAt(Number(digit)));
   const records = Array.from({ length: 100_000 }, (_, i) => ({ [nameOf(i)]: i }));
-  assertEquals(specimensOf(records).length, KINDS_MAX);
+  const kept = specimensOf([...records, ...Array.from({ length: 100 }, () => ({ op_name: 0 }))]);
+  assertEquals([kept.length, kept.at(-1)], [KINDS_MAX, { op_name: 0 }]);
 });
 
 Deno.test("RecordSpecimens sees kinds that take turns, also after many records", () => {

@@ -169,12 +169,12 @@ class TcpStream implements ByteStream {
 
   write(chunks: readonly Uint8Array[]): Promise<void> { // hot: per batch
     if (this.#ended !== undefined) return Promise.reject(this.#ended);
-    return this.#tail = this.#writeAll(chunks);
+    return this.#tail = this.#writeAll(chunks, this.#tail);
   }
 
-  async #writeAll(chunks: readonly Uint8Array[]): Promise<void> {
+  async #writeAll(chunks: readonly Uint8Array[], before: Promise<void>): Promise<void> {
     try {
-      if (this.#pendingWrites++ > 0) await this.#tail;
+      if (this.#pendingWrites++ > 0) await before;
       for (let i = 0; i < chunks.length; i++) {
         let rest = chunks[i] as Uint8Array;
         while (rest.length > 0) {

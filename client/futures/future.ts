@@ -329,6 +329,7 @@ export class Future<out T> implements Disposable {
   }
 }
 
+// Simulated and ended, so that the constructor registers it nowhere.
 keepSpecimen(makeFuture({ platform: { isSimulated: true } } as FutureOwner, { ended: true } as KeyState));
 
 showAs(Future.prototype, ({ status, key }) => ({ status, key }));

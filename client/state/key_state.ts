@@ -161,6 +161,7 @@ export class KeyRecord {
   }
 }
 
+// One of both classes.
 keepSpecimen(new Want(new KeyRecord("" as Key, 0), 0, 0, undefined));
 
 /** Names one task, or tells how many there are. */

@@ -56,6 +56,8 @@ export const PIECE_BYTES: number = 4 * 2 ** 20;
 const THREAD_BYTES = 64 * 1024;
 /** Maximum number of other threads that hash. This one copies each piece for them, and can't feed more. */
 const THREADS_MAX = 4;
+/** With no more cores than this, this thread hashes, too: that needs no copy, and no new memory for one. */
+const FEW_CORES = 2;
 
 /**
  * Token of a large scattered value: a hash of the hashes of its pieces. Most processors have instructions
@@ -74,19 +76,19 @@ export async function largeValueToken(
   }
   const digests: Uint8Array[] = [];
   const waiting = pieces.entries();
+  /** All of these loops share `waiting`, so each piece is hashed once. */
   const hashBy = async (digest: (piece: Uint8Array) => Uint8Array | Promise<Uint8Array>) => {
     for (const [index, piece] of waiting) {
       signal?.throwIfAborted();
       digests[index] = await (piece.length < THREAD_BYTES ? digestOf(piece) : digest(piece));
     }
   };
-  // With few cores this thread hashes, too: that needs no copy, and no new memory for one.
-  const threads = Math.min(availableCores() - 1, THREADS_MAX);
-  const ways = [
-    ...Array.from({ length: threads }, () => digestInThread),
-    ...threads < 2 ? [digestInTurn] : [],
-  ];
-  await Promise.all((inThreads ? ways : [digestOf]).map(hashBy));
+  if (inThreads) {
+    const cores = navigator.hardwareConcurrency;
+    const loops = Array.from({ length: Math.min(cores - 1, THREADS_MAX) }, () => hashBy(digestElsewhere));
+    if (cores <= FEW_CORES) loops.push(hashBy(digestAfterPause));
+    await Promise.all(loops);
+  } else await hashBy(digestOf);
   const hash = createHash("sha256").update(shapeOf(value));
   for (const part of digests) hash.update(part);
   return hash.digest("hex").slice(0, TOKEN_LENGTH);
@@ -97,18 +99,13 @@ function digestOf(piece: Uint8Array): Uint8Array {
 }
 
 /** Lets the program go on first. */
-async function digestInTurn(piece: Uint8Array): Promise<Uint8Array> {
+async function digestAfterPause(piece: Uint8Array): Promise<Uint8Array> {
   await new Promise((resolve) => setImmediate(resolve));
   return digestOf(piece);
 }
 
-async function digestInThread(piece: Uint8Array): Promise<Uint8Array> {
+async function digestElsewhere(piece: Uint8Array): Promise<Uint8Array> {
   return new Uint8Array(await crypto.subtle.digest("SHA-256", piece as Uint8Array<ArrayBuffer>));
-}
-
-/** Node 20 does not tell. */
-function availableCores(): number {
-  return globalThis.navigator?.hardwareConcurrency ?? THREADS_MAX;
 }
 
 /** Random token, for a unique key. */

@@ -10,7 +10,7 @@ import { Recommendations } from "../../internal/recommendations.ts";
 import { Story } from "../../internal/story.ts";
 import { KeyTable } from "../../internal/key_table.ts";
 import { TextMap, TextSet } from "../../internal/text_map.ts";
-import { keepSpecimen } from "../../internal/specimens.ts";
+import { FRACTION, keepSpecimen } from "../../internal/specimens.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import { type RunSpec, type Runtime, runtimeOf } from "../../messages/run_spec.ts";
 import type { ClientState } from "./client_state.ts";
@@ -446,12 +446,13 @@ export class SchedulerMachine {
   }
 }
 
+// Not beside `TaskState`: its module and that of groups would import each other.
 keepSpecimen(
   new TaskState(
     "" as Key,
     null,
     null,
-    new TaskGroup(null, new TaskPrefix("", 0.5)),
+    new TaskGroup(null, new TaskPrefix("", FRACTION)),
     [0, 0, 0],
     0,
     NO_DETAILS,

@@ -2,6 +2,7 @@
 
 import { assert } from "@std/assert";
 import { runToEnd } from "../../testing/processes.ts";
+import { say } from "../../tools/run.ts";
 
 const FLAGS = [
   "--expose-gc",
@@ -18,8 +19,8 @@ Deno.test("Roles without tasks keep most of their optimized code when garbage is
   });
   assert(code === 0, stderr);
   const optimized = new Set(stdout.match(/(?<=completed (?:compiling|optimizing) .*\(sfi = )\w+/g)).size;
-  const lost = stdout.match(/(?<=<SharedFunctionInfo ?)[^>]*(?=>.*weak objects)/g) ?? [];
-  assert(optimized > 200, `Only ${optimized} functions were optimized`);
-  // About 25 of 700 are lost; without specimens 150.
-  assert(lost.length < optimized / 12, `Of ${optimized} functions these were lost: ${lost.join(", ")}`);
+  const lost: string[] = stdout.match(/(?<=<SharedFunctionInfo )[^>]*(?=>.*weak objects)/g) ?? [];
+  say(`Of ${optimized} functions these were lost: ${lost.join(", ")}`);
+  assert(optimized > 200 && lost.includes("readUnkept"), "V8 traces in other words, or optimizes less");
+  assert(lost.length < optimized / 12); // without specimens it is a fifth
 });

@@ -12,7 +12,7 @@ import type { TLSSocket } from "node:tls";
 import { getSystemErrorName } from "node:util";
 import { field, tcpBelow } from "./node_internals.ts";
 
-/** Sends at least one byte. The next call must wait for the end of this one: Deno would drop its bytes. */
+/** Sends bytes, which must not be empty. The next call must wait for the end: Deno would drop the rest. */
 export type Write = (bytes: Uint8Array) => void;
 
 /** Is told the end of each write, in a later turn. */

@@ -12,9 +12,6 @@ import type { Inbox } from "./inbox.ts";
 import { Slices } from "./slices.ts";
 import { asRefusal, type TlsPeer } from "../../security/verdict.ts";
 
-/** Messages up to this number of bytes are written as one buffer, and mostly as one TLS record. */
-const COALESCE_BYTES = 64 * 1024;
-
 /**
  * How long a peer has to end its side after we ended ours. Dropping the socket at once could make the kernel
  * discard what the peer has not read yet; waiting for ever would let a hung peer hold `close`.
@@ -32,7 +29,7 @@ export class NodeStream implements ByteStream {
   readonly #write: Write;
   readonly #closed: Promise<void>;
   readonly #slices = new Slices<PromiseWithResolvers<void>>();
-  /** The slice that the socket has. One at a time: it would join those that wait, and so copy them again. */
+  /** The slice that the socket has. One at a time: for a second one, Deno would drop the rest of it. */
   #sending: Uint8Array | undefined = undefined;
   #endsWhenSent = false;
   #error: Error | undefined;
@@ -82,14 +79,10 @@ export class NodeStream implements ByteStream {
   // hot: per batch
   write(chunks: readonly Uint8Array[]): Promise<void> {
     if (this.#error !== undefined) return Promise.reject(this.#error);
-    let length = 0;
-    for (let i = 0; i < chunks.length; i++) length += chunks[i]?.length ?? 0;
-    if (length === 0) return Promise.resolve();
-    const writer = Promise.withResolvers<void>();
-    const isJoined = chunks.length > 1 && length <= COALESCE_BYTES;
-    this.#slices.push(isJoined ? [joined(chunks, length)] : chunks, length, writer);
-    if (this.#sending === undefined) this.#sendNext();
-    return writer.promise;
+    const waiter = Promise.withResolvers<void>();
+    if (!this.#slices.push(chunks, waiter)) waiter.resolve();
+    else if (this.#sending === undefined) this.#sendNext();
+    return waiter.promise;
   }
 
   /** Linux sends a probe each time that the idle time is set to another one that is over. */
@@ -100,16 +93,20 @@ export class NodeStream implements ByteStream {
   }
 
   #sendNext(): void { // hot: per batch
-    this.#sending = this.#slices.next();
+    try {
+      this.#sending = this.#slices.take();
+    } catch (error) {
+      return this.abort(error as TypeError); // the peer can't find the next message
+    }
     if (this.#sending !== undefined) this.#write(this.#sending);
     else if (this.#endsWhenSent) this.#end();
   }
 
   #written(error: Error | null | undefined): void { // hot: per batch
+    // `#sending` stays set, so nothing more is sent. The socket's error follows, and ends the link.
     if (error !== undefined && error !== null) return this.#failWrites(error);
-    const slice = this.#sending as Uint8Array;
-    this.sentBytes += slice.length;
-    this.#slices.sent(slice)?.resolve();
+    this.sentBytes += this.#sending?.length ?? 0;
+    for (const { resolve } of this.#slices.sent()) resolve();
     this.#sendNext();
   }
 
@@ -145,20 +142,7 @@ export class NodeStream implements ByteStream {
     this.#failWrites(error);
   }
 
-  /** A failed write is followed by the socket's error, which ends the reads. Nothing is sent any more. */
   #failWrites(error: Error): void {
     for (const { reject } of this.#slices.clear()) reject(this.#error ?? error);
   }
-}
-
-function joined(chunks: readonly Uint8Array[], length: number): Uint8Array {
-  const whole = new Uint8Array(length);
-  let at = 0;
-  for (let i = 0; i < chunks.length; i++) {
-    const chunk = chunks[i];
-    if (chunk === undefined) continue;
-    whole.set(chunk, at);
-    at += chunk.length;
-  }
-  return whole;
 }

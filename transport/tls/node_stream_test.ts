@@ -173,6 +173,14 @@ Deno.test("NodeStream rejects all writes that wait, and later ones, when the pee
   }
 });
 
+Deno.test("NodeStream ends the link, and not the process, if the memory of a waiting write is transferred", async () => {
+  await using pair = await StreamPair.make(security);
+  const moved = new Uint8Array(100);
+  const [first, second] = [pair.dialled.write([pattern(100)]), pair.dialled.write([moved])];
+  moved.buffer.transfer();
+  await Promise.all([first, assertRejects(() => second, TypeError, "transferred")]);
+});
+
 Deno.test("NodeStream refuses a second reader", async () => {
   await using pair = await StreamPair.make(security);
   const first = pair.dialled.read();

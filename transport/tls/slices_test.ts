@@ -1,12 +1,10 @@
-import { assert, assertEquals, assertStrictEquals } from "@std/assert";
+import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { SLICE_BYTES, Slices } from "./slices.ts";
 
-/** Slices of writes, whose writers are their numbers. */
+/** Slices of writes, whose waiters are their numbers. */
 function slicesOf(...writes: readonly (readonly Uint8Array[])[]): Slices<number> {
   const slices = new Slices<number>();
-  for (const [i, chunks] of writes.entries()) {
-    slices.push(chunks, chunks.reduce((sum, { length }) => sum + length, 0), i);
-  }
+  for (const [i, chunks] of writes.entries()) slices.push(chunks, i);
   return slices;
 }
 
@@ -18,34 +16,58 @@ function marked(length: number, mark: number): Uint8Array {
   return bytes;
 }
 
-Deno.test("Slices gives every byte of every write once and in order, and each writer after its last", () => {
+/** Returns the marks of each slice, and behind them who waited for it. */
+function takeAll(slices: Slices<number>): string[] {
+  const seen: string[] = [];
+  for (let slice = slices.take(); slice !== undefined; slice = slices.take()) {
+    assert(slice.length > 0 && slice.length <= SLICE_BYTES);
+    seen.push(`${slice.filter((byte) => byte !== 0).join("")}:${slices.sent().join()}`);
+  }
+  return seen;
+}
+
+Deno.test("Slices gives every byte of every write once and in order, and each waiter with its last", () => {
   const none = new Uint8Array(0);
   const slices = slicesOf(
     [none, marked(3, 1), none, none, marked(2 * SLICE_BYTES, 2), marked(SLICE_BYTES + 1, 3)],
     [marked(2, 4), none],
   );
-  const seen: (number | string)[] = [];
-  for (let slice = slices.next(); slice !== undefined; slice = slices.next()) {
-    assert(slice.length > 0 && slice.length <= SLICE_BYTES);
-    seen.push(...slice.filter((byte) => byte !== 0));
-    const writer = slices.sent(slice);
-    if (writer !== undefined) seen.push(`writer ${writer}`);
-  }
-  assertEquals(seen, [1, 1, 2, 2, 3, 3, "writer 0", 4, 4, "writer 1"]);
+  assertEquals(takeAll(slices), ["11:", "2:", "2:", "3:", "344:0,1"]);
 });
 
-Deno.test("Slices copies nothing", () => {
+Deno.test("Slices joins small writes that wait, so that they take few turns of the event loop", () => {
+  const writes = Array.from({ length: 1000 }, () => [new Uint8Array(60), new Uint8Array(40)]);
+  const seen = takeAll(slicesOf(...writes));
+  assertEquals(seen.length, 2);
+  assertEquals(seen.join().replaceAll(":", ""), [...writes.keys()].join());
+});
+
+Deno.test("Slices has nothing to wait for in a write without bytes", () => {
+  const slices = slicesOf();
+  assertEquals([slices.push([], 0), slices.push([new Uint8Array()], 1)], [false, false]);
+  assertEquals(slices.take(), undefined);
+});
+
+Deno.test("Slices copies nothing of a write that waits alone", () => {
   const bytes = marked(SLICE_BYTES + 5, 1);
   const slices = slicesOf([bytes]);
-  assertStrictEquals(slices.next()?.buffer, bytes.buffer);
-  slices.sent(new Uint8Array(SLICE_BYTES));
-  assertStrictEquals(slices.next()?.buffer, bytes.buffer);
-  assertEquals(slices.next()?.byteOffset, SLICE_BYTES);
+  assertStrictEquals(slices.take()?.buffer, bytes.buffer);
+  assertEquals(slices.take()?.byteOffset, SLICE_BYTES);
 });
 
-Deno.test("Slices tells who waited when it is cleared, also for a write that is under way", () => {
-  const slices = slicesOf([marked(SLICE_BYTES * 2, 1)], [marked(2, 2)]);
-  const slice = slices.next() ?? new Uint8Array();
-  assertEquals(slices.clear(), [0, 1]);
-  assertEquals([slices.sent(slice), slices.next()], [undefined, undefined]);
+Deno.test("Slices tells who waited when it is cleared, also for a slice that is under way", () => {
+  const slices = slicesOf([marked(2, 1)], [marked(SLICE_BYTES * 2, 2)], [marked(2, 3)]);
+  slices.take();
+  assertEquals(slices.clear(), [0, 1, 2]);
+  assertEquals([slices.sent(), slices.take()], [[], undefined]);
+});
+
+Deno.test("Slices refuses a chunk whose memory is gone", () => {
+  for (const length of [2, 2 * SLICE_BYTES]) {
+    const bytes = new Uint8Array(length);
+    const slices = slicesOf([bytes]);
+    bytes.buffer.transfer();
+    assertThrows(() => slices.take(), TypeError, "transferred");
+    assertEquals(slices.clear(), [0]);
+  }
 });

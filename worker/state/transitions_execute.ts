@@ -217,6 +217,7 @@ function finishedMessage(ts: TaskState, runId: number, stimulusId: string): Writ
   };
 }
 
+// The literal keeps its hidden class, but not the one that it gets with a result.
 keepSpecimen(
   Object.assign(finishedMessage(new TaskState("" as Key, [0, 0, 0], 0), 0, ""), { result: new Uint8Array() }),
 );

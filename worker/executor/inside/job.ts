@@ -19,7 +19,7 @@ import type { PackedBytes, PackedTask, PackedValue } from "./packing.ts";
 import { type Slots, StopOrder } from "./slots.ts";
 import type { CheckTexts } from "./stop_checks.ts";
 import { cancelledError, timeoutError } from "../stop_errors.ts";
-import { keepSpecimen } from "../../../internal/specimens.ts";
+import { FRACTION, keepSpecimen } from "../../../internal/specimens.ts";
 
 /** How fast the longest run of a function is forgotten. */
 const LONGEST_DECAY = 0.9;
@@ -163,9 +163,9 @@ export class Job {
 
 keepSpecimen(
   Object.assign(new Job([0, "" as Key, 0, 0, 0, [], []], "" as FunctionHash, undefined, NO_BATCH), {
-    start: 0.5,
-    called: 0.5,
-    waited: 0.5,
+    start: FRACTION,
+    called: FRACTION,
+    waited: FRACTION,
   }),
 );
 

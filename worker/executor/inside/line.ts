@@ -201,7 +201,7 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   /** Hands on all batches that wait. To be called once more when the other end is gone. */
   take(): void {
     for (let count = this.#in.waiting; count > 0; count--) {
-      const { text, bytes } = this.#in.take();
+      const { text, bytes } = this.#in.take(); // no spread: see `internal/specimens.ts`
       this.#onMessage({ op: this.#batchOps[1], text, bytes } as unknown as Heard, count === 1);
     }
   }
@@ -214,7 +214,7 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   }
 }
 
-// A batch as it comes by the port.
+// A batch as it comes by the port: a clone has other hidden classes than a literal.
 keepSpecimen(
   structuredClone({ op: "", text: "", bytes: { arena: new ArrayBuffer(0), buffers: [], headers: [] } }),
 );
