@@ -24,6 +24,21 @@ export interface Certificates extends AsyncDisposable {
   readonly folder: string;
 }
 
+/** Where a process runs. */
+export interface Machine {
+  /** Its address. */
+  readonly host: string;
+  /** What stands before a command that is to run there. */
+  readonly prefix: readonly string[];
+}
+
+const LOOPBACK: Machine = { host: "127.0.0.1", prefix: [] };
+
+/** Returns the command that runs `command` on a machine. */
+function on({ prefix }: Machine, command: readonly string[]): readonly [string, ...string[]] {
+  return [...prefix, ...command] as [string, ...string[]];
+}
+
 /** Options of a cluster. */
 export interface ClusterOptions {
   /** Package. */
@@ -48,6 +63,8 @@ export interface ClusterOptions {
   readonly preload?: URL;
   /** Folder of the package to run, with a slash at the end. Default: this checkout. */
   readonly root?: URL;
+  /** Machines of the scheduler, then of each worker. Default: this one. */
+  readonly machines?: readonly Machine[];
 }
 
 /** A running cluster. Disposing kills its processes. */
@@ -63,7 +80,7 @@ export interface Cluster extends AsyncDisposable {
   /**
    * Returns the command line of a client program of `bench/`, with the address and the client's certificate.
    */
-  clientCommand(program: string): readonly [string, ...string[]];
+  clientCommand(program: string, machine?: Machine): readonly [string, ...string[]];
 }
 
 /** Where Python's workers find the functions of `graphs/`. */
@@ -119,7 +136,7 @@ export async function printedBy<T>(options: StartOptions): Promise<T> {
 
 /** Starts a cluster, and waits until its workers are registered. */
 export async function startCluster(options: ClusterOptions): Promise<Cluster> {
-  const { kind, protocol, certificates, python = "python3", inspect = false } = options;
+  const { kind, protocol, certificates, python = "python3", inspect = false, machines = [] } = options;
   const root = options.root ?? new URL("../", import.meta.url);
   await using cleanup = new AsyncDisposableStack();
   const stack = cleanup.use(new AsyncDisposableStack());
@@ -135,7 +152,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     ...options.nannies === true ? ["--allow-run", "--allow-env"] : [],
     ...memory === undefined ? [] : [`--allow-write=${memory.folder}`],
   ];
-  const start = (role: "scheduler" | "worker", args: readonly string[]) => {
+  const start = (role: "scheduler" | "worker", machine: Machine, args: readonly string[]) => {
     const tls = tlsFlags(certificates, role, protocol);
     const made = role === "worker" ? options.workers ?? kind : kind;
     const command = made === "python"
@@ -147,16 +164,18 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
         ...args,
         ...tls,
       ] as const;
-    return stack.use(new TestProcess({ command, name: `${kind} ${role}`, env: { PYTHONPATH } }));
+    const name = `${kind} ${role}`;
+    return stack.use(new TestProcess({ command: on(machine, command), name, env: { PYTHONPATH } }));
   };
   let begin = performance.now();
-  const scheduler = start("scheduler", ["--host", "127.0.0.1", "--port", "0", "--protocol", protocol]);
+  const [first = LOOPBACK] = machines;
+  const scheduler = start("scheduler", first, ["--host", first.host, "--port", "0", "--protocol", protocol]);
   const [, address = ""] = await scheduler.line(/Scheduler at:\s+(t\S+)/);
   const startSeconds = { scheduler: [(performance.now() - begin) / 1000], worker: [] as number[] };
   const workers: TestProcess[] = [];
   for (let i = 0; i < (options.nworkers ?? 2); i++) {
     begin = performance.now();
-    const worker = start("worker", [
+    const worker = start("worker", machines[1 + i] ?? LOOPBACK, [
       address,
       "--nthreads",
       "1",
@@ -176,9 +195,9 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     scheduler,
     workers,
     startSeconds,
-    clientCommand: (program) => {
+    clientCommand: (program, machine = LOOPBACK) => {
       const path = new URL(`bench/${program}`, root).pathname;
-      return kind === "python" ? [python, path, ...connection] : [...deno, path, ...connection];
+      return on(machine, [...kind === "python" ? [python] : deno, path, ...connection]);
     },
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
   };

@@ -9,14 +9,23 @@ import { CommClosed, CommTimeoutError } from "../comm/errors.ts";
 import { type DeadlineOptions, orAborted } from "../internal/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
 import { showAs } from "../internal/inspect.ts";
-import { type ActorReplies, type ActorReply, sizeOf } from "../messages/actors.ts";
+import {
+  type ActorReplies,
+  type ActorReply,
+  OUT_OF_REACH,
+  type RelayedCalls,
+  sizeOf,
+} from "../messages/actors.ts";
 import type { Address, Key } from "../messages/common.ts";
+import type { FieldsOf } from "../messages/operations.ts";
 import type { TaskArguments } from "../messages/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
 import { decodeError } from "../protocol/remote_error.ts";
 import { adviseAgainstSending } from "../protocol/unsendable.ts";
 import { deserializeInline, deserializeValue, serializeArguments } from "../protocol/values.ts";
+import { RpcError } from "../rpc/errors.ts";
+import { isFailedDial, SHORT_DIAL } from "./fetch/worker_routes.ts";
 import { CancelledError } from "./futures/errors.ts";
 import { taskError } from "./futures/task_error.ts";
 import { type Future, isReleased, keyOfFuture, stateOf } from "./futures/future.ts";
@@ -277,7 +286,7 @@ export class RemoteActor {
     graceMs: number,
     onPart?: (part: ActorReplies) => void,
   ): Promise<ActorReplies> {
-    const { pool, use, platform: { clock } } = this.#session;
+    const { use, platform: { clock } } = this.#session;
     using _wait = use.wait();
     // A machine that is gone answers nothing. The scheduler knows that before an attempt to reach it ends.
     const gone = new AbortController();
@@ -287,9 +296,7 @@ export class RemoteActor {
       cancelGrace = clock.timer(graceMs, giveUp);
     });
     try {
-      const request = { actor: this.key, calls };
-      const { actor_execute: operation } = WORKER_OPERATIONS;
-      return await pool.call(worker, operation, request, gone.signal, undefined, onPart);
+      return await callActor(this.#session, { worker, actor: this.key, calls }, gone.signal, onPart);
     } catch (cause) {
       this.#session.checkOpen();
       throw cause;
@@ -373,6 +380,31 @@ export class RemoteActor {
       this.#isLost = false;
       await this.#future.retry();
     }
+  }
+}
+
+/** Sends calls to the worker; through the scheduler, if this client reaches no worker. */
+async function callActor(
+  { routes, pool, isPython, schedulerAddress }: Session,
+  { worker, ...request }: FieldsOf<RelayedCalls>,
+  signal: AbortSignal,
+  onPart: ((part: ActorReplies) => void) | undefined,
+): Promise<ActorReplies> {
+  const mayRelay = !isPython && (routes.isCutOff || !routes.hasReached);
+  if (!mayRelay || routes.shouldDial(worker)) {
+    try {
+      const dial = mayRelay ? SHORT_DIAL : undefined;
+      return await routes.call(worker, WORKER_OPERATIONS.actor_execute, request, signal, dial, onPart);
+    } catch (error) {
+      if (!mayRelay || !isFailedDial(error)) throw error; // else no call has begun
+    }
+  }
+  try {
+    const { actor_execute: operation } = SCHEDULER_OPERATIONS;
+    return await pool.call(schedulerAddress, operation, { worker, ...request }, signal, undefined, onPart);
+  } catch (cause) {
+    if (!(cause instanceof RpcError) || cause.remote.name !== OUT_OF_REACH) throw cause;
+    throw new CommClosed(worker, cause.remote.message, { cause });
   }
 }
 

@@ -33,9 +33,9 @@ export interface ClientOptions extends WaitOptions {
    */
   reconnect?: number | string;
   /**
-   * Whether `gather` and `scatter` ask workers directly; the scheduler helps if one can't be reached. With
-   * false, all values go through the scheduler, for clients outside of the workers' network. Default:
-   * `distributed.client.direct-to-workers`, true.
+   * Whether `gather`, `scatter` and actors may ask workers directly. The scheduler helps if they can't be
+   * reached, and takes small values if it is far away. With false, all goes through the scheduler, for
+   * clients outside of the workers' network. Default: `distributed.client.direct-to-workers`, true.
    */
   directToWorkers?: boolean;
   /** Configuration. Default: Dask's files and environment variables, as far as permissions allow. */

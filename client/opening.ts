@@ -21,7 +21,7 @@ import { wrongArgument } from "../internal/errors.ts";
 import type { StreamStart } from "../messages/membership.ts";
 import type { Security } from "../security/security.ts";
 import type { ClientOptions } from "./client_options.ts";
-import { clientId, firstTry, type RegisteredLink, type Registration, type Ticket } from "./register.ts";
+import { clientId, type FirstLink, firstTry, type Registration, type Ticket } from "./register.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -66,7 +66,7 @@ export async function openLink(
   address: string | undefined,
   options: SessionOptions,
   platform: Platform,
-): Promise<{ readonly first: RegisteredLink; readonly terms: SessionTerms }> {
+): Promise<{ readonly first: FirstLink; readonly terms: SessionTerms }> {
   const { security, name, schedulerFile, config = currentConfig(), hasPulse = true } = options;
   announceConfig(config, "client");
   applyErrorLength(config);
@@ -91,7 +91,7 @@ export async function openLink(
     logger,
   });
   const client = clientId(name, platform.ids);
-  const { start, hasReached } = firstTry(search, { client, reconnectMs });
+  const { start, hasReached } = firstTry(search, { client, reconnectMs }, platform.clock);
   const first = await startSteadily(start, {
     clock: platform.clock,
     logger,

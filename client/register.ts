@@ -6,16 +6,20 @@
 
 import type { Comm } from "../comm/comm.ts";
 import { isPython } from "../comm/handshake.ts";
+import { sameHost } from "../comm/host.ts";
 import type { SchedulerSearch } from "../comm/scheduler_search.ts";
 import { getLogger } from "../config/logging.ts";
+import type { Clock } from "../internal/clock.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Ids } from "../internal/ids.ts";
 import { type ClientId, MessageError, type RawMessage } from "../messages/common.ts";
 import type { StreamStart } from "../messages/membership.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { call } from "../rpc/call.ts";
+import { Distance } from "../rpc/distance.ts";
 import { RpcError } from "../rpc/errors.ts";
 import { rehearse } from "./rehearsal.ts";
+import { sharesMemory } from "./submit/isolate.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -56,20 +60,32 @@ export interface RegisteredLink {
   readonly rest: readonly RawMessage[];
 }
 
+/** The link of a first registration. */
+export interface FirstLink extends RegisteredLink {
+  /** How far the scheduler is; undefined on this machine, where only load makes round trips long. */
+  readonly distance: Distance | undefined;
+}
+
 /** Returns one try to find a scheduler and register for the first time, and tells whether it found one. */
 export function firstTry(
   search: Pick<SchedulerSearch, "reach" | "signal">,
   who: Pick<Registration, "client" | "reconnectMs">,
-): { readonly start: () => Promise<RegisteredLink>; readonly hasReached: () => boolean } {
+  clock: Pick<Clock, "now">,
+): { readonly start: () => Promise<FirstLink>; readonly hasReached: () => boolean } {
   let hasReached = false;
   const start = async () => {
     hasReached = false;
     const comm = await search.reach();
     hasReached = true;
     try {
+      const began = clock.now();
       const registering = register(comm, who, search.signal);
+      const isHere = sharesMemory(comm.peerAddress) || sameHost(comm.localAddress, comm.peerAddress);
+      if (isHere) rehearse(); // elsewhere it would count as distance
+      const link = await registering;
+      const distance = isHere ? undefined : new Distance(clock.now() - began);
       rehearse();
-      return await registering;
+      return { ...link, distance };
     } catch (error) {
       comm.abort();
       throw error;

@@ -44,13 +44,14 @@ import type { ProgressReport } from "./futures/progress_report.ts";
 import type { Watchers } from "./futures/watchers.ts";
 import type { FetchWindow } from "./futures/fetch_window.ts";
 import { follow } from "./fetch/follow.ts";
-import type { Fetched } from "./fetch/joint_fetches.ts";
-import { areHere, ResultFetcher, valuesOf } from "./fetch/results.ts";
+import { ResultFetcher } from "./fetch/results.ts";
+import { TaskValues } from "./fetch/values.ts";
+import { WorkerRoutes } from "./fetch/worker_routes.ts";
 import { comeBack, handOver } from "./comeback.ts";
 import { ClientUse } from "./lingering.ts";
 import { Performer } from "./performer.ts";
 import { openLink, type SessionOptions, type SessionTerms } from "./opening.ts";
-import type { RegisteredLink } from "./register.ts";
+import type { FirstLink, RegisteredLink } from "./register.ts";
 import { SchedulerLink } from "./scheduler_link.ts";
 import type { TopicListener } from "./shared/host.ts";
 import { sharesMemory } from "./submit/isolate.ts";
@@ -60,7 +61,6 @@ import { LargeArguments } from "./submit/large_arguments.ts";
 import { SubmitSpans } from "./submit/submit_spans.ts";
 import { callLater } from "./later.ts";
 import { Wait } from "./wait.ts";
-import { Rounds } from "./fetch/rounds.ts";
 import { ClientState } from "./state/client_state.ts";
 import type { ClientStateOptions } from "./state/options.ts";
 import { describeTasks, type KeyState } from "./state/key_state.ts";
@@ -91,8 +91,8 @@ export class Session implements FutureOwner {
   readonly sharesMemory: boolean;
   /** Warns of arguments that are better scattered. */
   readonly largeArguments: LargeArguments;
-  /** Whether workers are asked for results, and given values, without the scheduler. */
-  readonly isDirect: boolean;
+  /** Knows whether workers are asked directly, or through the scheduler. */
+  readonly routes: WorkerRoutes;
   /** Configuration. */
   readonly config: Config;
   /** What tasks were submitted with, for warnings. */
@@ -104,7 +104,7 @@ export class Session implements FutureOwner {
   readonly #performer: Performer;
   /** How much the program uses this client. */
   readonly use: ClientUse;
-  readonly #fetcher: ResultFetcher;
+  readonly #values: TaskValues;
   /** Disposed of when the scheduler is lost; undefined after that. */
   #owned: Set<Disposable> | undefined = new Set();
   readonly #dask = new DaskMessages();
@@ -120,19 +120,32 @@ export class Session implements FutureOwner {
   /** Number of the last message about tasks that are to run on without this client. */
   #lastFired = 0;
 
-  private constructor(first: RegisteredLink, parts: SessionParts) {
-    const { client, comm, start: { heard } } = first;
+  private constructor(first: FirstLink, parts: SessionParts) {
+    const { client, comm, distance, start: { heard, relays } } = first;
     const { links, platform, registration: { ticket } } = parts;
     const { clock } = platform;
     this.#parts = parts;
     this.id = client;
     this.platform = platform;
     this.largeArguments = new LargeArguments(parts.largeBytes);
-    this.isDirect = parts.isDirect;
     this.config = parts.config;
-    this.pool = new ConnectionPool({ ...links, expect: "worker", scheduler: comm.peerAddress, platform });
+    const scheduler = comm.peerAddress;
+    const pool = this.pool = new ConnectionPool({
+      ...links,
+      expect: "worker",
+      scheduler,
+      distance,
+      platform,
+    });
+    const mayDial = parts.isDirect;
+    this.routes = new WorkerRoutes({
+      pool,
+      clock,
+      mayDial,
+      distance: relays === true ? distance : undefined,
+    });
     this.credentials = new Credentials(links.context);
-    this.sharesMemory = sharesMemory(comm.peerAddress);
+    this.sharesMemory = sharesMemory(scheduler);
     this.#link = this.#linkOf(first);
     const heartbeat = Math.min(parts.heartbeatMs, this.pool.liveness.beatMs(comm));
     const [tellsNumbers, mayResume] = [heard !== undefined, ticket !== undefined];
@@ -141,7 +154,8 @@ export class Session implements FutureOwner {
       clock,
       link: this.#link,
     });
-    this.#fetcher = new ResultFetcher(this.pool, comm.peerAddress, platform, parts.isDirect);
+    const fetcher = new ResultFetcher(pool, scheduler, platform, this.routes);
+    this.#values = new TaskValues(this, this.#performer, fetcher);
     this.use = new ClientUse(this.#performer.watchers);
     this.#reading = this.#read(this.#link, first);
   }
@@ -253,6 +267,11 @@ export class Session implements FutureOwner {
     return this.#performer.want({ op: "desire", key, canceller });
   }
 
+  /** Registers a Future of a value that the scheduler is being given. */
+  expect(key: Key): KeyState {
+    return this.#performer.want({ op: "desire", key, isComing: true });
+  }
+
   /** Registers a Future of a value that was stored on `workers`, and tells the scheduler. */
   announce(value: Omit<Announce, "op">): KeyState {
     return this.#performer.want({ op: "announce", ...value });
@@ -295,7 +314,7 @@ export class Session implements FutureOwner {
     const wait = isLimited ? this.deadline(options, what) : this.use.wait();
     const signal = (wait instanceof Deadline ? wait : options)?.signal;
     try {
-      if (this.#return !== undefined) await this.#whenBack(signal);
+      if (this.#return !== undefined) await this.whenBack(signal);
       this.#link.hurry(); // the answer may depend on what was said before
       return await this.pool.call(this.schedulerAddress, operation, request, signal);
     } catch (error) {
@@ -328,7 +347,7 @@ export class Session implements FutureOwner {
   }
 
   /** Waits while the link to the scheduler is broken. */
-  async #whenBack(signal: AbortSignal | undefined): Promise<void> {
+  async whenBack(signal: AbortSignal | undefined): Promise<void> {
     if (this.#return === undefined) return;
     await orAborted(this.#return, signal);
     this.checkOpen();
@@ -437,51 +456,8 @@ export class Session implements FutureOwner {
   }
 
   /** Returns the values of states when all have ended. A result that is lost meanwhile is awaited again. */
-  async fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]> {
-    using deadline = this.deadline(wait, describeTasks(states));
-    const fetched: Fetched = new Map();
-    const rounds = new Rounds();
-    for (;;) {
-      await this.waitFor(states, deadline);
-      for (const state of states) if (!this.#isAvailable(state, fetched)) throw this.errorOf(state);
-      if (areHere(states, fetched)) return valuesOf(states, fetched); // small ones came with their reports
-      const missing = await this.#bring(states, fetched, rounds, deadline.signal, ahead);
-      const [first] = missing;
-      if (first === undefined) {
-        if (areHere(states, fetched)) return valuesOf(states, fetched);
-        continue; // a result from a report was lost while the others were fetched
-      }
-      const pause = rounds.failed(first, (worker) => this.#fetcher.failureOf(worker));
-      await this.platform.clock.sleep(pause, deadline.signal);
-      this.#performer.handle([{ op: "lacking", wants: missing }]);
-    }
-  }
-
-  /** Whether the result of an ended task is available: it was fetched, or this client still wants it. */
-  #isAvailable(state: KeyState, fetched: Fetched): boolean {
-    if (state.ended && state.status !== "finished") return false;
-    return state.result !== undefined || fetched.has(state) || this.#performer.has(state);
-  }
-
-  async #bring(
-    states: readonly KeyState[],
-    fetched: Fetched,
-    rounds: Rounds,
-    signal: AbortSignal | undefined,
-    ahead: FetchWindow | undefined,
-  ): Promise<KeyState[]> {
-    try {
-      return await this.#fetcher.fetch(states, fetched, signal, ahead);
-    } catch (error) {
-      if (!(error instanceof CommClosed)) throw error;
-      // Closing released them.
-      for (const state of states) if (state.status === "cancelled") throw this.errorOf(state);
-      this.checkOpen();
-      // The client's own link may have broken as well, which is noticed a moment later.
-      await this.platform.clock.sleep(rounds.broke(error), signal);
-      await this.#whenBack(signal);
-      return [];
-    }
+  fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]> {
+    return this.#values.fetch(states, wait, ahead);
   }
 
   /** The error of a task that failed or was cancelled. */

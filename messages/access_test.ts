@@ -93,6 +93,7 @@ Deno.test("SCHEDULER_OPERATIONS gives operations of a scheduler to whom they are
     "versions": "OSA",
     "worker_logs": "A",
     "close": "OSAws",
+    "actor_execute": "SA",
     "gather": "SA",
     "get_task_prefix_states": "OSA",
     "has_what": "OSA",

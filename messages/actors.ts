@@ -5,7 +5,15 @@
  */
 
 import type { Serialized } from "../protocol/serialized.ts";
-import { checkKey, isRecord, type Key, type RawMessage, refuse } from "./common.ts";
+import {
+  type Address,
+  checkAddress,
+  checkKey,
+  isRecord,
+  type Key,
+  type RawMessage,
+  refuse,
+} from "./common.ts";
 import { isTaskArguments, type TaskArguments } from "./run_spec.ts";
 
 /** Client → worker: calls methods of an actor, one after the other. */
@@ -17,6 +25,15 @@ export interface ActorExecute {
   /** Not in Dask, which sends one pickle: for each call the method's name and its arguments, serialized. */
   readonly calls: readonly TaskArguments[];
 }
+
+/** Client → scheduler, not in Dask: passes calls on to the worker. The answer is the worker's. */
+export interface RelayedCalls extends ActorExecute {
+  /** Worker that has the actor. */
+  readonly worker: Address;
+}
+
+/** Name of the error by which a scheduler says that it has no link to that worker, or lost it. */
+export const OUT_OF_REACH = "WorkerOutOfReach";
 
 /**
  * What came of a call: the serialized result or error, or that the worker has no such actor (any more). If
@@ -48,6 +65,11 @@ export function parseActorExecute(message: RawMessage): ActorExecute {
     "calls",
     "a list of serialized calls (Python's clients can call actors of Python's workers)",
   );
+}
+
+/** Checks a request to a scheduler. Throws {@linkcode MessageError}. */
+export function parseRelayedCalls(message: RawMessage): RelayedCalls {
+  return { ...parseActorExecute(message), worker: checkAddress(message, "worker") };
 }
 
 /** Whether a message is an answer to {@linkcode ActorExecute}, or a part of it. */

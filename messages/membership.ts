@@ -82,6 +82,8 @@ export interface StreamStart {
   readonly id?: string;
   /** Not in Dask: the secret for {@linkcode RegisterClient.session}. Absent: the client can't come back. */
   readonly session?: string;
+  /** Not in Dask: the scheduler has reached each of its workers, so it can pass values on. */
+  readonly relays?: boolean;
 }
 
 /**

@@ -84,7 +84,7 @@ export interface Operation<Request = unknown, Reply = unknown> {
   refusal?(text: string, time: number): unknown;
   /**
    * Whether the answer may be a long time in coming, and is for the asker alone: the server gives up when the
-   * link ends. At a scheduler, such a request does not count towards the limit of its pool. Default false.
+   * link ends. Such a request does not count towards the limit of its pool. Default false.
    */
   readonly mayWait?: boolean;
   /**

@@ -92,7 +92,7 @@ const PROFILED = {
   stop: kind([[2.5, 2.5], [ABSENT, null], ["1", null]]),
   key: orElse(null, NAME),
 };
-const DURATION = kind([[0, 0], ["200 ms", 0.2], [99, 10], [ABSENT, 0.1]], [true, "soon"]);
+const DURATION = kind([[0, 0], ["200 ms", 0.2], [99, 2], [ABSENT, 0.1]], [true, "soon"]);
 const UNSUPPORTED = kind([[ABSENT, ABSENT], [null, ABSENT]], ["x"]);
 
 /** Replies. */
@@ -240,6 +240,18 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
       { status: "busy", data: {} },
     ]),
   ],
+  actor_execute: [
+    {
+      worker: NAME,
+      actor: KEY,
+      calls: kind(same([], [new Uint8Array(1), VALUE]), [ABSENT, 1, [1], new Uint8Array(1)]),
+    },
+    kind(same({ replies: [], hasMore: true }, { replies: [{ status: "lost" }], hasMore: false }), [
+      null,
+      { replies: [], hasMore: 1 },
+      { replies: ["lost"], hasMore: false },
+    ]),
+  ],
   scatter: [
     {
       data: VALUES,
@@ -247,6 +259,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
       client: NAME,
       broadcast: kind([...same(2, true, false), [ABSENT, false], ["odd", false]]),
       timeout: or(2, NUMBER),
+      typescript: flag(false),
     },
     KEY_LIST,
   ],

@@ -100,6 +100,11 @@ export interface Scatter {
   readonly broadcast: boolean | number;
   /** Seconds to wait for a worker. */
   readonly timeout: number;
+  /**
+   * Not in Dask: only workers of this package take them; if there is none, the answer has no keys. Values
+   * that the cluster has are not stored again, unless `workers` or `broadcast` ask for it.
+   */
+  readonly typescript?: boolean;
 }
 
 /** Client → worker: stores these values. */
@@ -202,6 +207,7 @@ export function parseScatter(message: RawMessage): Scatter {
     client: checkName(message, "client") as ClientId,
     broadcast: isNumber(broadcast) ? broadcast : broadcast === true,
     timeout: optionalNumber(message, "timeout") ?? SCATTER_SECONDS,
+    typescript: message["typescript"] === true,
   };
 }
 

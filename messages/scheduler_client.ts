@@ -52,7 +52,9 @@ export interface KeyInMemory {
   /** Holders of the result; Python's scheduler usually leaves it out. */
   readonly workers?: readonly Address[];
   /** The result itself as an inline value, if it is small and was just computed (see `docs/wire.md`). */
-  readonly result?: Uint8Array;
+  readonly result?: Uint8Array | undefined;
+  /** Not in Dask: bytes of a result that has to be fetched, as its worker counts them. */
+  readonly nbytes?: number | undefined;
 }
 
 /** Scheduler → client: the task failed. */
@@ -149,8 +151,9 @@ function parseStillWanted(message: RawMessage): StillWanted {
 }
 
 function parseKeyInMemory(message: RawMessage): KeyInMemory { // hot: per task
-  const { result } = message as { readonly result?: unknown };
+  const { result, nbytes } = message as { readonly result?: unknown; readonly nbytes?: unknown };
   if (result !== undefined && !(result instanceof Uint8Array)) refuse(message, "result", "bytes");
+  if (nbytes !== undefined) checkNumber(message, "nbytes");
   return checkAboutKey(message) as unknown as KeyInMemory;
 }
 

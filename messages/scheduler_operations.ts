@@ -5,6 +5,7 @@
  */
 
 import { errorReply } from "../protocol/remote_error.ts";
+import { type ActorReplies, isActorReplies, parseRelayedCalls } from "./actors.ts";
 import {
   type Address,
   checkAddress,
@@ -163,6 +164,14 @@ export const SCHEDULER_OPERATIONS = named({
     answer: "small",
     request: parseScatter,
     reply: converted("a list of keys", keyList),
+  },
+  "actor_execute": {
+    access: SUBMIT,
+    answer: "parts",
+    request: parseRelayedCalls,
+    reply: expecting("what came of calls", isActorReplies),
+    isPart: ({ hasMore }: ActorReplies) => hasMore,
+    mayWait: true,
   },
   "update_data": {
     access: SUBMIT,

@@ -93,13 +93,14 @@ const taskFinished: ShortForm<TaskFinished> = { // hot: per task
 
 const keyInMemory: ShortForm<KeyInMemory> = { // hot: per task
   op: "key-in-memory",
-  size: 4,
+  size: 5,
   fits: ({ type, workers }) => type !== undefined && workers !== undefined,
   write(message, to) {
     to.value(message.key);
     to.repeated(message.type);
     to.repeated(message.workers);
     to.value(message.result);
+    to.value(message.nbytes);
   },
   read: (from) => ({
     op: "key-in-memory",
@@ -107,6 +108,7 @@ const keyInMemory: ShortForm<KeyInMemory> = { // hot: per task
     type: from.repeated(),
     workers: from.repeated(),
     result: from.next() ?? undefined,
+    nbytes: from.next() ?? undefined,
   }),
 };
 

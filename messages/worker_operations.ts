@@ -82,9 +82,9 @@ export interface MonitorInfo {
 /** Bytes per second by size, such as `"10 MiB"`. */
 export type Speeds = Readonly<Record<string, number>>;
 
-/** Seconds for which each size is measured; 0 measures nothing. */
+/** Seconds for which each size is measured, two at most; 0 measures nothing. */
 function lasting(message: RawMessage): { readonly duration: number } {
-  return { duration: Math.min(optionalSeconds(message, "duration") ?? 0.1, 10) };
+  return { duration: Math.min(optionalSeconds(message, "duration") ?? 0.1, 2) };
 }
 
 const speeds = (value: unknown): Speeds => value as Speeds;

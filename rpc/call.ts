@@ -12,6 +12,9 @@ import { decodeError, type RemoteErrorInfo } from "../protocol/remote_error.ts";
 import type { Comm } from "../comm/comm.ts";
 import { RpcError } from "./errors.ts";
 
+/** Takes a part of an answer. The next one is read when it has settled. */
+export type OnPart<Reply> = (part: Reply) => void | Promise<void>;
+
 /**
  * Sends a request, and waits for the reply. A comm carries one request at a time. If the request turns the
  * comm into a stream, the reply is the stream's first message.
@@ -40,7 +43,7 @@ export function callWith<Request, Reply>(
   request: FieldsOf<Request>,
   signal: AbortSignal | undefined,
   read: () => Promise<unknown>,
-  onPart?: (part: Reply) => void,
+  onPart?: OnPart<Reply>,
 ): Promise<Reply> { // hot: per request
   return signal === undefined
     ? ask(comm, operation, request, read, onPart)
@@ -69,7 +72,7 @@ async function ask<Request, Reply>(
   operation: Operation<Request, Reply>,
   request: FieldsOf<Request>,
   read: () => Promise<unknown>,
-  onPart: ((part: Reply) => void) | undefined,
+  onPart: OnPart<Reply> | undefined,
 ): Promise<Reply> {
   const { op, answer: size } = operation;
   await comm.write(size === "stream" ? { op, ...request, reply: false } : { op, ...request });
@@ -79,7 +82,7 @@ async function ask<Request, Reply>(
     while (isKeepAlive(answer)) answer = await comm.read();
     reply = replyFrom(comm, operation, answer);
     if (operation.isPart?.(reply) !== true) break;
-    onPart?.(reply);
+    await onPart?.(reply);
     answer = await comm.read();
   }
   if (size === "stream") comm.becomeStream();

@@ -20,7 +20,8 @@ import { type Throttle, Throttles } from "./throttle.ts";
 import { LivenessMonitor } from "./liveness.ts";
 import { Pace, UnansweredError } from "./pace.ts";
 import { RpcError } from "./errors.ts";
-import { callWith } from "./call.ts";
+import { callWith, type OnPart } from "./call.ts";
+import type { Distance } from "./distance.ts";
 import { withRequestRetries } from "./retries.ts";
 
 /** Dask's limit for clients and workers. */
@@ -37,8 +38,8 @@ const DUE = new TimeoutError("Gave up waiting for a link");
 export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
   /**
    * Maximum number of links. When it is reached, idle links are closed, and requests wait. Each operation
-   * of the scheduler that may wait for others, such as `queue_get`, can have as many more: else it could keep
-   * out what it waits for. Default: 512.
+   * that may wait for others, such as `queue_get`, can have as many more to each peer: else it could keep out
+   * what it waits for. Default: 512.
    */
   readonly limit?: number | undefined;
   /**
@@ -46,6 +47,8 @@ export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
    * `expect`.
    */
   readonly scheduler?: Address | undefined;
+  /** How far the scheduler is. The pool adds what it sees. Default: all peers are near. */
+  readonly distance?: Distance | undefined;
   /** Network and clock. Default: the real ones. */
   readonly platform?: Platform | undefined;
 }
@@ -61,7 +64,7 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #links = new Set<Link>();
   readonly #idle = new Map<Address, Link[]>();
   readonly #throttles: Throttles;
-  /** Number of requests under way for which the scheduler may wait. */
+  /** Number of requests under way for which the peer may wait. */
   #waits = 0;
   /** Dials that are under way. */
   readonly #dials = new Set<Promise<void>>();
@@ -84,6 +87,7 @@ export class ConnectionPool implements AsyncDisposable {
     this.#throttles = new Throttles({
       clock: this.#platform.clock,
       limit: this.#limit,
+      distance: options.distance,
       isDialling: (address) => this.#dialling.has(address),
     });
     this.liveness = new LivenessMonitor({
@@ -127,7 +131,7 @@ export class ConnectionPool implements AsyncDisposable {
     request: FieldsOf<Request>,
     signal?: AbortSignal,
     dial?: DialLimits,
-    onPart?: (part: Reply) => void,
+    onPart?: OnPart<Reply>,
   ): Promise<Reply> { // hot: per request
     const seconds = operation.isTimed === true ? (request as { readonly timeout?: unknown }).timeout : null;
     if (typeof seconds === "number") {
@@ -178,7 +182,7 @@ export class ConnectionPool implements AsyncDisposable {
     request: FieldsOf<Request>,
     signal: AbortSignal | undefined,
     dial: DialLimits | undefined,
-    onPart: ((part: Reply) => void) | undefined,
+    onPart: OnPart<Reply> | undefined,
   ): Promise<Reply> { // hot: per request
     const throttle = this.#throttles.of(address, operation.op);
     const wait = throttle.enter(this.#idle.has(address), signal);
@@ -194,10 +198,10 @@ export class ConnectionPool implements AsyncDisposable {
     request: FieldsOf<Request>,
     signal: AbortSignal | undefined,
     dial: DialLimits | undefined,
-    onPart?: (part: Reply) => void,
+    onPart?: OnPart<Reply>,
   ): Promise<Reply> { // hot: per request
     if (wait !== undefined) await wait;
-    const waits = operation.mayWait === true && address === this.#options.scheduler ? 1 : 0;
+    const waits = operation.mayWait === true ? 1 : 0;
     this.#waits += waits;
     let link: Link | undefined;
     try {
@@ -239,13 +243,17 @@ export class ConnectionPool implements AsyncDisposable {
     operation: Operation<Request, Reply>,
     request: FieldsOf<Request>,
     signal: AbortSignal | undefined,
-    onPart: ((part: Reply) => void) | undefined,
+    onPart: OnPart<Reply> | undefined,
     mayRenew = true,
   ): Promise<Reply> { // hot: per request
     const pace = this.#paceOf(link.comm, operation);
+    const { distance, scheduler } = this.#options;
+    const { clock } = this.#platform;
+    const began = distance?.isFar === true && link.comm.peerAddress === scheduler ? clock.now() : undefined;
     try {
       const given = pace === undefined ? signal : joined(signal, pace.signal);
       const reply = await callWith(link.comm, operation, request, given, link.answer, onPart);
+      if (began !== undefined) distance?.note(clock.now() - began);
       this.#release(link);
       return reply;
     } catch (error) {

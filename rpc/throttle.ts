@@ -11,10 +11,11 @@
 import type { Clock } from "../internal/clock.ts";
 import { Gate } from "../internal/gate.ts";
 import type { Address } from "../messages/common.ts";
+import type { Distance } from "./distance.ts";
 
 /** Requests that a new throttle carries at a time. */
 const FEW = 8;
-/** Milliseconds between two looks at a throttle while requests wait in it. */
+/** Milliseconds between two looks at a throttle while requests wait in it, besides a long round trip. */
 export const LOOK_MS = 40;
 /**
  * How much wider it gets if no request has ended since the last look. To double it would be too much: a
@@ -23,6 +24,11 @@ export const LOOK_MS = 40;
 const STALLED_STEP = 16;
 /** Looks in a row that do nothing while the peer is dialled. Not more, as a dial can hang. */
 export const DIAL_LOOKS = 5;
+/** Milliseconds of work that a new link costs, and the round trips until it has brought its first answer. */
+const LINK_MS = 2;
+const LINK_TRIPS = 4;
+/** The most links that are opened because a peer is far. It takes 256 handshakes from one host at a time. */
+const FAR_MAX = 128;
 
 /** What {@linkcode Throttles} needs from its pool. */
 export interface ThrottleParts {
@@ -30,6 +36,8 @@ export interface ThrottleParts {
   readonly clock: Pick<Clock, "every">;
   /** Maximum width of a throttle. */
   readonly limit: number;
+  /** How far peers are; undefined if they are near. */
+  readonly distance: Distance | undefined;
   /** Whether a link to the peer is being opened. */
   readonly isDialling: (address: Address) => boolean;
 }
@@ -86,9 +94,11 @@ export class Throttle {
     const gate = this.#gate;
     if (hasIdleLink && gate.waiting === 0) this.#widen(gate.inside + 1);
     const wait = gate.enter(signal);
-    if (wait !== undefined && this.#stopLooks === undefined) {
+    if (wait === undefined) return undefined;
+    this.#widenForDistance();
+    if (this.#stopLooks === undefined) {
       this.#hasMoved = false;
-      this.#stopLooks = this.#parts.clock.every(LOOK_MS, () => this.#look());
+      this.#stopLooks = this.#parts.clock.every(LOOK_MS + this.#roundTripMs, () => this.#look());
     }
     return wait;
   }
@@ -110,10 +120,29 @@ export class Throttle {
     const { waiting, width } = this.#gate;
     if (waiting === 0) return this.#rest();
     this.#passed = this.#passed < DIAL_LOOKS && this.#parts.isDialling(this.#address) ? this.#passed + 1 : 0;
-    // While requests end, more links help only if the peer is far, or slow. So they come ever more slowly:
-    // the width grows by a fraction.
-    if (this.#passed === 0) this.#widen(width + (this.#hasMoved ? FEW / width : STALLED_STEP));
+    // While requests end, more links help only if the peer is slow. So they come ever more slowly: the width
+    // grows by a fraction. To a distant peer they don't come if they would be too late.
+    const isLate = this.#roundTripMs > 0 && waiting <= LINK_TRIPS * width;
+    const step = !this.#hasMoved ? STALLED_STEP : isLate ? 0 : FEW / width;
+    if (this.#passed === 0) this.#widen(width + step);
     this.#hasMoved = false;
+  }
+
+  /** Milliseconds of a round trip to a distant peer; 0 for a near one. */
+  get #roundTripMs(): number {
+    const { distance } = this.#parts;
+    return distance?.isFar === true ? distance.roundTripMs : 0;
+  }
+
+  /**
+   * Waiting for a distant peer takes `requests / width` round trips, and opening links `width × LINK_MS`. The
+   * sum is least at the root of their product.
+   */
+  #widenForDistance(): void {
+    const { waiting, inside, width } = this.#gate;
+    if (waiting <= LINK_TRIPS * width) return; // those who wait are served before a new link could
+    const requests = waiting + inside;
+    this.#widen(Math.min(Math.sqrt(requests * this.#roundTripMs / LINK_MS), requests, FAR_MAX));
   }
 
   #widen(width: number): void {

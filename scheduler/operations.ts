@@ -30,6 +30,7 @@ import { Entries } from "../protocol/slices.ts";
 import type { Handlers } from "../rpc/handlers.ts";
 import type { ConnectionPool } from "../rpc/pool.ts";
 import { checkMayList, checkSpeaksFor } from "./access.ts";
+import { relayCalls } from "./actor_relay.ts";
 import { serveConnectionStream } from "./connection_stream.ts";
 import type { Errands } from "./errands.ts";
 import { barrierOf } from "./extensions/shuffles/shuffles.ts";
@@ -64,7 +65,7 @@ export interface OperationHost {
   readonly performer: Performer;
   /** Registered peers. */
   readonly peers: Peers;
-  /** Connections to nannies. */
+  /** Connections to nannies and workers. */
   readonly pool: Pick<ConnectionPool, "call">;
   /** Time. */
   readonly clock: Clock;
@@ -132,6 +133,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     gather: ({ keys }, { peerInfo }, signal) =>
       host.gatherer.gather(keys, isPython(peerInfo) ? PYTHON_SERIALIZERS : null, signal),
     scatter: (request, _comm, signal) => host.scatterRelay.scatter(request, signal),
+    actor_execute: (request, comm, signal) => relayCalls(host, request, comm, signal),
     update_data: (message) => updateData(host, message),
     retry: ({ keys }, comm) => {
       checkTasks(comm, keys, state);

@@ -1,5 +1,5 @@
 /**
- * Stores values on workers for clients that can't reach them (`Scheduler.scatter`).
+ * Stores values on workers for clients that are far from them, or can't reach them (`Scheduler.scatter`).
  *
  * @module
  */
@@ -50,12 +50,22 @@ export class ScatterRelay {
    * @throws {TimeoutError} If no worker runs in time.
    * @throws If a worker can't be reached.
    */
-  async scatter({ client, data, broadcast, workers, timeout }: Scatter, signal: AbortSignal): Promise<Key[]> {
-    const { performer } = this.#host;
+  async scatter(request: Scatter, signal: AbortSignal): Promise<Key[]> {
+    const { client, data, broadcast, workers, timeout, typescript } = request;
+    const { performer, state } = this.#host;
+    const keys = Object.keys(data) as Key[];
+    const isAnywhere = typescript && workers === null && broadcast === false;
+    if (isAnywhere && keys.every((key) => state.holdersOf(key).length > 0)) {
+      this.#checkClient(client);
+      performer.clientSays(client, [{ op: "client-desires-keys", keys }]);
+      return keys;
+    }
     const turn = this.#turn++;
-    const wanted = { count: 1, among: workers, timeout: Math.min(timeout, WAIT_MAX) };
+    const runtime = typescript ? "deno" : undefined;
+    const wanted = { count: 1, among: workers, timeout: Math.min(timeout, WAIT_MAX), runtime } as const;
     const running = await performer.waitForWorkers(wanted, signal);
     if (running === null) {
+      if (typescript) return [];
       const which = workers === null
         ? ""
         : `: none of "${workers.slice(0, 10).map(keyText).join('", "')}" came in time`;
@@ -74,10 +84,11 @@ export class ScatterRelay {
     const whoHas: Record<Key, Address[]> = Object.fromEntries(holders);
     const nbytes = Object.fromEntries(Object.entries(data).map(([key, value]) => [key, value.nbytes]));
     this.#checkClient(client);
-    const keys = Object.keys(whoHas) as Key[];
+    // After a failure no worker is to keep them, unless the client had them before.
+    const added = failure === undefined ? [] : keys.filter((key) => !state.isWanted(key, client));
     performer.clientSays(client, [{ op: "update-data", who_has: whoHas, nbytes, client, frees }]);
     if (failure === undefined) return keys;
-    performer.clientSays(client, [{ op: "client-releases-keys", keys }]); // so that no worker keeps them
+    performer.clientSays(client, [{ op: "client-releases-keys", keys: added }]);
     throw failure;
   }
 

@@ -143,11 +143,11 @@ export class Streams {
     peer: ClientPeer,
     terms: Pick<StreamStart, "heard" | "session">,
   ): void {
-    const { peers, watch, state, id } = this.#host;
+    const { peers, watch, state, id, verifiesContact } = this.#host;
     peers.clients.set(client, peer);
     const warning = mismatchedVersions(versions, "Client", state.versionsOf("python"));
     const start = { op: "stream-start", warning, error: "" } as const;
-    const more = { id, ...terms, ...watch.addClient(client, peer) };
+    const more = { id, relays: verifiesContact, ...terms, ...watch.addClient(client, peer) };
     peer.stream.send(isPython(peer.comm.peerInfo) ? start : { ...start, ...more });
   }
 

@@ -12,6 +12,9 @@ import type { Speeds } from "../messages/worker_operations.ts";
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
+/** Milliseconds of measuring after which the worker's other work has a turn. */
+const TURN_MS = 10;
+
 /** Sizes that are measured, with Dask's names. */
 const SIZES: Readonly<Record<string, number>> = {
   "1 kiB": KIB,
@@ -39,16 +42,20 @@ async function repeat(
   const speeds: Record<string, number> = {};
   if (duration === 0) return speeds;
   for (const [name, size] of Object.entries(SIZES)) {
-    const start = clock.now();
     let bytes = 0;
     let milliseconds = 0;
-    do {
-      const moved = move(size);
-      bytes += typeof moved === "number" ? moved : await moved;
-      milliseconds = clock.now() - start;
-    } while (milliseconds < duration * 1000);
+    while (milliseconds < duration * 1000) {
+      const start = clock.now();
+      let turn = 0;
+      while (turn < Math.min(TURN_MS, duration * 1000)) {
+        const moved = move(size);
+        bytes += typeof moved === "number" ? moved : await moved;
+        turn = clock.now() - start;
+      }
+      milliseconds += turn;
+      await clock.sleep(0, signal);
+    }
     speeds[name] = bytes / (milliseconds / 1000);
-    await clock.sleep(0, signal); // others have a turn
   }
   return speeds;
 }

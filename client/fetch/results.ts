@@ -1,6 +1,6 @@
 /**
- * Fetches results from the workers that hold them, with one request per worker for all of its keys. If a
- * worker can't be reached, the scheduler fetches its results.
+ * Fetches results from the workers that hold them, with one request per worker for all of its keys. The
+ * scheduler fetches them if a worker can't be reached, and small ones for a distant client.
  *
  * @module
  */
@@ -10,7 +10,7 @@ import { CommClosed, CommTimeoutError } from "../../comm/errors.ts";
 import { TextMap } from "../../internal/text_map.ts";
 import { gatherFromWorkers, type Results, untilFree } from "../../rpc/gather_from_workers.ts";
 import { inParts } from "../../rpc/in_parts.ts";
-import type { ConnectionPool, DialLimits } from "../../rpc/pool.ts";
+import type { ConnectionPool } from "../../rpc/pool.ts";
 import { looksRefused } from "../../comm/retry.ts";
 import { getLogger } from "../../config/logging.ts";
 import type { Address, Key } from "../../messages/common.ts";
@@ -23,15 +23,13 @@ import { isolated, sharesMemory } from "../submit/isolate.ts";
 import type { FetchWindow } from "../futures/fetch_window.ts";
 import { type Fetched, JointFetches } from "./joint_fetches.ts";
 import { whilePresent } from "./presence.ts";
+import { SHORT_DIAL, WorkerRoutes } from "./worker_routes.ts";
 import type { KeyState } from "../state/key_state.ts";
 
 const logger = getLogger("distributed.client");
 
-/**
- * Limits for dialling a worker. They are low, because the scheduler can fetch the results instead, and knows
- * other holders.
- */
-const DIAL: DialLimits = { timeout: 2000, tries: 1 };
+/** Bytes that a distant client gets through the scheduler at a time: a new link would take longer. */
+const RELAYED_BYTES = 8 * 2 ** 20;
 /** Milliseconds for which an unreachable worker is not tried again. */
 const UNREACHABLE_MS = 60_000;
 /** Maximum number of keys in a check whether a worker still holds results. */
@@ -52,7 +50,7 @@ export class ResultFetcher {
   #platform: Pick<Platform, "clock" | "ids">;
   #scheduler: Address;
   #sharesMemory: boolean;
-  readonly #isDirect: boolean;
+  readonly #routes: WorkerRoutes;
   /** Unreachable workers, with the time until which they are not tried again. */
   #unreachable = new Map<Address, number>();
   /** Why workers did not answer the last time, by address. */
@@ -63,9 +61,9 @@ export class ResultFetcher {
     pool: Pick<ConnectionPool, "call">,
     scheduler: Address,
     platform: Pick<Platform, "clock" | "ids">,
-    isDirect = true,
+    routes = new WorkerRoutes({ pool, clock: platform.clock }),
   ) {
-    this.#isDirect = isDirect;
+    this.#routes = routes;
     this.#platform = platform;
     this.#pool = pool;
     this.#scheduler = scheduler;
@@ -94,7 +92,7 @@ export class ResultFetcher {
     signal: AbortSignal | undefined,
   ): Promise<KeyState[]> {
     const wanted: Wanted = new TextMap();
-    const holders = new TextMap<Key, Address[]>();
+    let nbytes = 0;
     for (const state of states) {
       if (state.result !== undefined || fetched.has(state)) continue; // hot: came along
       const same = wanted.get(state.key);
@@ -103,13 +101,25 @@ export class ResultFetcher {
         continue;
       }
       wanted.set(state.key, [state]);
-      if (!this.#isDirect) continue;
-      // One holder is enough: the scheduler knows the others, and whether they can be reached.
-      const worker = state.workers.find((address) => !this.#isUnreachable(address));
-      if (worker !== undefined) holders.set(state.key, [worker]);
+      nbytes += state.nbytes;
     }
     if (wanted.size === 0) return [];
+    if (!this.#routes.isFar || nbytes > RELAYED_BYTES) await this.#directly(wanted, fetched, signal);
+    const missing: KeyState[] = [];
+    while (wanted.size > 0) missing.push(...await this.#fromScheduler(wanted, fetched, signal));
+    return missing;
+  }
+
+  /** Takes the keys out of `wanted` that workers in reach give. */
+  async #directly(wanted: Wanted, fetched: Fetched, signal: AbortSignal | undefined): Promise<void> {
+    const holders = new TextMap<Key, Address[]>();
+    for (const [key, [state]] of wanted) {
+      // One holder is enough: the scheduler knows the others, and whether they can be reached.
+      const worker = state?.workers.find((one) => this.#routes.shouldDial(one) && !this.#isUnreachable(one));
+      if (worker !== undefined) holders.set(key, [worker]);
+    }
     await this.#fromHolders(holders, wanted, fetched, signal);
+    if (this.#routes.isCutOff) return;
     // The scheduler would wait for a silent holder as long again.
     const unanswered = [...wanted.keys()].filter((key) =>
       wanted.get(key)?.[0]?.workers.some((one) => this.#isUnreachable(one))
@@ -117,9 +127,6 @@ export class ResultFetcher {
     if (unanswered.length > 0) {
       await this.#fromHolders(await this.#otherHolders(unanswered, signal), wanted, fetched, signal);
     }
-    const missing: KeyState[] = [];
-    while (wanted.size > 0) missing.push(...await this.#fromScheduler(wanted, fetched, signal));
-    return missing;
   }
 
   /** Why a worker did not answer the last time. */
@@ -203,7 +210,7 @@ export class ResultFetcher {
   }
 
   #ask(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<GetDataReply> {
-    return this.#pool.call(worker, WORKER_OPERATIONS.get_data, { keys, who: null }, signal, DIAL);
+    return this.#routes.call(worker, WORKER_OPERATIONS.get_data, { keys, who: null }, signal, SHORT_DIAL);
   }
 
   /** Returns why waiting for a worker is useless; undefined if it is not. */

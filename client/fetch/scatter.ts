@@ -1,6 +1,6 @@
 /**
  * Stores values on workers (`Client.scatter` in distributed/client.py): directly, or through the scheduler if
- * no worker can be reached.
+ * no worker can be reached. A distant client sends small values and broadcasts through the scheduler, too.
  *
  * @module
  */
@@ -18,6 +18,7 @@ import type { UpdateWorkerDataReply } from "../../messages/results.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
 import { copiesOf, scatterToWorkers, type Values } from "../../rpc/scatter_to_workers.ts";
+import { RpcError } from "../../rpc/errors.ts";
 import type { ConnectionPool } from "../../rpc/pool.ts";
 import type { KeyState } from "../state/key_state.ts";
 import type { Announce } from "../state/stimulus.ts";
@@ -33,15 +34,16 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { keyOf, largeValueToken, PIECE_BYTES, randomToken, valueToken } from "../submit/token.ts";
 import { SpareMemory } from "./spare_memory.ts";
+import { SHORT_DIAL, type WorkerRoutes } from "./worker_routes.ts";
 
 const logger = getLogger("distributed.client");
 
+/** Bytes up to which a distant client sends a value without asking whether the cluster has it. */
+const SMALL_BYTES = 2 ** 20;
 /** Number of attempts to store a value when the workers that took it leave, or free it. */
 const TRIES = 6;
 /** Milliseconds before the second attempt, doubled before each further one. */
 const PAUSE_MS = 10;
-/** Milliseconds to reach a worker; after that the scheduler does it. */
-const CONNECT_MS = 2000;
 /**
  * Milliseconds that a worker may take to store a value, plus more for each MB. A worker that takes longer is
  * skipped.
@@ -86,8 +88,8 @@ export interface ScatterHost {
   readonly schedulerAddress: Address;
   /** Whether it is Dask's own, which gives values to workers itself, and does not tell of unknown keys. */
   readonly isPython: boolean;
-  /** Whether workers are given values without the scheduler. */
-  readonly isDirect: boolean;
+  /** Knows whether workers are given values without the scheduler. */
+  readonly routes: WorkerRoutes;
   /** Whether links pass values by reference. */
   readonly sharesMemory: boolean;
   /** Clock, and source of random keys. */
@@ -100,6 +102,10 @@ export interface ScatterHost {
   deadline(options: DeadlineOptions | undefined, what: string): Deadline;
   /** Returns a Future of `state`. */
   future<T>(state: KeyState): Future<T>;
+  /** Returns the state of a key that this client wants. */
+  get(key: Key): KeyState | undefined;
+  /** Registers a Future of a value that the scheduler is being given. */
+  expect(key: Key): KeyState;
   /** Registers a Future of a key that may already be on the cluster. */
   desire(key: Key): KeyState;
   /** Registers a Future of a value that was stored on workers, and tells the scheduler. */
@@ -156,7 +162,14 @@ export class Scatterer {
   ): Promise<Future<unknown>> {
     this.#host.checkOpen();
     const isAnywhere = options.workers === undefined && (options.broadcast ?? false) === false;
-    if (isAnywhere && (options.hash ?? true) && !this.#host.isPython) {
+    const { routes, isPython } = this.#host;
+    const isRelayed = (routes.isFar || routes.isCutOff) && !isPython;
+    // To ask whether the cluster has a small value takes as long as to send it.
+    const isQuick = isRelayed && sent.nbytes <= SMALL_BYTES && this.#host.get(key) === undefined;
+    if (isQuick) {
+      const stored = await this.#relay(key, sent, options, deadline.signal);
+      if (stored !== undefined) return stored;
+    } else if (isAnywhere && (options.hash ?? true) && !isPython) {
       const known = await this.#find(key, deadline.signal);
       if (known !== undefined) return known;
     }
@@ -178,6 +191,33 @@ export class Scatterer {
     if (future.status === "finished") return future;
     future.release();
     return undefined;
+  }
+
+  /**
+   * Has the scheduler store a payload on workers of TypeScript, in one round trip. Returns undefined if that
+   * did not work.
+   */
+  async #relay(
+    key: Key,
+    payload: Serialized,
+    { workers, broadcast = false }: ScatterOptions,
+    signal: AbortSignal | undefined,
+  ): Promise<Future<unknown> | undefined> {
+    const host = this.#host;
+    const expected = host.future(host.expect(key));
+    const request = { data: { [key]: payload }, workers: workers ?? null, client: host.id, broadcast };
+    try {
+      const fields = { ...request, timeout: 0, typescript: true } as const;
+      const keys = await host.pool.call(host.schedulerAddress, SCHEDULER_OPERATIONS.scatter, fields, signal);
+      if (keys.length === 0) return undefined;
+      // The report is about to come, unless the value overtook earlier messages: then only asking brings one.
+      return await this.#find(key, signal);
+    } catch (error) {
+      if (error instanceof RpcError) return undefined; // a worker failed, and others may take it
+      throw error;
+    } finally {
+      expected.release();
+    }
   }
 
   /** Waits for the scheduler's report. */
@@ -208,11 +248,11 @@ export class Scatterer {
       return host.pool.call(host.schedulerAddress, SCHEDULER_OPERATIONS.wait_for_workers, request, signal);
     };
     const now = await ofTypescript();
-    if (now !== null) return [now, payload, host.isDirect];
+    if (now !== null) return [now, payload, true];
     const all = await host.runningWorkers(1, names, { signal });
     const later = await ofTypescript();
     // Python's workers may be about to free the same key: the scheduler knows, and waits for that.
-    return later === null ? [all, convertedForPython(payload), false] : [later, payload, host.isDirect];
+    return later === null ? [all, convertedForPython(payload), false] : [later, payload, true];
   }
 
   /** Stores the payload on workers, and tells the scheduler. */
@@ -226,10 +266,16 @@ export class Scatterer {
     const [candidates, payload, isDirect] = await this.#place(value, options.workers ?? null, signal);
     if (!isDirect) return await this.#leave(key, payload, candidates, broadcast, signal);
     const copies = copiesOf(broadcast, candidates.length);
+    const { routes } = this.#host;
+    if (routes.isFar && copies > 1 && payload.nbytes > SMALL_BYTES) {
+      // One copy goes the long way, not one for each worker.
+      const stored = await this.#relay(key, payload, options, signal);
+      if (stored !== undefined) return stored;
+    }
     const frees: Record<Address, number> = Object.create(null);
     let failure: unknown;
     const give = async (worker: Address, values: Values) => {
-      if (failure !== undefined) return false;
+      if (failure !== undefined || !routes.shouldDial(worker)) return false;
       try {
         const taken = await this.#sendTo(worker, key, values, signal);
         if (taken?.frees !== undefined) frees[worker] = taken.frees;
@@ -289,8 +335,8 @@ export class Scatterer {
     );
     try {
       const values = { data, stimulus_id: `scatter-${key}` };
-      const connect = { timeout: CONNECT_MS };
-      return await this.#host.pool.call(
+      const connect = { timeout: SHORT_DIAL.timeout };
+      return await this.#host.routes.call(
         worker,
         WORKER_OPERATIONS.update_data,
         values,

@@ -1,6 +1,6 @@
 /**
- * How many results a stream fetches before they are read. Reports don't tell the size of a result, so this
- * goes by the results that were fetched before.
+ * How many results a stream fetches before they are read. It asks for some before their tasks end, so this
+ * goes by the sizes of results that were fetched before.
  *
  * @module
  */

@@ -268,11 +268,13 @@ export class ClientState {
     }
   }
 
-  #desire({ key, canceller }: Desire): void {
+  #desire({ key, canceller, isComing = false }: Desire): void {
     if (this.#disconnected !== undefined) return this.#refuse(key, this.#disconnected);
     if (this.#isShared(key, canceller)) return;
-    this.#outbox.pushNumbered({ op: "client-desires-keys", keys: [key] });
+    // A key that has not come yet would be cancelled. The number of the message still dates the reports.
+    this.#outbox.pushNumbered({ op: "client-desires-keys", keys: isComing ? [] : [key] });
     this.#want(key, undefined);
+    if (isComing) this.#fence = this.#outbox.last; // who wants it next has to ask for it
   }
 
   #announce({ key, workers, nbytes, frees }: Announce): void {
@@ -493,11 +495,12 @@ export class ClientState {
     this.#sent.clear();
   }
 
-  #keyInMemory({ key, workers, result }: KeyInMemory): void { // hot: per task
+  #keyInMemory({ key, workers, result, nbytes }: KeyInMemory): void { // hot: per task
     const record = this.#changing(this.#reported(key));
     if (record === undefined) return;
     if (workers !== undefined) record.workers = workers;
     if (result !== undefined) record.result = result;
+    record.nbytes = nbytes;
     this.#end(record, "finished");
   }
 

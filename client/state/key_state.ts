@@ -35,6 +35,8 @@ export interface KeyState extends WantRef {
   readonly workers: readonly Address[];
   /** The result as an inline value, if the report contained it. */
   readonly result: Uint8Array | undefined;
+  /** Bytes of a result that has to be fetched; Infinity if the scheduler did not tell. */
+  readonly nbytes: number;
   /** Error payload of a failed task. */
   readonly exception: unknown;
   /** Where the error comes from, if the scheduler told. */
@@ -84,6 +86,10 @@ export class Want implements KeyState {
     return this.record.result;
   }
 
+  get nbytes(): number {
+    return this.record.nbytes ?? Infinity;
+  }
+
   get exception(): unknown {
     return this.record.exception;
   }
@@ -115,6 +121,7 @@ export class KeyRecord {
   status: FutureStatus = "pending";
   workers: readonly Address[] = NO_WORKERS;
   result: Uint8Array | undefined = undefined;
+  nbytes: number | undefined = undefined;
   exception: unknown = undefined;
   blame: Blame | undefined = undefined;
   reason: string | undefined = undefined;

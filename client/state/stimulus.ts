@@ -54,6 +54,11 @@ export interface Desire {
   readonly key: Key;
   /** See {@linkcode Submit.canceller}. */
   readonly canceller?: object | undefined;
+  /**
+   * Whether it is a value that is on its way to the scheduler by another link. The Future then gets the
+   * report of its arrival, unless the value overtakes what the client said before. Default: false.
+   */
+  readonly isComing?: boolean;
 }
 
 /** Creates a Future of a value that this client stored on workers. */

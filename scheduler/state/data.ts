@@ -12,7 +12,7 @@ import type { ClientState } from "./client_state.ts";
 import { wantTask } from "./graph.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { addReplica, isFreeing, willFree } from "./replicas.ts";
-import { holders, reportTask, tellWanters } from "./reports.ts";
+import { inMemoryReport, reportTask, tellWanters } from "./reports.ts";
 import { NO_DETAILS } from "./task_details.ts";
 import { State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -39,7 +39,7 @@ export function updateData(
     if (ts.state === State.MEMORY) keep(m, ts, workers, nbytes[key] ?? -1);
     else keepNot(m, ts, workers);
     if (workers.length > 0 && ts.state === State.MEMORY) {
-      tellWanters(m, ts, { op: "key-in-memory", key, type: ts.type, workers: holders(ts) });
+      tellWanters(m, ts, inMemoryReport(ts));
     } else {
       reportTask(m, ts, cs);
     }

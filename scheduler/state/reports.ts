@@ -5,7 +5,7 @@
  */
 
 import { type Address, EMPTY, type Key } from "../../messages/common.ts";
-import type { Blame, ClientReport } from "../../messages/scheduler_client.ts";
+import type { Blame, ClientReport, KeyInMemory } from "../../messages/scheduler_client.ts";
 import type { ComputeTask, Input } from "../../messages/scheduler_worker.ts";
 import { assert, assertTask } from "../../internal/assert.ts";
 import { carryInputs, isToBeCarried } from "./carried_inputs.ts";
@@ -92,6 +92,15 @@ export function tellWanters(m: SchedulerMachine, ts: TaskState, report: ClientRe
   for (const cs of ts.whoWants.list) m.outbox.tellClient(cs, report);
 }
 
+/** Returns the report that a result is there (`key-in-memory`): with the result, or else with its size. */
+export function inMemoryReport(ts: TaskState, result?: Uint8Array): KeyInMemory { // hot: per task
+  const workers = holders(ts);
+  assert(workers.length > 0, "A result is announced that nobody has");
+  return result === undefined
+    ? { op: "key-in-memory", key: ts.key, type: ts.type, workers, nbytes: ts.size }
+    : { op: "key-in-memory", key: ts.key, type: ts.type, workers, result };
+}
+
 /** Returns the report that a task failed (`task-erred`). */
 export function erredReport(ts: TaskState): ClientReport {
   assertTask(ts.failure !== null, ts, "is erred, and has no failure");
@@ -122,7 +131,7 @@ function failedDependency(ts: TaskState, failure: TaskFailure): TaskState | unde
 /** Reports to a client how a task ended, if it has (`report_on_key`). */
 export function reportTask(m: SchedulerMachine, ts: TaskState, cs: ClientState): void {
   if (ts.state === State.MEMORY) {
-    m.outbox.tellClient(cs, { op: "key-in-memory", key: ts.key, type: ts.type, workers: holders(ts) });
+    m.outbox.tellClient(cs, inMemoryReport(ts));
   } else if (ts.state === State.ERRED) {
     m.outbox.tellClient(cs, erredReport(ts));
   }

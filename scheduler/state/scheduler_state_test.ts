@@ -37,7 +37,13 @@ Deno.test("SchedulerState asks for the result only if a client wants it, and pas
     result,
   }]);
   fixture.state.handleClientMessage(BOB, { op: "client-desires-keys", keys: keys("y") }, fixture.now++);
-  assertEquals(sent(), [{ op: "key-in-memory", key: "y" as Key, type: new Uint8Array([7]), workers: [A] }]);
+  assertEquals(sent(), [{
+    op: "key-in-memory",
+    key: "y" as Key,
+    type: new Uint8Array([7]),
+    workers: [A],
+    nbytes: 8,
+  }]);
 });
 
 Deno.test("SchedulerState gives a task up when too many workers died running it, unless they said goodbye", () => {

@@ -5,7 +5,6 @@
  */
 
 import type { TaskFinished } from "../../messages/worker_scheduler.ts";
-import type { KeyInMemory } from "../../messages/scheduler_client.ts";
 import { assert, assertTask } from "../../internal/assert.ts";
 import { noteSmallResult } from "./carried_inputs.ts";
 import { InputsTooLarge } from "./errors.ts";
@@ -14,7 +13,7 @@ import { computeAgain, findDetour } from "./detour.ts";
 import { notePlaced, promoteFollower } from "./followers.ts";
 import { decideWorker, decideWorkerNonRootish, decideWorkerRootish, isRootish, poolOf } from "./placement.ts";
 import { addReplica, addToProcessing, exitProcessing } from "./replicas.ts";
-import { holders, sendTask, tellWanters } from "./reports.ts";
+import { inMemoryReport, sendTask, tellWanters } from "./reports.ts";
 import { noteFreedThread, spread } from "./spreading.ts";
 import { inputBytes, runsBefore, secondsBetween, State, type TaskState, tickOf } from "./task_state.ts";
 import { noteWarm } from "./warm_worker.ts";
@@ -169,12 +168,4 @@ function recommendDependents(m: SchedulerMachine, ts: TaskState): void {
   }
   if (several !== null) m.recommendAll(several, State.PROCESSING);
   else if (ready !== null) m.recommendations.add(ready, State.PROCESSING);
-}
-
-function inMemoryReport(ts: TaskState, result: Uint8Array | undefined): KeyInMemory {
-  const workers = holders(ts);
-  assert(workers.length > 0, "A result is announced that nobody has");
-  return result === undefined
-    ? { op: "key-in-memory", key: ts.key, type: ts.type, workers }
-    : { op: "key-in-memory", key: ts.key, type: ts.type, workers, result };
 }

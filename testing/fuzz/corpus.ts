@@ -324,6 +324,7 @@ function ownMessages(): unknown[] {
     { op: "performance" },
     { op: "links" },
     { op: "retry", keys: ["inc-1"], client: "Client-fuzz" },
+    { op: "actor_execute", worker: "tcp://127.0.0.1:1", actor: "inc-1", calls: [new Uint8Array([0x90])] },
     {
       op: "scatter",
       data: { "inc-9": serializeValue([1]) },

@@ -1,0 +1,85 @@
+/**
+ * Compares with Dask what a client waits for if its cluster is far away, in round trips. Prints a table, and
+ * writes it to `docs/performance.md`.
+ *
+ * `deno task bench:network [--rounds N] [--ms N] [--cluster-ms N] [--no-write]`
+ *
+ * @module
+ */
+
+import { wholeNumber } from "../../cli/flags.ts";
+import { toolFlags } from "../../tools/flags.ts";
+import { pythonWithDask } from "../../tools/interop.ts";
+import { say } from "../../tools/run.ts";
+import { makeCertificates, printedBy, startCluster } from "../clusters.ts";
+import { circumstances, PAGE, quantile, remember, replaceSection } from "../report.ts";
+import { startNetwork } from "./network.ts";
+
+/** Steps by their names in `client.ts` and `client.py`. */
+const STEPS: Readonly<Record<string, string>> = {
+  "connect": "connect, and ask for the workers",
+  "task": "one small task",
+  "tasks": "1,000 small tasks",
+  "result": "one result of 20 kB",
+  "results": "200 results of 20 kB, as they end",
+  "large result": "one result of 30 MB",
+  "scatter": "scatter of a number",
+  "large scatter": "scatter of 30 MB",
+  "broadcast": "broadcast of 10 MB",
+  "puts": "100 items put into a queue at once",
+  "puts again": "the same again, with the links of that",
+  "calls": "100 calls of an actor at once",
+};
+
+/** Dask's client dials no workers by default, so a firewall makes no difference to it. */
+const COLUMNS = [
+  { title: "Python Dask", kind: "python", machine: "client", program: "client.py" },
+  { title: "here", kind: "deno", machine: "client", program: "client.ts" },
+  { title: "here, if workers are out of reach", kind: "deno", machine: "firewalled", program: "client.ts" },
+] as const;
+
+const { text, on } = toolFlags(Deno.args, {
+  rounds: { type: "string", value: "N", help: "Clusters of each kind [3]" },
+  ms: { type: "string", value: "N", help: "Milliseconds of the client's round trip [50]" },
+  "cluster-ms": { type: "string", value: "N", help: "Those of a round trip within the cluster [0]" },
+  write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
+});
+const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
+const ms = wholeNumber("ms", text["ms"] ?? "50", 1, 300);
+const clusterMs = wholeNumber("cluster-ms", text["cluster-ms"] ?? "0", 0, 300);
+
+await using certificates = await makeCertificates();
+const python = await pythonWithDask();
+await using network = await startNetwork(python, { client: ms, cluster: clusterMs });
+const machines = [network.machine("scheduler"), network.machine("worker-0"), network.machine("worker-1")];
+
+/** Round trips by column and step. */
+const trips: Record<string, Record<string, number[]>> = {};
+for (let round = 1; round <= rounds; round++) {
+  for (const { title, kind, machine, program } of COLUMNS) {
+    say(`round ${round} of ${rounds}: ${title}`);
+    await using cluster = await startCluster({ kind, protocol: "tls", certificates, python, machines });
+    const command = cluster.clientCommand(`network/${program}`, network.machine(machine));
+    for (const [step, seconds] of Object.entries(await printedBy<Record<string, number>>({ command }))) {
+      ((trips[title] ??= {})[step] ??= []).push(1000 * seconds / ms);
+    }
+  }
+}
+
+const row = (...cells: string[]) => `| ${cells.join(" | ")} |`;
+const table = [
+  row(`round trips of ${ms} ms`, ...COLUMNS.map(({ title }) => title)),
+  "|---|--:|--:|--:|",
+  ...Object.entries(STEPS).map(([step, what]) =>
+    row(what, ...COLUMNS.map(({ title }) => quantile(trips[title]?.[step] ?? []).toFixed(1)))
+  ),
+].join("\n");
+say(`\n${table}`);
+if (on["write"] !== false) {
+  const facts = `${await circumstances(
+    python,
+  )} Medians of ${rounds}, in turn; ${clusterMs} ms in the cluster.`;
+  await replaceSection(PAGE, "network", `${facts}\n\n${table}`);
+  await remember("network", facts, { ms, clusterMs, trips });
+  say("\nwritten to docs/performance.md");
+}

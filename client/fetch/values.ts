@@ -1,0 +1,92 @@
+/**
+ * The values of tasks: waits for their ends, has `results.ts` fetch them, and begins again if one is lost.
+ *
+ * @module
+ */
+
+import { CommClosed } from "../../comm/errors.ts";
+import type { Platform } from "../../comm/platform.ts";
+import type { Deadline, DeadlineOptions } from "../../internal/deadline.ts";
+import type { FetchWindow } from "../futures/fetch_window.ts";
+import { describeTasks, type KeyState } from "../state/key_state.ts";
+import type { ClientStimulus } from "../state/stimulus.ts";
+import type { Fetched } from "./joint_fetches.ts";
+import { areHere, type ResultFetcher, valuesOf } from "./results.ts";
+import { Rounds } from "./rounds.ts";
+
+/** What {@linkcode TaskValues} needs from its session. */
+interface Host {
+  readonly platform: Pick<Platform, "clock">;
+  checkOpen(): void;
+  deadline(options: DeadlineOptions | undefined, what: string): Deadline;
+  waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
+  whenBack(signal: AbortSignal | undefined): Promise<void>;
+  errorOf(state: KeyState): Error;
+}
+
+/** What it needs from the performer of the client's state machine. */
+interface Machine {
+  has(state: KeyState): boolean;
+  handle(stimuli: readonly ClientStimulus[]): unknown;
+}
+
+/** Gets the values of one client's tasks. */
+export class TaskValues {
+  readonly #host: Host;
+  readonly #machine: Machine;
+  readonly #fetcher: ResultFetcher;
+
+  constructor(host: Host, machine: Machine, fetcher: ResultFetcher) {
+    this.#host = host;
+    this.#machine = machine;
+    this.#fetcher = fetcher;
+  }
+
+  /** See `Session.fetch`. */
+  async fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]> {
+    using deadline = this.#host.deadline(wait, describeTasks(states));
+    const fetched: Fetched = new Map();
+    const rounds = new Rounds();
+    for (;;) {
+      await this.#host.waitFor(states, deadline);
+      for (const state of states) if (!this.#isAvailable(state, fetched)) throw this.#host.errorOf(state);
+      if (areHere(states, fetched)) return valuesOf(states, fetched); // small ones came with their reports
+      const missing = await this.#bring(states, fetched, rounds, deadline.signal, ahead);
+      const [first] = missing;
+      if (first === undefined) {
+        if (areHere(states, fetched)) return valuesOf(states, fetched);
+        continue; // a result from a report was lost while the others were fetched
+      }
+      const pause = rounds.failed(first, (worker) => this.#fetcher.failureOf(worker));
+      await this.#host.platform.clock.sleep(pause, deadline.signal);
+      this.#machine.handle([{ op: "lacking", wants: missing }]);
+    }
+  }
+
+  /** Whether the result of an ended task is available: it was fetched, or this client still wants it. */
+  #isAvailable(state: KeyState, fetched: Fetched): boolean {
+    if (state.ended && state.status !== "finished") return false;
+    return state.result !== undefined || fetched.has(state) || this.#machine.has(state);
+  }
+
+  async #bring(
+    states: readonly KeyState[],
+    fetched: Fetched,
+    rounds: Rounds,
+    signal: AbortSignal | undefined,
+    ahead: FetchWindow | undefined,
+  ): Promise<KeyState[]> {
+    try {
+      return await this.#fetcher.fetch(states, fetched, signal, ahead);
+    } catch (error) {
+      if (!(error instanceof CommClosed)) throw error;
+      // Closing released them.
+      for (const state of states) if (state.status === "cancelled") throw this.#host.errorOf(state);
+      this.#host.checkOpen();
+      // The client's own link may have broken as well, which is noticed a moment later.
+      await this.#host.platform.clock.sleep(rounds.broke(error), signal);
+      await this.#host.whenBack(signal);
+      return [];
+    }
+  }
+}

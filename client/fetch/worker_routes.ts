@@ -1,0 +1,113 @@
+/**
+ * Decides whether a client asks a worker itself, or has the scheduler do it
+ * (`docs/decisions/0118-distant-clients.md`).
+ *
+ * @module
+ */
+
+import { CommTimeoutError } from "../../comm/errors.ts";
+import { getLogger } from "../../config/logging.ts";
+import type { Clock } from "../../internal/clock.ts";
+import type { Address } from "../../messages/common.ts";
+import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
+import type { Distance } from "../../rpc/distance.ts";
+import { UnansweredError } from "../../rpc/pace.ts";
+import type { ConnectionPool, DialLimits } from "../../rpc/pool.ts";
+
+const logger = getLogger("distributed.client");
+
+/** Limits for dialling a worker. They are low, because the scheduler can do the same work. */
+export const SHORT_DIAL: DialLimits = { timeout: 2000, tries: 1 };
+/** Dials that must fail before all workers count as out of reach. A single worker may just be gone. */
+const FAILURES_MIN = 2;
+/** First and longest pause between two probes, in milliseconds. */
+const PROBE_MS = { first: 1000, most: 60_000 };
+
+/** What {@linkcode WorkerRoutes} needs from its session. */
+export interface RouteParts {
+  /** Connections to workers. */
+  readonly pool: Pick<ConnectionPool, "call">;
+  /** Time. */
+  readonly clock: Pick<Clock, "now">;
+  /** Whether the program lets its client dial workers. Default: true. */
+  readonly mayDial?: boolean;
+  /** How far the scheduler is. Default: near. */
+  readonly distance?: Pick<Distance, "isFar"> | undefined;
+}
+
+/** What a client has learnt about its ways to workers. */
+export class WorkerRoutes {
+  readonly #parts: RouteParts;
+  /** Whether any worker ever took a link. From then on, failures are those of single workers. */
+  #hasReached = false;
+  #failures = 0;
+  #lastFailure: { readonly worker: Address; readonly time: number } | undefined = undefined;
+  /** When the next probe may begin. */
+  #probeAt = 0;
+  #probePauseMs = PROBE_MS.first;
+
+  constructor(parts: RouteParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether round trips are dear. The scheduler then is the quicker way for small values and broadcasts. */
+  get isFar(): boolean {
+    return this.#parts.distance?.isFar === true;
+  }
+
+  /** Whether a worker is known to take links of this client. */
+  get hasReached(): boolean {
+    return this.#hasReached;
+  }
+
+  /** Whether no worker is dialled: the program said so, or they are all out of reach. */
+  get isCutOff(): boolean {
+    return this.#parts.mayDial === false || (!this.#hasReached && this.#failures >= FAILURES_MIN);
+  }
+
+  /** Whether to dial a worker. If none is in reach, that is now and then tried again in the background. */
+  shouldDial(worker: Address): boolean { // hot: per result
+    if (!this.isCutOff) return true;
+    if (this.#parts.mayDial !== false && this.#parts.clock.now() >= this.#probeAt) this.#probe(worker);
+    return false;
+  }
+
+  /** As {@linkcode ConnectionPool.call}; it notes whether the worker was reached. */
+  readonly call: ConnectionPool["call"] = async (worker, ...request) => {
+    const began = this.#parts.clock.now();
+    try {
+      const reply = await this.#parts.pool.call(worker, ...request);
+      this.#hasReached = true;
+      return reply;
+    } catch (error) {
+      if (isFailedDial(error)) this.#noteFailure(worker, began, error);
+      throw error;
+    }
+  };
+
+  #noteFailure(worker: Address, began: number, error: Error): void {
+    const last = this.#lastFailure;
+    if (last?.worker === worker && began <= last.time) return; // they waited together
+    this.#lastFailure = { worker, time: this.#parts.clock.now() };
+    if (++this.#failures !== FAILURES_MIN || this.#hasReached) return;
+    logger.info(
+      `No worker can be reached from here, so values go through the scheduler. ` +
+        `Connect with { directToWorkers: false } to save the wait. ${error.message}`,
+    );
+  }
+
+  /** Asks a worker for no results. The pool ends the request when it closes. */
+  #probe(worker: Address): void {
+    this.#probeAt = Infinity;
+    const request = { keys: [], who: null };
+    this.call(worker, WORKER_OPERATIONS.get_data, request, undefined, SHORT_DIAL).catch(() => {
+      this.#probeAt = this.#parts.clock.now() + this.#probePauseMs;
+      this.#probePauseMs = Math.min(2 * this.#probePauseMs, PROBE_MS.most);
+    });
+  }
+}
+
+/** Whether a request failed because no link could be opened. Then it was not sent. */
+export function isFailedDial(error: unknown): error is CommTimeoutError {
+  return error instanceof CommTimeoutError && !(error instanceof UnansweredError);
+}

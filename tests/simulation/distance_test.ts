@@ -1,0 +1,183 @@
+/** Clients that are far from their cluster, or reach only its scheduler. Round trips are counted. */
+
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { ActorLostError, Config, wait } from "../../mod.ts";
+import { Conditions } from "../../simulation/conditions.ts";
+import { TestCluster } from "../../testing.ts";
+import { simulateActors } from "../../testing/simulation/actors.ts";
+import { runSimulation } from "../../testing/simulation/simulation.ts";
+
+/** Milliseconds of a round trip of a distant client, and of a dial that nobody answers. */
+const TRIP_MS = 100;
+const DIAL_MS = 2000;
+const WORKERS = ["w1", "w2", "w3", "w4", "w5"];
+const LARGE = 9 * 2 ** 20;
+
+/** While it exists, messages of clients take a fixed time, and all others none. */
+class Way implements Disposable {
+  readonly #original = Conditions.prototype.delay;
+  /** Bytes that clients sent or got, by the kind of the other end. */
+  readonly bytes: Record<string, number> = {};
+
+  constructor(roundTripMs: number) {
+    Conditions.prototype.delay = (from, to, nbytes) => {
+      const other = from.kind === "client" ? to : to?.kind === "client" ? from : undefined;
+      if (other === undefined) return 0;
+      if (nbytes > 0) this.bytes[other.kind] = (this.bytes[other.kind] ?? 0) + nbytes;
+      return roundTripMs / 2000;
+    };
+  }
+
+  [Symbol.dispose](): void {
+    Conditions.prototype.delay = this.#original;
+  }
+}
+
+/** Starts a cluster whose client has a link for requests to its scheduler. */
+async function start(): Promise<TestCluster> {
+  const cluster = await TestCluster.start({ nWorkers: WORKERS.length, taskDuration: 0 });
+  await cluster.client.nthreads();
+  return cluster;
+}
+
+/** Returns the round trips that something takes. */
+async function tripsOf(cluster: TestCluster, act: () => Promise<unknown>): Promise<number> {
+  const began = cluster.now;
+  await act();
+  return Math.round((cluster.now - began) / TRIP_MS);
+}
+
+const bytesOf = (length: number) => new Uint8Array(length).fill(7);
+const copiesOn = async ({ client }: TestCluster) => Object.values(await client.hasWhat()).flat().length;
+
+Deno.test("A distant client scatters a small value in one round trip, and gets it back in another", async () => {
+  using way = new Way(TRIP_MS);
+  await using cluster = await start();
+  for (const [i, broadcast] of [false, false, true].entries()) {
+    const value = bytesOf(20_000 + i);
+    const scattering = cluster.client.scatter(value, { broadcast });
+    assertEquals(await tripsOf(cluster, () => scattering), 1);
+    using future = await scattering;
+    assertEquals(future.status, "finished");
+    assertEquals(await tripsOf(cluster, async () => assertEquals(await future.result(), value)), 1);
+    assertEquals(await copiesOn(cluster), broadcast ? WORKERS.length : 1);
+  }
+  assertEquals(way.bytes["worker"], undefined);
+});
+
+Deno.test("A near client passes no values through its scheduler", async () => {
+  using way = new Way(1);
+  await using cluster = await start();
+  await (await cluster.client.scatter(bytesOf(20_000))).result();
+  assert((way.bytes["scheduler"] ?? 0) < 20_000);
+});
+
+Deno.test("A distant client passes no large values through its scheduler, but one copy of a broadcast", async () => {
+  using way = new Way(TRIP_MS);
+  await using cluster = await start();
+  const megabytes = () => ["scheduler", "worker"].map((kind) => Math.round((way.bytes[kind] ?? 0) / 2 ** 20));
+  await (await cluster.client.scatter(bytesOf(LARGE))).result();
+  assertEquals(megabytes(), [0, 18]);
+  await cluster.client.scatter(bytesOf(LARGE + 1), { broadcast: true });
+  assertEquals([megabytes(), await copiesOn(cluster)], [[9, 18], 1 + WORKERS.length]);
+});
+
+Deno.test("A distant client does not count on a scheduler that may be outside of the workers' network", async () => {
+  using way = new Way(TRIP_MS);
+  const config = new Config().with({ "distributed.scheduler.verify-contact-address": false }, "the test");
+  await using cluster = await TestCluster.start({ config });
+  await (await cluster.client.scatter(bytesOf(20_000))).result();
+  assert((way.bytes["scheduler"] ?? 0) < 20_000);
+});
+
+Deno.test("Equal values of distant clients are stored once", async () => {
+  using _way = new Way(TRIP_MS);
+  await using cluster = await start();
+  await cluster.client.scatter("same");
+  const other = await cluster.connectClient();
+  assertEquals([await (await other.scatter("same")).result(), await copiesOn(cluster)], ["same", 1]);
+});
+
+Deno.test("A value that overtakes its own release is not lost", async () => {
+  for (let seed = 1; seed <= 40; seed++) {
+    await using cluster = await TestCluster.start({ seed, latency: TRIP_MS });
+    for (let round = 0; round < 6; round++) {
+      const futures = await Promise.all(
+        (round % 3 === 2 ? [1, 1] : [1]).map((x) => cluster.client.scatter(x)),
+      );
+      using count = cluster.client.submit((ones: number[]) => ones.length, futures);
+      assertEquals(await count.result(), futures.length);
+      for (const future of futures) future.release();
+    }
+  }
+});
+
+Deno.test("A distant client opens more links for many calls at once", async () => {
+  using _way = new Way(TRIP_MS);
+  await using cluster = await start();
+  await using queue = await cluster.client.queue<number>("numbers");
+  const trips = await tripsOf(
+    cluster,
+    () => Promise.all(Array.from({ length: 400 }, (_, i) => queue.put(i))),
+  );
+  assert(trips <= 6, `${trips} round trips`);
+});
+
+Deno.test("A client that reaches no worker waits for two of them, then for none, and sees it change", async () => {
+  using way = new Way(1);
+  await using cluster = await start();
+  const { client } = cluster;
+  cluster.partition("client", WORKERS);
+  const useAll = async () => {
+    for (const name of WORKERS) {
+      using value = await client.scatter(bytesOf(20_000), { hash: false, workers: [name] });
+      assertEquals((await value.result()).length, 20_000);
+    }
+  };
+  assertEquals(await tripsOf(cluster, useAll), 2 * DIAL_MS / TRIP_MS);
+  await cluster.advance("2m");
+  assertEquals(await tripsOf(cluster, useAll), 0);
+  assertEquals(way.bytes["worker"], undefined);
+  cluster.heal();
+  await cluster.advance("2m");
+  await useAll();
+  assert((way.bytes["worker"] ?? 0) > 100_000);
+});
+
+Deno.test("Workers that fail one by one do not cut a client off from the others", async () => {
+  using way = new Way(1);
+  await using cluster = await start();
+  const futures = WORKERS.map((name, i) =>
+    cluster.client.with({ workers: [name] }).submit(bytesOf, 20_000 + i)
+  );
+  await wait(futures);
+  cluster.partition("client", ["w2", "w3", "w4"]);
+  for (const future of futures) await future.result();
+  assertEquals(Math.floor((way.bytes["worker"] ?? 0) / 20_000), 2);
+});
+
+Deno.test("A client that reaches no worker calls actors through the scheduler", async () => {
+  using _way = new Way(1);
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  cluster.partition("client", "w1");
+  using actor = await cluster.client.actor((count: number) => ({
+    add: (by: number) => count += by,
+    nap: () => new Promise((resolve) => setTimeout(() => resolve(count), 5000)),
+    fail: () => Promise.reject(new RangeError("no")),
+  }), 0);
+  assertEquals(await Promise.all([actor.add(1), actor.add(2), actor.nap(), actor.add(3)]), [1, 3, 3, 6]);
+  await assertRejects(() => actor.fail(), Error, "no");
+  const [first, second, third] = [actor.add(1), actor.add(1), actor.nap()];
+  assertEquals([await first, await second], [7, 8]); // before the end of the third
+  cluster.killWorker("w1");
+  await assertRejects(() => third, ActorLostError, '"nap"');
+});
+
+Deno.test("Actors that are called through the scheduler answer in order, or fail by name", async () => {
+  const config = new Config().with({ "distributed.client.direct-to-workers": false }, "the test");
+  await simulateActors({ runs: 40, config });
+});
+
+Deno.test("Simulation finds nothing wrong if round trips are long", async () => {
+  for (let seed = 1; seed <= 100; seed++) await runSimulation({ seed, profile: { latency: 0.03 } });
+});
