@@ -36,8 +36,8 @@ const REBALANCE: RebalanceLimits = { senderMin: 0.3, recipientMax: 0.6, gap: 0.1
 const MEMORY_MANAGER: MemoryManagerOptions = { start: true, interval: 2, reducesReplicas: true, emptied: [] };
 
 /**
- * Tasks of a chain that a worker is given ahead. More would not make it faster: the worker has the next ones
- * long before it needs them.
+ * Tasks of a chain that a worker is given ahead. If they take a millisecond or more, that covers the round
+ * trips within a cluster.
  */
 export const FOLLOWERS = 16;
 

@@ -23,6 +23,9 @@ const LARGE_BYTES = 64 * 1024;
 const FETCH_BYTES_MAX = 64 * 1024;
 /** Nor is one with more inputs: they would be looked through at each step of the chain. */
 const INPUTS_MAX = 8;
+/** Tasks below these seconds go so many times further ahead: else they run out within a round trip. */
+const SHORT_SECONDS = 0.001;
+const SHORT_FACTOR = 4;
 
 /** Notes a task that was placed, if something may follow it. */
 export function notePlaced(m: SchedulerMachine, ts: TaskState): void { // hot: per task
@@ -41,9 +44,9 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   if (ws.busy > ws.nthreads || !m.reach.isWhole(m.now)) return;
   if (ts.suspicious > 0) return; // if its worker dies again, it must be clear by which task
   let last = ts;
-  for (let i = 0; i < m.followersMax; i++) {
+  for (let i = 0; i < SHORT_FACTOR * m.followersMax; i++) {
     const next = last.dependents.size === 1 ? last.dependents.list[0] : undefined;
-    if (next === undefined) return;
+    if (next === undefined || (i >= m.followersMax && next.group.prefix.duration >= SHORT_SECONDS)) return;
     if (!m.followers.has(next)) {
       if (!mayFollow(m, next, ws)) return;
       m.followers.set(next, ws);

@@ -197,3 +197,16 @@ Deno.test("What was sent ahead is taken back if its worker can't reach a further
   const sent = fixture.worker(A, { op: "fetch-failed", ...failed });
   assertEquals([sent[0], ahead(fixture)], [`${A} free-keys c y`, "b"]);
 });
+
+Deno.test("Of tasks that are known to be short, a worker has four times as many ahead", () => {
+  for (const [seconds, count] of [[0.0001, 8], [0.01, 2]] as const) {
+    const fixture = new SchedulerFixture({ followersMax: 2 });
+    fixture.addWorker(A);
+    const step = (i: number) => `step-${i}`;
+    const rest = Array.from({ length: 20 }, (_, i): [string, string[]] => [step(i + 1), [step(i)]]);
+    fixture.client(ALICE, updateGraph([[step(0)], ...rest]));
+    assertEquals(fixture.state.machine.followers.size, 2);
+    fixture.finish(step(0), 8, seconds);
+    assertEquals(fixture.state.machine.followers.size, count);
+  }
+});

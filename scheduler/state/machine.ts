@@ -92,7 +92,8 @@ export interface SchedulerStateOptions {
   /** Clients of one host that are waited for at a time after their links broke. Default: 4096. */
   readonly awayPerHost?: number;
   /**
-   * Number of tasks of a chain that a worker is given before their input is there. Default: 0, as in Dask.
+   * Number of tasks of a chain that a worker is given before their input is there; of short ones more
+   * (`followers.ts`). Default: 0, as in Dask.
    */
   readonly followersMax?: number;
   /**
