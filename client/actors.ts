@@ -390,7 +390,7 @@ async function callActor(
   signal: AbortSignal,
   onPart: ((part: ActorReplies) => void) | undefined,
 ): Promise<ActorReplies> {
-  const mayRelay = !isPython && (routes.isCutOff || !routes.hasReached);
+  const mayRelay = !isPython && (routes.isCutOff || routes.isInDoubt);
   if (!mayRelay || routes.shouldDial(worker)) {
     try {
       const dial = mayRelay ? SHORT_DIAL : undefined;

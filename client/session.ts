@@ -137,13 +137,7 @@ export class Session implements FutureOwner {
       distance,
       platform,
     });
-    const mayDial = parts.isDirect;
-    this.routes = new WorkerRoutes({
-      pool,
-      clock,
-      mayDial,
-      distance: relays === true ? distance : undefined,
-    });
+    this.routes = new WorkerRoutes({ pool, clock, mayDial: parts.isDirect, relays, distance });
     this.credentials = new Credentials(links.context);
     this.sharesMemory = sharesMemory(scheduler);
     this.#link = this.#linkOf(first);

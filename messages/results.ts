@@ -102,7 +102,8 @@ export interface Scatter {
   readonly timeout: number;
   /**
    * Not in Dask: only workers of this package take them; if there is none, the answer has no keys. Values
-   * that the cluster has are not stored again, unless `workers` or `broadcast` ask for it.
+   * that the cluster has are not stored again, unless `workers` or `broadcast` ask for it. A worker that is
+   * slow to answer, or fails, is left out.
    */
   readonly typescript?: boolean;
 }

@@ -164,6 +164,7 @@ export const SCHEDULER_OPERATIONS = named({
     answer: "small",
     request: parseScatter,
     reply: converted("a list of keys", keyList),
+    mayWait: true,
   },
   "actor_execute": {
     access: SUBMIT,

@@ -4,12 +4,36 @@
  * @module
  */
 
+import type { Clock } from "../internal/clock.ts";
+import { Deadline } from "../internal/deadline.ts";
+import { TimeoutError } from "../internal/errors.ts";
 import { TextMap } from "../internal/text_map.ts";
 import type { Address, Key } from "../messages/common.ts";
 import type { Serialized } from "../protocol/serialized.ts";
+import type { DialLimits } from "./pool.ts";
 
 /** Values by key. */
 export type Values = Readonly<Record<string, Serialized>>;
+
+/** Limits for dialling a worker, if another can take its place. */
+export const SCATTER_DIAL: DialLimits = { timeout: 2000 };
+
+/** Milliseconds that such a worker may take to store values, plus more for each MB. */
+const TAKE_MS = 10_000;
+const TAKE_MS_PER_MB = 1000;
+
+/** Begins the time that such a worker has to take `values`. */
+export function timeToTake(
+  worker: Address,
+  values: Values,
+  signal: AbortSignal | undefined,
+  clock: Clock,
+): Deadline {
+  const nbytes = Object.values(values).reduce((sum, value) => sum + value.nbytes, 0);
+  const late = (ms: number) =>
+    new TimeoutError(`"${worker}" did not take "${Object.keys(values)[0]}" within ${ms} ms`);
+  return new Deadline({ signal, timeout: TAKE_MS + TAKE_MS_PER_MB * nbytes / 1e6 }, late, clock);
+}
 
 /** Returns the number of workers that get each value: all, or the requested number, at least one. */
 export function copiesOf(broadcast: boolean | number, workers: number): number {

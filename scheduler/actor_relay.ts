@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Comm } from "../comm/comm.ts";
 import { CommClosed, CommTimeoutError } from "../comm/errors.ts";
+import { orAborted } from "../internal/deadline.ts";
 import { type ActorReplies, OUT_OF_REACH, type RelayedCalls } from "../messages/actors.ts";
 import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
 import type { ConnectionPool } from "../rpc/pool.ts";
@@ -17,25 +17,38 @@ interface RelayHost {
   readonly state: Pick<SchedulerState, "holdersOf">;
 }
 
-/**
- * Yields the last part of the worker's answer. It writes the parts before that to `comm`, each before it
- * reads the next: so none pile up here.
- */
+/** Yields the parts of the worker's answer. It reads the next when one was sent on, so none pile up here. */
 export async function* relayCalls(
   { pool, state }: RelayHost,
   { worker, actor, calls }: RelayedCalls,
-  comm: Comm,
   signal: AbortSignal,
 ): AsyncGenerator<ActorReplies> {
   // A client must not make the scheduler dial whom it likes.
   if (!state.holdersOf(actor).includes(worker)) {
     return yield { replies: [{ status: "lost" }], hasMore: false };
   }
-  const { actor_execute: operation } = WORKER_OPERATIONS;
+  const over = new AbortController();
+  const given = AbortSignal.any([signal, over.signal]);
+  let next = Promise.withResolvers<ActorReplies>();
+  let sent = Promise.withResolvers<void>();
+  const onPart = (part: ActorReplies) => {
+    next.resolve(part);
+    return orAborted(sent.promise, given);
+  };
+  const last = pool.call(worker, WORKER_OPERATIONS.actor_execute, { actor, calls }, given, undefined, onPart);
   try {
-    yield await pool.call(worker, operation, { actor, calls }, signal, undefined, (part) => comm.write(part));
+    for (;;) {
+      const part = await Promise.race([next.promise, last]);
+      yield part;
+      if (!part.hasMore) return;
+      sent.resolve();
+      [next, sent] = [Promise.withResolvers(), Promise.withResolvers()];
+    }
   } catch (error) {
     if (!(error instanceof CommClosed || error instanceof CommTimeoutError)) throw error;
     throw Object.assign(new Error(error.message), { name: OUT_OF_REACH });
+  } finally {
+    over.abort();
+    await last.catch(() => {}); // it was seen above, or nobody listens
   }
 }

@@ -133,7 +133,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     gather: ({ keys }, { peerInfo }, signal) =>
       host.gatherer.gather(keys, isPython(peerInfo) ? PYTHON_SERIALIZERS : null, signal),
     scatter: (request, _comm, signal) => host.scatterRelay.scatter(request, signal),
-    actor_execute: (request, comm, signal) => relayCalls(host, request, comm, signal),
+    actor_execute: (request, _comm, signal) => relayCalls(host, request, signal),
     update_data: (message) => updateData(host, message),
     retry: ({ keys }, comm) => {
       checkTasks(comm, keys, state);

@@ -207,6 +207,7 @@ export class Performer {
   }
 }
 
-function closingError(): DistributedError {
+/** Returns the error of what a scheduler no longer does because it closes. */
+export function closingError(): DistributedError {
   return new DistributedError("SCHEDULER_CLOSING", "Cannot answer: the scheduler closes");
 }

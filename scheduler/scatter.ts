@@ -4,13 +4,20 @@
  * @module
  */
 
+import type { Clock } from "../internal/clock.ts";
 import { TimeoutError } from "../internal/errors.ts";
 import { type Address, type ClientId, type Key, MessageError } from "../messages/common.ts";
 import type { Scatter } from "../messages/results.ts";
 import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
 import { keyText } from "../protocol/keys.ts";
 import type { ConnectionPool } from "../rpc/pool.ts";
-import { copiesOf, scatterToWorkers, type Values } from "../rpc/scatter_to_workers.ts";
+import {
+  copiesOf,
+  SCATTER_DIAL,
+  scatterToWorkers,
+  timeToTake,
+  type Values,
+} from "../rpc/scatter_to_workers.ts";
 import type { Peers } from "./peers.ts";
 import type { Performer } from "./performer.ts";
 import type { SchedulerState } from "./state/scheduler_state.ts";
@@ -25,6 +32,10 @@ const WAIT_MAX = 3600;
 export interface ScatterHost {
   /** Connections to workers. */
   readonly pool: Pick<ConnectionPool, "call">;
+  /** Time. */
+  readonly clock: Clock;
+  /** Aborted when the scheduler closes. */
+  readonly closing: AbortSignal;
   /** The state machine, which is only read. */
   readonly state: SchedulerState;
   /** Runs the state machine. */
@@ -48,7 +59,7 @@ export class ScatterRelay {
    * Returns their keys.
    *
    * @throws {TimeoutError} If no worker runs in time.
-   * @throws If a worker can't be reached.
+   * @throws If a worker can't be reached; with `typescript`, if none can.
    */
   async scatter(request: Scatter, signal: AbortSignal): Promise<Key[]> {
     const { client, data, broadcast, workers, timeout, typescript } = request;
@@ -74,16 +85,21 @@ export class ScatterRelay {
     this.#checkClient(client);
     const frees: Record<Address, number> = Object.create(null);
     let failure: unknown;
-    const give = (worker: Address, values: Values) => {
-      return this.#give(worker, values, frees, signal).catch((error) => {
+    const give = async (worker: Address, values: Values) => {
+      if (signal.aborted || (failure !== undefined && !typescript)) return false;
+      try {
+        return await this.#give(worker, values, frees, typescript === true);
+      } catch (error) {
         failure ??= error;
-        return true; // it may have taken them all the same
-      });
+        return false;
+      }
     };
     const holders = await scatterToWorkers(data, running, copiesOf(broadcast, running.length), turn, give);
     const whoHas: Record<Key, Address[]> = Object.fromEntries(holders);
     const nbytes = Object.fromEntries(Object.entries(data).map(([key, value]) => [key, value.nbytes]));
     this.#checkClient(client);
+    if (typescript && holders.values().every(({ length }) => length > 0)) failure = undefined;
+    if (signal.aborted) failure = signal.reason;
     // After a failure no worker is to keep them, unless the client had them before.
     const added = failure === undefined ? [] : keys.filter((key) => !state.isWanted(key, client));
     performer.clientSays(client, [{ op: "update-data", who_has: whoHas, nbytes, client, frees }]);
@@ -99,18 +115,21 @@ export class ScatterRelay {
 
   /**
    * Stores values on a worker. Returns false if it frees them at once. `frees`: see {@linkcode UpdateData}.
+   * It goes on when the client has given up: else nobody would know whether the worker has the values.
    */
   async #give(
     worker: Address,
     values: Values,
     frees: Record<Address, number>,
-    signal: AbortSignal,
+    isImpatient: boolean,
   ): Promise<boolean> {
-    const { pool, state } = this.#host;
+    const { pool, state, clock, closing } = this.#host;
+    using limit = isImpatient ? timeToTake(worker, values, closing, clock) : undefined;
+    const [signal, dial] = limit === undefined ? [closing] : [limit.signal ?? closing, SCATTER_DIAL];
     for (let tries = 1; tries <= TRIES; tries++) {
       await this.#settle(worker, values, tries > 1, signal);
       const before = state.freesOf(worker);
-      const taken = await pool.call(worker, WORKER_OPERATIONS.update_data, { data: values }, signal);
+      const taken = await pool.call(worker, WORKER_OPERATIONS.update_data, { data: values }, signal, dial);
       const number = frees[worker] = taken.frees ?? before;
       if (!Object.keys(values).some((key) => state.willFree(worker, key as Key, number))) return true;
     }

@@ -54,7 +54,7 @@ import { schedulerOperations } from "./operations.ts";
 import { type SchedulerOptions, type SchedulerSettings, schedulerSettings } from "./options.ts";
 import { PeerWatch } from "./peer_watch.ts";
 import { Peers } from "./peers.ts";
-import { Performer } from "./performer.ts";
+import { closingError, Performer } from "./performer.ts";
 import { GraphQueue } from "./python/graph_queue.ts";
 import { materialise } from "./python/materialiser.ts";
 import { JournalFile, Recorder } from "./recorder.ts";
@@ -102,6 +102,8 @@ export class SchedulerShell {
   readonly #peers = new Peers();
   readonly #server: Server;
   readonly #pool: ConnectionPool;
+  /** Aborted when it begins to close. */
+  readonly #ending = new AbortController();
   readonly #gatherer: Gatherer;
   readonly #graphs: GraphQueue;
   readonly #observers: Observers;
@@ -190,7 +192,7 @@ export class SchedulerShell {
       clock,
       streams,
       gatherer: this.#gatherer,
-      scatterRelay: new ScatterRelay({ pool, state, performer, peers }),
+      scatterRelay: new ScatterRelay({ pool, state, performer, peers, clock, closing: this.#ending.signal }),
       observers: this.#observers,
       errands,
       retire: (options, signal) => this.retireWorkers(options, signal),
@@ -352,6 +354,7 @@ export class SchedulerShell {
 
   async #close(): Promise<void> {
     this.#performer.stop();
+    this.#ending.abort(closingError());
     this.#file?.[Symbol.dispose](); // first: the program may be ended during a teardown
     if (!this.#plugins.isEmpty) await this.#plugins.close();
     this.#ticks?.[Symbol.dispose]();

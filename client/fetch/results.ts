@@ -9,6 +9,7 @@ import type { Platform } from "../../comm/platform.ts";
 import { CommClosed, CommTimeoutError } from "../../comm/errors.ts";
 import { TextMap } from "../../internal/text_map.ts";
 import { gatherFromWorkers, type Results, untilFree } from "../../rpc/gather_from_workers.ts";
+import { RpcError } from "../../rpc/errors.ts";
 import { inParts } from "../../rpc/in_parts.ts";
 import type { ConnectionPool } from "../../rpc/pool.ts";
 import { looksRefused } from "../../comm/retry.ts";
@@ -55,6 +56,8 @@ export class ResultFetcher {
   #unreachable = new Map<Address, number>();
   /** Why workers did not answer the last time, by address. */
   #failures = new Map<Address, Error>();
+  /** Whether the scheduler has refused to fetch results. */
+  #isShortcutRefused = false;
   readonly #joint = new JointFetches((...args) => this.#fetch(...args));
 
   constructor(
@@ -104,10 +107,23 @@ export class ResultFetcher {
       nbytes += state.nbytes;
     }
     if (wanted.size === 0) return [];
-    if (!this.#routes.isFar || nbytes > RELAYED_BYTES) await this.#directly(wanted, fetched, signal);
+    if (this.#routes.isFar && nbytes <= RELAYED_BYTES) await this.#byShortcut(wanted, fetched, signal);
+    if (wanted.size > 0) await this.#directly(wanted, fetched, signal);
     const missing: KeyState[] = [];
     while (wanted.size > 0) missing.push(...await this.#fromScheduler(wanted, fetched, signal));
     return missing;
+  }
+
+  /** Takes the keys out of `wanted` that the scheduler gives at the first try. */
+  async #byShortcut(wanted: Wanted, fetched: Fetched, signal: AbortSignal | undefined): Promise<void> {
+    if (this.#isShortcutRefused || this.#routes.isCutOff) return;
+    try {
+      await this.#fromScheduler(new TextMap(wanted), fetched, signal);
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+      this.#isShortcutRefused = true;
+    }
+    for (const [key, states] of wanted) if (states.every((state) => fetched.has(state))) wanted.delete(key);
   }
 
   /** Takes the keys out of `wanted` that workers in reach give. */

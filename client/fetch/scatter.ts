@@ -5,11 +5,11 @@
  * @module
  */
 
-import { CommClosed } from "../../comm/errors.ts";
+import { CommClosed, CommTimeoutError } from "../../comm/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Platform } from "../../comm/platform.ts";
 import { getLogger } from "../../config/logging.ts";
-import { Deadline, type DeadlineOptions } from "../../internal/deadline.ts";
+import type { Deadline, DeadlineOptions } from "../../internal/deadline.ts";
 import { BOOLEAN, either, whole } from "../../internal/kinds.ts";
 import type { Kinds } from "../../internal/options.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
@@ -17,7 +17,13 @@ import { PLACES } from "../../messages/names.ts";
 import type { UpdateWorkerDataReply } from "../../messages/results.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
-import { copiesOf, scatterToWorkers, type Values } from "../../rpc/scatter_to_workers.ts";
+import {
+  copiesOf,
+  SCATTER_DIAL,
+  scatterToWorkers,
+  timeToTake,
+  type Values,
+} from "../../rpc/scatter_to_workers.ts";
 import { RpcError } from "../../rpc/errors.ts";
 import type { ConnectionPool } from "../../rpc/pool.ts";
 import type { KeyState } from "../state/key_state.ts";
@@ -34,7 +40,7 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { keyOf, largeValueToken, PIECE_BYTES, randomToken, valueToken } from "../submit/token.ts";
 import { SpareMemory } from "./spare_memory.ts";
-import { SHORT_DIAL, type WorkerRoutes } from "./worker_routes.ts";
+import type { WorkerRoutes } from "./worker_routes.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -44,12 +50,6 @@ const SMALL_BYTES = 2 ** 20;
 const TRIES = 6;
 /** Milliseconds before the second attempt, doubled before each further one. */
 const PAUSE_MS = 10;
-/**
- * Milliseconds that a worker may take to store a value, plus more for each MB. A worker that takes longer is
- * skipped.
- */
-const TAKE_MS = 10_000;
-const TAKE_MS_PER_MB = 1000;
 
 /** Options of {@linkcode Client.scatter}. */
 export interface ScatterOptions extends WaitOptions {
@@ -127,6 +127,8 @@ export class Scatterer {
   #host: ScatterHost;
   readonly #memory: SpareMemory;
   #turn = 0;
+  /** Whether the last value went to workers of Python. It is converted for them, so it is not sent ahead. */
+  #isForPython = false;
 
   constructor(host: ScatterHost) {
     this.#host = host;
@@ -163,13 +165,14 @@ export class Scatterer {
     this.#host.checkOpen();
     const isAnywhere = options.workers === undefined && (options.broadcast ?? false) === false;
     const { routes, isPython } = this.#host;
-    const isRelayed = (routes.isFar || routes.isCutOff) && !isPython;
+    const isRelayed = (routes.isFar || routes.isCutOff) && !isPython && !this.#isForPython;
     // To ask whether the cluster has a small value takes as long as to send it.
     const isQuick = isRelayed && sent.nbytes <= SMALL_BYTES && this.#host.get(key) === undefined;
     if (isQuick) {
       const stored = await this.#relay(key, sent, options, deadline.signal);
       if (stored !== undefined) return stored;
-    } else if (isAnywhere && (options.hash ?? true) && !isPython) {
+    }
+    if (isAnywhere && (options.hash ?? true) && !isPython) {
       const known = await this.#find(key, deadline.signal);
       if (known !== undefined) return known;
     }
@@ -213,8 +216,10 @@ export class Scatterer {
       // The report is about to come, unless the value overtook earlier messages: then only asking brings one.
       return await this.#find(key, signal);
     } catch (error) {
-      if (error instanceof RpcError) return undefined; // a worker failed, and others may take it
-      throw error;
+      const isOfWay = [RpcError, CommClosed, CommTimeoutError].some((kind) => error instanceof kind);
+      if (!isOfWay || signal?.aborted === true) throw error;
+      host.checkOpen();
+      return undefined; // the usual way reaches other workers, and waits for a link that broke
     } finally {
       expected.release();
     }
@@ -264,6 +269,7 @@ export class Scatterer {
   ): Promise<Future<unknown>> {
     const { broadcast = false } = options;
     const [candidates, payload, isDirect] = await this.#place(value, options.workers ?? null, signal);
+    this.#isForPython = !isDirect;
     if (!isDirect) return await this.#leave(key, payload, candidates, broadcast, signal);
     const copies = copiesOf(broadcast, candidates.length);
     const { routes } = this.#host;
@@ -328,21 +334,11 @@ export class Scatterer {
     data: Values,
     signal: AbortSignal | undefined,
   ): Promise<UpdateWorkerDataReply | undefined> {
-    using limit = new Deadline(
-      { signal, timeout: TAKE_MS + TAKE_MS_PER_MB * (data[key]?.nbytes ?? 0) / 1e6 },
-      (ms) => new TimeoutError(`"${worker}" did not take "${key}" within ${ms} ms`),
-      this.#host.platform.clock,
-    );
+    const { routes, platform } = this.#host;
+    using limit = timeToTake(worker, data, signal, platform.clock);
     try {
       const values = { data, stimulus_id: `scatter-${key}` };
-      const connect = { timeout: SHORT_DIAL.timeout };
-      return await this.#host.routes.call(
-        worker,
-        WORKER_OPERATIONS.update_data,
-        values,
-        limit.signal,
-        connect,
-      );
+      return await routes.call(worker, WORKER_OPERATIONS.update_data, values, limit.signal, SCATTER_DIAL);
     } catch (error) {
       if (!(error instanceof CommClosed || error instanceof TimeoutError) || signal?.aborted) throw error;
       logger.debug(`Cannot give "${key}" to ${worker}: ${messageOf(error)}`);

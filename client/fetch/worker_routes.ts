@@ -31,6 +31,8 @@ export interface RouteParts {
   readonly clock: Pick<Clock, "now">;
   /** Whether the program lets its client dial workers. Default: true. */
   readonly mayDial?: boolean;
+  /** Whether the scheduler says that it can ask workers for its clients. Default: false. */
+  readonly relays?: boolean | undefined;
   /** How far the scheduler is. Default: near. */
   readonly distance?: Pick<Distance, "isFar"> | undefined;
 }
@@ -52,17 +54,17 @@ export class WorkerRoutes {
 
   /** Whether round trips are dear. The scheduler then is the quicker way for small values and broadcasts. */
   get isFar(): boolean {
-    return this.#parts.distance?.isFar === true;
+    return this.#parts.relays === true && this.#parts.distance?.isFar === true;
   }
 
-  /** Whether a worker is known to take links of this client. */
-  get hasReached(): boolean {
-    return this.#hasReached;
+  /** Whether a failed dial may mean that the client reaches no worker, though the scheduler does. */
+  get isInDoubt(): boolean {
+    return this.#parts.relays === true && !this.#hasReached;
   }
 
   /** Whether no worker is dialled: the program said so, or they are all out of reach. */
   get isCutOff(): boolean {
-    return this.#parts.mayDial === false || (!this.#hasReached && this.#failures >= FAILURES_MIN);
+    return this.#parts.mayDial === false || (this.isInDoubt && this.#failures >= FAILURES_MIN);
   }
 
   /** Whether to dial a worker. If none is in reach, that is now and then tried again in the background. */
@@ -89,7 +91,7 @@ export class WorkerRoutes {
     const last = this.#lastFailure;
     if (last?.worker === worker && began <= last.time) return; // they waited together
     this.#lastFailure = { worker, time: this.#parts.clock.now() };
-    if (++this.#failures !== FAILURES_MIN || this.#hasReached) return;
+    if (++this.#failures !== FAILURES_MIN || !this.isInDoubt) return;
     logger.info(
       `No worker can be reached from here, so values go through the scheduler. ` +
         `Connect with { directToWorkers: false } to save the wait. ${error.message}`,

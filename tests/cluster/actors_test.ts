@@ -190,3 +190,20 @@ Deno.test("An actor's calls that would never be answered end by timeout", async 
   }));
   for (let i = 0; i < 2; i++) await assertRejects(() => actor.hang(), TimeoutError, '"hang" of actor');
 });
+
+Deno.test("A client that dials no worker calls its actors through the scheduler", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { scheduler, security } = cluster;
+  await using client = await Client.connect(scheduler.address, {
+    ...security && { security },
+    directToWorkers: false,
+  });
+  using counter = await client.actor(Counter);
+  const counts = Array.from({ length: 50 }, (_, i) => i + 1);
+  assertEquals(await Promise.all(counts.map(() => counter.addLater(1))), counts);
+  using maker = await client.actor(() => ({ bytes: (length: number) => new Uint8Array(length).fill(7) }));
+  const large = await Promise.all([1, 2, 3].map((i) => maker.bytes(i * 2 ** 20)));
+  assertEquals(large.map((bytes) => [bytes.length / 2 ** 20, bytes.at(-1)]), [[1, 7], [2, 7], [3, 7]]);
+  await assertRejects(() => counter.fail(), TaskError, "at 50");
+  await assertRejects(() => counter.exit(), ActorLostError);
+});

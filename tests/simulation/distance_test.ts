@@ -1,7 +1,7 @@
 /** Clients that are far from their cluster, or reach only its scheduler. Round trips are counted. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { ActorLostError, Config, wait } from "../../mod.ts";
+import { ActorLostError, Config, TimeoutError, wait } from "../../mod.ts";
 import { Conditions } from "../../simulation/conditions.ts";
 import { TestCluster } from "../../testing.ts";
 import { simulateActors } from "../../testing/simulation/actors.ts";
@@ -12,6 +12,9 @@ const TRIP_MS = 100;
 const DIAL_MS = 2000;
 const WORKERS = ["w1", "w2", "w3", "w4", "w5"];
 const LARGE = 9 * 2 ** 20;
+const VERIFY = "distributed.scheduler.verify-contact-address";
+
+const configWith = (settings: Record<string, unknown>) => new Config().with(settings, "the test");
 
 /** While it exists, messages of clients take a fixed time, and all others none. */
 class Way implements Disposable {
@@ -34,8 +37,8 @@ class Way implements Disposable {
 }
 
 /** Starts a cluster whose client has a link for requests to its scheduler. */
-async function start(): Promise<TestCluster> {
-  const cluster = await TestCluster.start({ nWorkers: WORKERS.length, taskDuration: 0 });
+async function start(config = new Config()): Promise<TestCluster> {
+  const cluster = await TestCluster.start({ nWorkers: WORKERS.length, taskDuration: 0, config });
   await cluster.client.nthreads();
   return cluster;
 }
@@ -84,7 +87,7 @@ Deno.test("A distant client passes no large values through its scheduler, but on
 
 Deno.test("A distant client does not count on a scheduler that may be outside of the workers' network", async () => {
   using way = new Way(TRIP_MS);
-  const config = new Config().with({ "distributed.scheduler.verify-contact-address": false }, "the test");
+  const config = configWith({ [VERIFY]: false });
   await using cluster = await TestCluster.start({ config });
   await (await cluster.client.scatter(bytesOf(20_000))).result();
   assert((way.bytes["scheduler"] ?? 0) < 20_000);
@@ -174,10 +177,78 @@ Deno.test("A client that reaches no worker calls actors through the scheduler", 
 });
 
 Deno.test("Actors that are called through the scheduler answer in order, or fail by name", async () => {
-  const config = new Config().with({ "distributed.client.direct-to-workers": false }, "the test");
+  const config = configWith({ "distributed.client.direct-to-workers": false });
   await simulateActors({ runs: 40, config });
 });
 
 Deno.test("Simulation finds nothing wrong if round trips are long", async () => {
   for (let seed = 1; seed <= 100; seed++) await runSimulation({ seed, profile: { latency: 0.03 } });
+});
+
+Deno.test("An actor that is called through the scheduler may take minutes, also after a first answer", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const client = await cluster.connectClient({ directToWorkers: false });
+  using actor = await client.actor(() => ({
+    one: () => 1,
+    nap: () => new Promise((resolve) => setTimeout(() => resolve(2), 300_000)),
+  }));
+  assertEquals(await Promise.all([actor.one(), actor.one(), actor.nap()]), [1, 1, 2]);
+});
+
+Deno.test("A distant client's scatter leaves out a worker that stands still, and loses nothing by it", async () => {
+  using _way = new Way(TRIP_MS);
+  await using cluster = await start();
+  const value = bytesOf(2e6);
+  const held = await cluster.client.scatter(value, { workers: ["w1"] });
+  cluster.freezeWorker("w2");
+  const trips = await tripsOf(cluster, () => cluster.client.scatter(value, { broadcast: true }));
+  assert(trips < 1.5 * DIAL_MS / TRIP_MS, `${trips} round trips`);
+  assertEquals(await copiesOn(cluster), WORKERS.length - 1);
+  cluster.thawWorker("w2");
+  await cluster.advance("1m");
+  assertEquals((await held.result()).length, value.length);
+});
+
+Deno.test("A distant client that gives a scatter up leaves no value behind", async () => {
+  using _way = new Way(TRIP_MS);
+  await using cluster = await start();
+  cluster.freezeWorker("w1");
+  await assertRejects(() => cluster.client.scatter(1, { broadcast: true, timeout: 500 }), TimeoutError);
+  await cluster.advance(500);
+  cluster.thawWorker("w1");
+  await cluster.advance("1m");
+  assertEquals(await copiesOn(cluster), 0);
+});
+
+Deno.test("A distant client's scatter waits until its link is back", async () => {
+  using _way = new Way(TRIP_MS);
+  const config = configWith({
+    "distributed.client.reconnect": "5m",
+    "distributed.scheduler.client-ttl": "5m",
+  });
+  await using cluster = await start(config);
+  cluster.partition("client");
+  const scattering = cluster.client.scatter(5);
+  await cluster.advance("90s");
+  cluster.heal();
+  assertEquals(await (await scattering).result(), 5);
+});
+
+Deno.test("A distant client asks workers itself if the scheduler does not pass values on", async () => {
+  using _way = new Way(TRIP_MS);
+  await using cluster = await start(
+    configWith({ "distributed.scheduler.blocked-handlers": ["gather", "scatter"] }),
+  );
+  assertEquals((await (await cluster.client.scatter(bytesOf(20_000))).result()).length, 20_000);
+});
+
+Deno.test("A client waits for the worker of an actor if the scheduler may not reach it", async () => {
+  const config = configWith({ [VERIFY]: false, "distributed.scheduler.blocked-handlers": ["actor_execute"] });
+  await using cluster = await TestCluster.start({ nWorkers: 1, config });
+  using actor = await cluster.client.actor(() => ({ one: () => 1 }));
+  cluster.freezeWorker("w1");
+  const answer = actor.one();
+  await cluster.advance("3s");
+  cluster.thawWorker("w1");
+  assertEquals(await answer, 1);
 });
