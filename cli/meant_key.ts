@@ -11,13 +11,22 @@ import { keyText } from "../protocol/keys.ts";
 import { call } from "../rpc/call.ts";
 import { RpcError } from "../rpc/errors.ts";
 
+/** Ends the message that no key is similar. */
+const SEE_STORY = ' now. If it is gone, "client story" tells what became of it, by its whole key';
+
 /**
  * Asks the scheduler for the only task whose key begins with `typed`, which is no key itself.
  *
+ * @param ifNone Ends the message that no key is similar.
  * @throws {Error} If there is none, or more than one; the message has keys that are similar.
  */
-export async function meantKey(comm: Comm, typed: string, signal: AbortSignal | undefined): Promise<Key> {
-  return theOne(await similar(comm, typed, signal), typed);
+export async function meantKey(
+  comm: Comm,
+  typed: string,
+  signal: AbortSignal | undefined,
+  ifNone = SEE_STORY,
+): Promise<Key> {
+  return theOne(await similar(comm, typed, signal), typed, ifNone);
 }
 
 async function similar(comm: Comm, text: string, signal: AbortSignal | undefined): Promise<readonly Key[]> {
@@ -30,11 +39,9 @@ async function similar(comm: Comm, text: string, signal: AbortSignal | undefined
 }
 
 /** As {@linkcode meantKey}, of keys that were found. */
-export function theOne(found: readonly Key[], typed: string): Key {
+export function theOne(found: readonly Key[], typed: string, ifNone = SEE_STORY): Key {
   const [only, ...others] = found;
   if (only !== undefined && others.length === 0 && keyText(only).startsWith(typed)) return only;
-  const hint = only === undefined
-    ? ' now. If it is gone, "client story" tells what became of it, by its whole key'
-    : `. Did you mean one of these?\n${found.map(keyText).join("\n")}`;
+  const hint = only === undefined ? ifNone : `. Did you mean one of these?\n${found.map(keyText).join("\n")}`;
   throw new Error(`There is no task "${typed}"${hint}`);
 }

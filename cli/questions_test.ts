@@ -39,7 +39,7 @@ Deno.test("story of a key that the scheduler never saw says so", async () => {
   const asked = await question(cluster);
   const nothing =
     'There is no task "typo" now. If it is gone, "client story" tells what became of it, by its whole key';
-  assertEquals((await assertRejects(() => fetchStory(asked, "typo"), Error)).message, nothing);
+  await assertRejects(() => fetchStory(asked, "typo"), Error, 'no task "typo", and no story of one.');
   assertEquals((await assertRejects(() => fetchExplanation(asked, "typo"), Error)).message, nothing);
 });
 

@@ -40,8 +40,9 @@ export const STORY: Subcommand = {
 export async function fetchStory(question: Question, typed: string): Promise<string> {
   using search = searchOf(question);
   await using comm = await search.reach();
+  const ifNone = ", and no story of one. A task that is gone is found only by its whole key";
   return await storyOf(comm, typed as Key, search.signal) ??
-    await storyOf(comm, await meantKey(comm, typed, search.signal), search.signal) ?? "";
+    await storyOf(comm, await meantKey(comm, typed, search.signal, ifNone), search.signal) ?? "";
 }
 
 async function storyOf(
