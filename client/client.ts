@@ -469,8 +469,9 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
 
   /**
    * Returns `value` with every Future replaced by its result. It waits for all tasks, then sends one request
-   * to each worker that holds results. Futures can be in arrays, plain objects, Sets and the values of Maps;
-   * an iterator of Futures, also an asynchronous one, becomes an array.
+   * to each worker that holds results; or to the scheduler, if the cluster is far or workers are out of
+   * reach. Futures can be in arrays, plain objects, Sets and the values of Maps; an iterator of Futures, also
+   * an asynchronous one, becomes an array.
    *
    * @throws {TaskError} If a task failed; the first one in order.
    * @throws {CancelledError} If a task was cancelled.

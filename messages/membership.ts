@@ -82,7 +82,7 @@ export interface StreamStart {
   readonly id?: string;
   /** Not in Dask: the secret for {@linkcode RegisterClient.session}. Absent: the client can't come back. */
   readonly session?: string;
-  /** Not in Dask: the scheduler is in its workers' network, so it can pass values and calls on. */
+  /** Not in Dask: the scheduler checks that it reaches workers, so clients may choose to go through it. */
   readonly relays?: boolean;
 }
 

@@ -27,7 +27,7 @@ export const DIAL_LOOKS = 5;
 /** Milliseconds of work that a new link costs, and the round trips until it has brought its first answer. */
 const LINK_MS = 2;
 const LINK_TRIPS = 4;
-/** The most links that are opened because a peer is far. It takes 256 handshakes from one host at a time. */
+/** The most links that are opened because a peer is far. A listener takes 256 handshakes per host. */
 const FAR_MAX = 128;
 
 /** What {@linkcode Throttles} needs from its pool. */
@@ -136,7 +136,7 @@ export class Throttle {
 
   /**
    * Waiting for a distant peer takes `requests / width` round trips, and opening links `width × LINK_MS`. The
-   * sum is least at the root of their product.
+   * sum is least at the width `√(requests × round trip / LINK_MS)`.
    */
   #widenForDistance(): void {
     const { waiting, inside, width } = this.#gate;

@@ -35,20 +35,31 @@ export async function* relayCalls(
     next.resolve(part);
     return orAborted(sent.promise, given);
   };
-  const last = pool.call(worker, WORKER_OPERATIONS.actor_execute, { actor, calls }, given, undefined, onPart);
+  // No `Promise.race` with this one: that would keep every part until the last.
+  const calling = pool.call(
+    worker,
+    WORKER_OPERATIONS.actor_execute,
+    { actor, calls },
+    given,
+    undefined,
+    onPart,
+  )
+    .then((last) => next.resolve(last), (error) => next.reject(error));
   try {
     for (;;) {
-      const part = await Promise.race([next.promise, last]);
+      const part = await next.promise;
+      next = Promise.withResolvers();
+      next.promise.catch(() => {}); // it is awaited only when this part was sent
       yield part;
       if (!part.hasMore) return;
       sent.resolve();
-      [next, sent] = [Promise.withResolvers(), Promise.withResolvers()];
+      sent = Promise.withResolvers();
     }
   } catch (error) {
     if (!(error instanceof CommClosed || error instanceof CommTimeoutError)) throw error;
     throw Object.assign(new Error(error.message), { name: OUT_OF_REACH });
   } finally {
     over.abort();
-    await last.catch(() => {}); // it was seen above, or nobody listens
+    await calling;
   }
 }

@@ -97,15 +97,18 @@ export class ScatterRelay {
     const holders = await scatterToWorkers(data, running, copiesOf(broadcast, running.length), turn, give);
     const whoHas: Record<Key, Address[]> = Object.fromEntries(holders);
     const nbytes = Object.fromEntries(Object.entries(data).map(([key, value]) => [key, value.nbytes]));
-    this.#checkClient(client);
-    if (typescript && holders.values().every(({ length }) => length > 0)) failure = undefined;
-    if (signal.aborted) failure = signal.reason;
-    // After a failure no worker is to keep them, unless the client had them before.
-    const added = failure === undefined ? [] : keys.filter((key) => !state.isWanted(key, client));
-    performer.clientSays(client, [{ op: "update-data", who_has: whoHas, nbytes, client, frees }]);
-    if (failure === undefined) return keys;
-    performer.clientSays(client, [{ op: "client-releases-keys", keys: added }]);
-    throw failure;
+    const stored = { who_has: whoHas, nbytes, frees };
+    const isEnough = typescript === true && holders.values().every(({ length }) => length > 0);
+    try {
+      signal.throwIfAborted();
+      this.#checkClient(client);
+      if (failure !== undefined && !isEnough) throw failure;
+    } catch (error) {
+      performer.handle([{ op: "unwanted-data", ...stored }]);
+      throw error;
+    }
+    performer.clientSays(client, [{ op: "update-data", client, ...stored }]);
+    return keys;
   }
 
   #checkClient(client: ClientId): void {

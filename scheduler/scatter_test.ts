@@ -1,4 +1,4 @@
-import { assertEquals, assertRejects } from "@std/assert";
+import { assertEquals } from "@std/assert";
 import type { Address, ClientId, Key } from "../messages/common.ts";
 import { serializeValue } from "../protocol/values.ts";
 import { type ScatterHost, ScatterRelay } from "./scatter.ts";
@@ -57,30 +57,4 @@ Deno.test("ScatterRelay waits until workers of Python have freed a value before 
 Deno.test("ScatterRelay gives a value again when the worker has confirmed the order that freed it", async () => {
   const operations = await asked({ isPython: false, wasFreed: true }, [2, 3]);
   assertEquals(operations, ["update_data", "wait", "update_data"]);
-});
-
-Deno.test("ScatterRelay that fails releases only what the client did not want before", async () => {
-  const said: unknown[] = [];
-  const host = {
-    pool: { call: () => Promise.reject(new Error("gone")) },
-    state: {
-      hasClient: () => true,
-      freesOf: () => 0,
-      willFree: () => false,
-      isWanted: (key: Key) => key === "held",
-    },
-    performer: {
-      waitForWorkers: () => Promise.resolve([WORKER]),
-      clientSays: (_client: ClientId, messages: unknown[]) => said.push(...messages),
-    },
-  } as unknown as ScatterHost;
-  const data = { held: serializeValue(1), added: serializeValue(2) };
-  const request = { op: "scatter", client: "c" as ClientId, data, workers: null, broadcast: false } as const;
-  const { signal } = new AbortController();
-  await assertRejects(
-    () => new ScatterRelay(host).scatter({ ...request, timeout: 0 }, signal),
-    Error,
-    "gone",
-  );
-  assertEquals(said.at(-1), { op: "client-releases-keys", keys: ["added"] });
 });

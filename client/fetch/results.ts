@@ -120,8 +120,9 @@ export class ResultFetcher {
     try {
       await this.#fromScheduler(new TextMap(wanted), fetched, signal);
     } catch (error) {
-      if (!(error instanceof RpcError)) throw error;
-      this.#isShortcutRefused = true;
+      const isOfLink = error instanceof CommClosed || error instanceof CommTimeoutError;
+      if (signal?.aborted === true || !(isOfLink || error instanceof RpcError)) throw error;
+      this.#isShortcutRefused ||= !isOfLink;
     }
     for (const [key, states] of wanted) if (states.every((state) => fetched.has(state))) wanted.delete(key);
   }

@@ -169,7 +169,7 @@ export class Scatterer {
     // To ask whether the cluster has a small value takes as long as to send it.
     const isQuick = isRelayed && sent.nbytes <= SMALL_BYTES && this.#host.get(key) === undefined;
     if (isQuick) {
-      const stored = await this.#relay(key, sent, options, deadline.signal);
+      const stored = await this.#tryThroughScheduler(key, sent, options, deadline.signal);
       if (stored !== undefined) return stored;
     }
     if (isAnywhere && (options.hash ?? true) && !isPython) {
@@ -200,7 +200,7 @@ export class Scatterer {
    * Has the scheduler store a payload on workers of TypeScript, in one round trip. Returns undefined if that
    * did not work.
    */
-  async #relay(
+  async #tryThroughScheduler(
     key: Key,
     payload: Serialized,
     { workers, broadcast = false }: ScatterOptions,
@@ -216,13 +216,29 @@ export class Scatterer {
       // The report is about to come, unless the value overtook earlier messages: then only asking brings one.
       return await this.#find(key, signal);
     } catch (error) {
-      const isOfWay = [RpcError, CommClosed, CommTimeoutError].some((kind) => error instanceof kind);
-      if (!isOfWay || signal?.aborted === true) throw error;
+      this.#disown(key);
+      const isRouteFailure = [RpcError, CommClosed, CommTimeoutError].some((kind) => error instanceof kind);
+      if (!isRouteFailure || signal?.aborted === true) throw error;
       host.checkOpen();
       return undefined; // the usual way reaches other workers, and waits for a link that broke
     } finally {
       expected.release();
     }
+  }
+
+  /**
+   * Releases a value that the scheduler may have stored though the request failed. It does so a round trip
+   * later: by then the scheduler has seen the end of the request's link, and stores nothing more.
+   */
+  #disown(key: Key): void {
+    const host = this.#host;
+    const asked = host.future(host.desire(key));
+    if (host.isPython) return asked.release(); // it does not answer for unknown keys
+    const release = () => {
+      host.future(host.desire(key)).release();
+      asked.release();
+    };
+    host.waitFor([stateOf(asked)], undefined).then(release, release); // the end of the session ends it, too
   }
 
   /** Waits for the scheduler's report. */
@@ -270,12 +286,12 @@ export class Scatterer {
     const { broadcast = false } = options;
     const [candidates, payload, isDirect] = await this.#place(value, options.workers ?? null, signal);
     this.#isForPython = !isDirect;
-    if (!isDirect) return await this.#leave(key, payload, candidates, broadcast, signal);
+    if (!isDirect) return await this.#throughScheduler(key, payload, candidates, broadcast, signal);
     const copies = copiesOf(broadcast, candidates.length);
     const { routes } = this.#host;
-    if (routes.isFar && copies > 1 && payload.nbytes > SMALL_BYTES) {
-      // One copy goes the long way, not one for each worker.
-      const stored = await this.#relay(key, payload, options, signal);
+    // Of a broadcast from far away, one copy goes the long way, not one for each worker.
+    if ((routes.isCutOff || (routes.isFar && copies > 1)) && payload.nbytes > SMALL_BYTES) {
+      const stored = await this.#tryThroughScheduler(key, payload, options, signal);
       if (stored !== undefined) return stored;
     }
     const frees: Record<Address, number> = Object.create(null);
@@ -300,11 +316,11 @@ export class Scatterer {
       future.release(); // else the workers that took the value would keep it for ever
     }
     if (failure !== undefined) throw failure;
-    return await this.#leave(key, payload, candidates, broadcast, signal);
+    return await this.#throughScheduler(key, payload, candidates, broadcast, signal);
   }
 
-  /** Has the scheduler store the payload on workers. */
-  async #leave(
+  /** Has the scheduler store the payload on `candidates`, as the last resort: a failure is thrown. */
+  async #throughScheduler(
     key: Key,
     payload: Serialized,
     candidates: readonly Address[],
@@ -322,7 +338,7 @@ export class Scatterer {
       }, signal);
       return this.#host.future(this.#host.desire(key));
     } catch (error) {
-      this.#host.future(this.#host.desire(key)).release(); // the scheduler may have done it all the same
+      this.#disown(key);
       throw error;
     }
   }

@@ -1,6 +1,7 @@
 /**
- * Decides whether a client asks a worker itself, or has the scheduler do it
- * (`docs/decisions/0118-distant-clients.md`).
+ * Whether a client is far from its cluster, and whether it reaches workers
+ * (`docs/decisions/0118-distant-clients.md`). `results.ts`, `scatter.ts` and `../actors.ts` choose by that
+ * between a worker and the scheduler.
  *
  * @module
  */
@@ -70,19 +71,20 @@ export class WorkerRoutes {
   /** Whether to dial a worker. If none is in reach, that is now and then tried again in the background. */
   shouldDial(worker: Address): boolean { // hot: per result
     if (!this.isCutOff) return true;
-    if (this.#parts.mayDial !== false && this.#parts.clock.now() >= this.#probeAt) this.#probe(worker);
+    if (this.#parts.mayDial !== false) this.#probe(worker);
     return false;
   }
 
   /** As {@linkcode ConnectionPool.call}; it notes whether the worker was reached. */
-  readonly call: ConnectionPool["call"] = async (worker, ...request) => {
+  readonly call: ConnectionPool["call"] = async (worker, operation, request, signal, ...more) => {
     const began = this.#parts.clock.now();
     try {
-      const reply = await this.#parts.pool.call(worker, ...request);
+      const reply = await this.#parts.pool.call(worker, operation, request, signal, ...more);
       this.#hasReached = true;
       return reply;
     } catch (error) {
       if (isFailedDial(error)) this.#noteFailure(worker, began, error);
+      else if (signal?.aborted === true && this.isInDoubt) this.#probe(worker); // short waits tell nothing
       throw error;
     }
   };
@@ -92,14 +94,15 @@ export class WorkerRoutes {
     if (last?.worker === worker && began <= last.time) return; // they waited together
     this.#lastFailure = { worker, time: this.#parts.clock.now() };
     if (++this.#failures !== FAILURES_MIN || !this.isInDoubt) return;
-    logger.info(
-      `No worker can be reached from here, so values go through the scheduler. ` +
+    logger.warning(
+      `No worker can be reached from here, so values and calls of actors go through the scheduler. ` +
         `Connect with { directToWorkers: false } to save the wait. ${error.message}`,
     );
   }
 
-  /** Asks a worker for no results. The pool ends the request when it closes. */
+  /** Asks a worker for no results, if a probe is due. The pool ends the request when it closes. */
   #probe(worker: Address): void {
+    if (this.#parts.clock.now() < this.#probeAt) return;
     this.#probeAt = Infinity;
     const request = { keys: [], who: null };
     this.call(worker, WORKER_OPERATIONS.get_data, request, undefined, SHORT_DIAL).catch(() => {

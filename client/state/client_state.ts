@@ -271,7 +271,7 @@ export class ClientState {
   #desire({ key, canceller, isComing = false }: Desire): void {
     if (this.#disconnected !== undefined) return this.#refuse(key, this.#disconnected);
     if (this.#isShared(key, canceller)) return;
-    // A key that has not come yet would be cancelled. The number of the message still dates the reports.
+    // Naming a key that has not arrived would cancel it. The empty message marks which reports are newer.
     this.#outbox.pushNumbered({ op: "client-desires-keys", keys: isComing ? [] : [key] });
     this.#want(key, undefined);
     if (isComing) this.#fence = this.#outbox.last; // who wants it next has to ask for it

@@ -13,6 +13,7 @@ import { wantTask } from "./graph.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { addReplica, isFreeing, willFree } from "./replicas.ts";
 import { inMemoryReport, reportTask, tellWanters } from "./reports.ts";
+import type { UnwantedData } from "./stimulus.ts";
 import { NO_DETAILS } from "./task_details.ts";
 import { State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -38,11 +39,26 @@ export function updateData(
     wantTask(cs, ts);
     if (ts.state === State.MEMORY) keep(m, ts, workers, nbytes[key] ?? -1);
     else keepNot(m, ts, workers);
+    if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);
     if (workers.length > 0 && ts.state === State.MEMORY) {
       tellWanters(m, ts, inMemoryReport(ts));
     } else {
       reportTask(m, ts, cs);
     }
+  }
+}
+
+/** Handles values that workers were given in vain. No client is told. */
+export function dropData(m: SchedulerMachine, { who_has, nbytes, frees = {} }: UnwantedData): void {
+  for (const name in who_has) {
+    const key = name as Key;
+    const workers = holdersOf(m, key, who_has[key] ?? [], frees);
+    if (workers.length === 0) continue;
+    const known = m.tasks.get(key);
+    const ts = known ?? newData(m, key);
+    if (ts.state === State.MEMORY) keep(m, ts, workers, nbytes[key] ?? -1);
+    else keepNot(m, ts, workers);
+    if (known === undefined) m.recommendations.add(ts, State.FORGOTTEN);
   }
 }
 
@@ -91,7 +107,6 @@ function keep(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[
  */
 function keepNot(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[]): void {
   assert(ts.whoHas.size === 0, "A task is not done, and a worker has its result");
-  if (ts.state === State.RELEASED) m.recommendations.add(ts, State.WAITING);
   for (const ws of workers) {
     if (ts.processingOn === ws) continue;
     m.outbox.tellWorker(ws, { op: "remove-replicas", keys: [ts.key], stimulus_id: m.stimulusId });

@@ -23,7 +23,7 @@ const LARGE_BYTES = 64 * 1024;
 const FETCH_BYTES_MAX = 64 * 1024;
 /** Nor is one with more inputs: they would be looked through at each step of the chain. */
 const INPUTS_MAX = 8;
-/** Tasks below these seconds go so many times further ahead: else they run out within a round trip. */
+/** Tasks shorter than `SHORT_SECONDS` are sent `SHORT_FACTOR` times as far ahead, to last a round trip. */
 const SHORT_SECONDS = 0.001;
 const SHORT_FACTOR = 4;
 

@@ -313,12 +313,6 @@ export class SchedulerState {
     return this.#machine.tasks.get(key)?.processingOn?.address;
   }
 
-  /** Whether a client wants a key. */
-  isWanted(key: Key, client: ClientId): boolean {
-    const cs = this.#machine.clients.get(client);
-    return cs !== undefined && this.#machine.tasks.get(key)?.whoWants.has(cs) === true;
-  }
-
   /** Returns the first `most` keys that a client wants; none if it is unknown. */
   wantedBy(client: ClientId, most: number): Key[] {
     return [...(this.#machine.clients.get(client)?.wantsWhat ?? []).values().take(most)].map(({ key }) =>

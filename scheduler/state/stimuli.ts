@@ -10,7 +10,7 @@ import type { WorkerStreamMessage } from "../../messages/worker_scheduler.ts";
 import { clientAway, resumeClient } from "./away.ts";
 import type { ClientState } from "./client_state.ts";
 import * as clients from "./client_stimuli.ts";
-import { updateData } from "./data.ts";
+import { dropData, updateData } from "./data.ts";
 import { updateGraph } from "./graph.ts";
 import { outOfReach } from "./detour.ts";
 import type { Afterwards, SchedulerMachine } from "./machine.ts";
@@ -57,6 +57,9 @@ export function handleStimulus(m: SchedulerMachine, stimulus: SingleStimulus, no
       m.begin(`heartbeat-${now}`, now);
       m.answer(stimulus.ask, { op: "heartbeat", reply: heartbeatWorker(m, stimulus) });
       return;
+    case "unwanted-data":
+      m.begin(`unwanted-data-${now}`, now);
+      return dropData(m, stimulus);
     case "lacking": {
       const ws = m.workers.get(stimulus.worker);
       if (ws === undefined) return;

@@ -7,7 +7,7 @@
  * @module
  */
 
-import type { ClientStreamMessage } from "../../messages/client_scheduler.ts";
+import type { ClientStreamMessage, UpdateData } from "../../messages/client_scheduler.ts";
 import type { FailedGraph, PickledGraph, PythonGraph } from "../../messages/python_graph.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import type { WorkerMetrics } from "../../messages/facts.ts";
@@ -136,6 +136,12 @@ export interface Lacking {
   readonly worker: Address;
   /** Keys of the missing results. */
   readonly keys: readonly Key[];
+}
+
+/** Workers took values for a request that failed, or was given up. Those that are of no task are freed. */
+export interface UnwantedData extends Pick<UpdateData, "who_has" | "nbytes" | "frees"> {
+  /** Kind. */
+  readonly op: "unwanted-data";
 }
 
 /** The scheduler itself can't fetch results from a worker. They are computed elsewhere, if possible. */
@@ -274,6 +280,7 @@ export type SchedulerStimulus =
   | WorkerMessages
   | Heartbeat
   | Lacking
+  | UnwantedData
   | Unreachable
   | CancelAll
   | Unsendable

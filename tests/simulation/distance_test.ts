@@ -1,7 +1,7 @@
 /** Clients that are far from their cluster, or reach only its scheduler. Round trips are counted. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { ActorLostError, Config, TimeoutError, wait } from "../../mod.ts";
+import { ActorLostError, Config, type ScatterOptions, TimeoutError, wait } from "../../mod.ts";
 import { Conditions } from "../../simulation/conditions.ts";
 import { TestCluster } from "../../testing.ts";
 import { simulateActors } from "../../testing/simulation/actors.ts";
@@ -16,16 +16,16 @@ const VERIFY = "distributed.scheduler.verify-contact-address";
 
 const configWith = (settings: Record<string, unknown>) => new Config().with(settings, "the test");
 
-/** While it exists, messages of clients take a fixed time, and all others none. */
+/** While it exists, round trips take a fixed time: one for clients, and one within the cluster. */
 class Way implements Disposable {
   readonly #original = Conditions.prototype.delay;
   /** Bytes that clients sent or got, by the kind of the other end. */
   readonly bytes: Record<string, number> = {};
 
-  constructor(roundTripMs: number) {
+  constructor(roundTripMs: number, withinMs = 0) {
     Conditions.prototype.delay = (from, to, nbytes) => {
       const other = from.kind === "client" ? to : to?.kind === "client" ? from : undefined;
-      if (other === undefined) return 0;
+      if (other === undefined) return withinMs / 2000;
       if (nbytes > 0) this.bytes[other.kind] = (this.bytes[other.kind] ?? 0) + nbytes;
       return roundTripMs / 2000;
     };
@@ -251,4 +251,58 @@ Deno.test("A client waits for the worker of an actor if the scheduler may not re
   await cluster.advance("3s");
   cluster.thawWorker("w1");
   assertEquals(await answer, 1);
+});
+
+Deno.test("A client whose waits are shorter than a dial still learns that it reaches no worker", async () => {
+  using _way = new Way(1);
+  await using cluster = await start();
+  cluster.partition("client", WORKERS);
+  const future = cluster.client.submit(bytesOf, 20_000);
+  let failures = 0;
+  while (failures < 10 && await future.result({ timeout: 1500 }).catch(() => undefined) === undefined) {
+    failures++;
+  }
+  assert(failures < 6, `${failures} waits in vain`);
+});
+
+Deno.test("Scatters of one value that time out harm no later ones, and leave nothing behind", async () => {
+  using _way = new Way(TRIP_MS, TRIP_MS);
+  for (let ms = 50; ms <= 500; ms += 30) {
+    await using cluster = await start();
+    const { client } = cluster;
+    const brief = (options: ScatterOptions) =>
+      client.scatter("v", options).then((f) => f.release(), () => {});
+    await brief({ broadcast: true, timeout: 80 });
+    const again = client.scatter("v", { broadcast: true });
+    await cluster.advance(ms);
+    const futures = [await client.scatter("v"), await again];
+    await cluster.advance("5s");
+    assertEquals(await client.gather(futures), ["v", "v"]);
+    for (const future of futures) future.release();
+    await cluster.advance("5s");
+    await Promise.all([brief({ timeout: ms }), brief({ timeout: ms })]);
+    await cluster.advance("1m");
+    assertEquals(await copiesOn(cluster), 0, `after ${ms} ms`);
+  }
+});
+
+Deno.test("A client that closes while the scheduler stores its value leaves nothing on workers", async () => {
+  using _way = new Way(TRIP_MS, TRIP_MS);
+  await using cluster = await start();
+  const client = await cluster.connectClient();
+  await client.nthreads();
+  const scattering = client.scatter(bytesOf(500_000), { broadcast: true }).catch(() => {});
+  await cluster.advance(80);
+  await client.close();
+  await scattering;
+  await cluster.advance("1m");
+  const { workers } = await cluster.client.schedulerInfo();
+  assertEquals(Object.values(workers).map(({ metrics }) => metrics.managedBytes), WORKERS.map(() => 0));
+});
+
+Deno.test("A client that dials no worker stores a large value though one of them stands still", async () => {
+  await using cluster = await start();
+  const client = await cluster.connectClient({ directToWorkers: false });
+  cluster.freezeWorker("w1");
+  assertEquals((await client.scatter(bytesOf(2e6))).status, "finished");
 });
