@@ -15,7 +15,7 @@ import { TestProcess } from "../testing/processes.ts";
 import { cacheFolder, pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { run, say } from "../tools/run.ts";
-import { type ClusterOptions, makeCertificates, printedBy, startCluster } from "./clusters.ts";
+import { type ClusterOptions, makeCertificates, startCluster } from "./clusters.ts";
 import { circumstances, quantile, remember, replaceSection } from "./report.ts";
 
 type Command = readonly [string, ...string[]];
@@ -53,9 +53,15 @@ export async function bullmq(nodeFolder: string, ...args: readonly string[]): Pr
   return await measured(["node", `${nodeFolder}/bullmq.mjs`, port, ...args]);
 }
 
+/** Seconds after which a program counts as stuck. */
+const DEADLINE = 600;
+
 async function measured(command: Command): Promise<Measured> {
   const PYTHONPATH = ["graphs/", "peers/"].map((path) => new URL(path, import.meta.url).pathname).join(":");
-  return await printedBy({ command, env: { PYTHONPATH } });
+  await using program = new TestProcess({ command, env: { PYTHONPATH } });
+  const [line] = await program.line(/^\{"single".*\}\n/m, { stream: "stdout", deadline: DEADLINE });
+  await program.ended; // some end their workers
+  return JSON.parse(line) as Measured;
 }
 
 function pathOf(program: string): string {

@@ -4,7 +4,8 @@ import { measure } from "./measure.mjs";
 
 const connection = { host: "127.0.0.1", port: Number(process.argv[2]) };
 const queue = new Queue("tasks", { connection });
-const events = new QueueEvents("tasks", { connection });
+// From the first event on: "ready" comes before it listens, and the end of the first job could be missed.
+const events = new QueueEvents("tasks", { connection, lastEventId: "0" });
 await events.waitUntilReady();
 const options = { removeOnComplete: 50_000 }; // it asks for jobs that have ended
 await measure(
