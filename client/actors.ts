@@ -5,7 +5,7 @@
  * @module
  */
 
-import { CommClosed, CommTimeoutError } from "../comm/errors.ts";
+import { CommClosed, isLinkFailure } from "../comm/errors.ts";
 import { type DeadlineOptions, orAborted } from "../internal/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
 import { showAs } from "../internal/inspect.ts";
@@ -255,7 +255,7 @@ export class RemoteActor {
       settle(await this.#ask(worker, calls.map(({ args }) => args), LAST_ANSWERS_MS, settle));
     } catch (cause) {
       for (const { method, reject } of calls.slice(answered)) {
-        reject(isUnreachable(cause) ? this.#lost(worker, method, cause) : cause);
+        reject(isLinkFailure(cause) ? this.#lost(worker, method, cause) : cause);
       }
       return;
     }
@@ -331,7 +331,7 @@ export class RemoteActor {
       const { replies: [reply] } = await this.#ask(worker, [PROBE], 0);
       return reply?.status === "OK" ? "there" : "lost";
     } catch (cause) {
-      if (isUnreachable(cause)) return "unreachable";
+      if (isLinkFailure(cause)) return "unreachable";
       throw cause;
     }
   }
@@ -406,11 +406,6 @@ async function callActor(
     if (!(cause instanceof RpcError) || cause.remote.name !== OUT_OF_REACH) throw cause;
     throw new CommClosed(worker, cause.remote.message, { cause });
   }
-}
-
-/** Whether a call failed because its worker can't be reached. */
-function isUnreachable(cause: unknown): cause is Error {
-  return cause instanceof CommClosed || cause instanceof CommTimeoutError;
 }
 
 /** Whether the scheduler said that the worker of an actor is gone. */

@@ -92,3 +92,8 @@ export class CommTimeoutError extends TimeoutError {
     this.address = address;
   }
 }
+
+/** Whether a link broke, could not be opened, or brought no answer in time. Another way may work. */
+export function isLinkFailure(error: unknown): error is CommClosed | CommTimeoutError {
+  return error instanceof CommClosed || error instanceof CommTimeoutError;
+}

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { CommAuthError, CommClosed, CommTimeoutError } from "../comm/errors.ts";
+import { CommAuthError, isLinkFailure } from "../comm/errors.ts";
 import type { Platform } from "../comm/platform.ts";
 import type { RequestRetries } from "../comm/link_options.ts";
 
@@ -36,6 +36,5 @@ export async function withRequestRetries<T>(
 }
 
 function isWorthwhile(error: unknown): boolean {
-  if (error instanceof CommAuthError) return false;
-  return error instanceof CommClosed || error instanceof CommTimeoutError;
+  return isLinkFailure(error) && !(error instanceof CommAuthError);
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { CommClosed, CommTimeoutError } from "../comm/errors.ts";
+import { isLinkFailure } from "../comm/errors.ts";
 import { orAborted } from "../internal/deadline.ts";
 import { type ActorReplies, OUT_OF_REACH, type RelayedCalls } from "../messages/actors.ts";
 import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
@@ -56,7 +56,7 @@ export async function* relayCalls(
       sent = Promise.withResolvers();
     }
   } catch (error) {
-    if (!(error instanceof CommClosed || error instanceof CommTimeoutError)) throw error;
+    if (!isLinkFailure(error)) throw error;
     throw Object.assign(new Error(error.message), { name: OUT_OF_REACH });
   } finally {
     over.abort();

@@ -6,7 +6,7 @@
  */
 
 import type { Platform } from "../../comm/platform.ts";
-import { CommClosed, CommTimeoutError } from "../../comm/errors.ts";
+import { CommClosed, CommTimeoutError, isLinkFailure } from "../../comm/errors.ts";
 import { TextMap } from "../../internal/text_map.ts";
 import { gatherFromWorkers, type Results, untilFree } from "../../rpc/gather_from_workers.ts";
 import { RpcError } from "../../rpc/errors.ts";
@@ -120,7 +120,7 @@ export class ResultFetcher {
     try {
       await this.#fromScheduler(new TextMap(wanted), fetched, signal);
     } catch (error) {
-      const isOfLink = error instanceof CommClosed || error instanceof CommTimeoutError;
+      const isOfLink = isLinkFailure(error);
       if (signal?.aborted === true || !(isOfLink || error instanceof RpcError)) throw error;
       this.#isShortcutRefused ||= !isOfLink;
     }

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { CommClosed, CommTimeoutError } from "../../comm/errors.ts";
+import { CommClosed, isLinkFailure } from "../../comm/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Platform } from "../../comm/platform.ts";
 import { getLogger } from "../../config/logging.ts";
@@ -217,7 +217,7 @@ export class Scatterer {
       return await this.#find(key, signal);
     } catch (error) {
       this.#disown(key);
-      const isRouteFailure = [RpcError, CommClosed, CommTimeoutError].some((kind) => error instanceof kind);
+      const isRouteFailure = isLinkFailure(error) || error instanceof RpcError;
       if (!isRouteFailure || signal?.aborted === true) throw error;
       host.checkOpen();
       return undefined; // the usual way reaches other workers, and waits for a link that broke
