@@ -133,6 +133,7 @@ const FROM_WORKER: Rows<typeof WORKER_STREAM> = {
   },
   "task-erred": { key: KEY, run_id: NUMBER, startstops: STEPS },
   "add-keys": ABOUT_KEYS,
+  "check-data": ABOUT_KEYS,
   "release-worker-data": { key: KEY },
   "reschedule": { key: KEY, run_id: kind(same(1, ABSENT), ["1", null]) },
   "long-running": { key: KEY, run_id: NUMBER, compute_duration: kind(same(0.5, null), [ABSENT, "1"]) },

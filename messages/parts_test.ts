@@ -48,6 +48,7 @@ const CUT: readonly (readonly [cut: CutOf, op: string, fields: readonly string[]
   [clientReportParts, "cancelled-keys", ["keys"], false],
   [clientReportParts, "still-wanted", ["keys"], false],
   [workerStreamParts, "add-keys", ["keys"], false],
+  [workerStreamParts, "check-data", ["keys"], false],
   [workerStreamParts, "request-refresh-who-has", ["keys"], false],
   [workerCommandParts, "free-keys", ["keys"], false],
   [workerCommandParts, "recall-tasks", ["keys"], false],

@@ -173,6 +173,15 @@ export interface FetchFailed extends AboutKeys {
   readonly reason: string;
 }
 
+/**
+ * Not in Dask, worker → scheduler: the sender was given these values by links that have ended. It is told to
+ * free those that nobody has announced.
+ */
+export interface CheckData extends AboutKeys {
+  /** Operation. */
+  readonly op: "check-data";
+}
+
 /** Worker → scheduler: the worker's new status. Scheduler → worker: the status that it has to take. */
 export interface WorkerStatusChange {
   /** Operation. */
@@ -321,6 +330,7 @@ export const WORKER_STREAM = named({
   "task-finished": { access: WORKERS, parse: parseTaskFinished },
   "task-erred": { access: WORKERS, parse: parseTaskErred, brief: withShortError<TaskErred> },
   "add-keys": { access: WORKERS, parse: aboutKeys("add-keys"), parts: keyParts },
+  "check-data": { access: WORKERS, parse: aboutKeys("check-data"), parts: keyParts },
   "release-worker-data": { access: WORKERS, parse: aboutTask<ReleaseWorkerData>, isPatient: true },
   "reschedule": { access: WORKERS, parse: parseReschedule },
   "long-running": { access: WORKERS, parse: parseLongRunning },

@@ -94,7 +94,14 @@ export class ScatterRelay {
         return false;
       }
     };
-    const holders = await scatterToWorkers(data, running, copiesOf(broadcast, running.length), turn, give);
+    const store = () => scatterToWorkers(data, running, copiesOf(broadcast, running.length), turn, give);
+    const holders = await store();
+    // While one worker took its values, another may have been told to free one: an equal value was released.
+    for (let tries = 1; tries < TRIES && failure === undefined && this.#isAnyLost(holders, frees); tries++) {
+      for (const [key, more] of await store()) {
+        holders.set(key, [...new Set(more.concat(holders.get(key) ?? []))]);
+      }
+    }
     const whoHas: Record<Key, Address[]> = Object.fromEntries(holders);
     const nbytes = Object.fromEntries(Object.entries(data).map(([key, value]) => [key, value.nbytes]));
     const stored = { who_has: whoHas, nbytes, frees };
@@ -109,6 +116,14 @@ export class ScatterRelay {
     }
     performer.clientSays(client, [{ op: "update-data", client, ...stored }]);
     return keys;
+  }
+
+  /** Whether all workers that took one of the values were told to free it since. */
+  #isAnyLost(holders: ReadonlyMap<Key, readonly Address[]>, frees: Record<Address, number>): boolean {
+    const { state } = this.#host;
+    return holders.entries().some(([key, workers]) =>
+      workers.length > 0 && workers.every((worker) => state.willFree(worker, key, frees[worker] ?? 0))
+    );
   }
 
   #checkClient(client: ClientId): void {

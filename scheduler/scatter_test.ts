@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Address, ClientId, Key } from "../messages/common.ts";
 import { serializeValue } from "../protocol/values.ts";
 import { type ScatterHost, ScatterRelay } from "./scatter.ts";
@@ -57,4 +58,36 @@ Deno.test("ScatterRelay waits until workers of Python have freed a value before 
 Deno.test("ScatterRelay gives a value again when the worker has confirmed the order that freed it", async () => {
   const operations = await asked({ isPython: false, wasFreed: true }, [2, 3]);
   assertEquals(operations, ["update_data", "wait", "update_data"]);
+});
+
+Deno.test("ScatterRelay gives a value again that was freed while another worker took its own", async () => {
+  const slow = "tcp://127.0.0.1:2" as Address;
+  /** Orders that the first worker was given: one, for its value, comes just before the slow one answers. */
+  let orders = 0;
+  const said: unknown[] = [];
+  const host = {
+    pool: {
+      call: async (worker: Address) => {
+        if (worker !== slow) return { frees: orders };
+        await nextTurn();
+        orders = 1;
+        return { frees: 0 };
+      },
+    },
+    state: {
+      hasClient: () => true,
+      freesOf: () => 0,
+      willFree: (worker: Address, _key: Key, frees: number) =>
+        worker === WORKER && orders > Math.max(frees, 0),
+    },
+    performer: {
+      waitForWorkers: () => Promise.resolve([WORKER, slow]),
+      clientSays: (_client: ClientId, [message]: { frees: object }[]) => said.push({ ...message?.frees }),
+    },
+    peers: { hurry: () => false },
+  } as unknown as ScatterHost;
+  const data = { x: serializeValue(1), y: serializeValue(2) };
+  const request = { op: "scatter", client: "c" as ClientId, data, workers: null, broadcast: false } as const;
+  await new ScatterRelay(host).scatter({ ...request, timeout: 1 }, new AbortController().signal);
+  assertEquals(said, [{ [WORKER]: 1, [slow]: 0 }]);
 });

@@ -87,7 +87,7 @@ export interface ServedWorker {
 export function workerOperations(
   store: Store,
   worker: () => ServedWorker | undefined,
-  takeData: (data: ReadonlyMap<Key, Serialized>) => Omit<UpdateWorkerDataReply, "status">,
+  takeData: (data: ReadonlyMap<Key, Serialized>, comm: Comm) => Omit<UpdateWorkerDataReply, "status">,
   transfersMax: number,
   transfers: Transfers = new Transfers(systemClock),
 ): Handlers<typeof WORKER_OPERATIONS> {
@@ -108,10 +108,10 @@ export function workerOperations(
     "plugin-add": ({ name, plugin }) => started().plugins.add(name, plugin),
     "plugin-remove": ({ name }) => started().plugins.remove(name),
     get_data: (request, comm) => data.serve(request, comm),
-    update_data: (request) => {
+    update_data: (request, comm) => {
       started(); // throws while the worker starts: nothing could keep the values
       const values = new Map(Object.entries(request.data)) as Map<Key, Serialized>;
-      return { ...takeData(values), status: "OK" };
+      return { ...takeData(values, comm), status: "OK" };
     },
     run: (request, _comm, signal) => started().run(request, signal),
     actor_execute: (request, _comm, signal) => started().callActor(request, signal),

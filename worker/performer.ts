@@ -17,6 +17,7 @@ import { type StoryEntry, TRANSITION } from "../internal/story.ts";
 import type { Address, Key } from "../messages/common.ts";
 import { isNative, type NativeSpec, type OpaqueSpec } from "../messages/run_spec.ts";
 import type { KeepResults } from "../messages/scheduler_worker.ts";
+import type { CheckData } from "../messages/worker_scheduler.ts";
 import type { Serialized } from "../protocol/serialized.ts";
 import { fromInline, toInline } from "../protocol/payload_kinds.ts";
 import { encodeError, exceptionText } from "../protocol/remote_error.ts";
@@ -28,6 +29,7 @@ import type { ExecutionOutcome, ExecutionRequest, Executor, Threads } from "./ex
 import { TaskPermissionError } from "./executor/processes/permission_error.ts";
 import { withoutFrames } from "../internal/own_frames.ts";
 import { FineMetrics } from "./fine_metrics.ts";
+import { GivenValues, type Giver } from "./given_values.ts";
 import type { Execute, GatherDep, Instruction, SchedulerMessage } from "./state/instruction.ts";
 import type { Stimulus } from "./state/stimulus.ts";
 import type { WorkerState } from "./state/worker_state.ts";
@@ -63,7 +65,7 @@ export interface PerformerParts {
   /** Owns the transfers. */
   readonly scope: Scope;
   /** Sends messages to the scheduler. */
-  readonly send: (message: SchedulerMessage, mayWait: boolean) => void;
+  readonly send: (message: SchedulerMessage | CheckData, mayWait: boolean) => void;
   /** Runs tasks. Its outcomes go to {@linkcode Performer.onOutcomes}. */
   readonly executor: Executor;
   /** Has the actors. Their outcomes go there, too. */
@@ -89,6 +91,7 @@ export class Performer {
   readonly executor: Executor;
   readonly #parts: PerformerParts;
   readonly #operands: Operands;
+  readonly #given: GivenValues;
   /**
    * The machine's time when the clock is 0. The machine counts seconds since the epoch, and its time never
    * goes back.
@@ -111,6 +114,11 @@ export class Performer {
     this.#parts = parts;
     this.executor = parts.executor;
     this.#operands = new Operands(parts.store, parts.scope);
+    this.#given = new GivenValues({
+      clock: parts.clock,
+      store: parts.store,
+      check: (keys) => parts.send({ op: "check-data", keys, stimulus_id: this.stimulusId("check") }, false),
+    });
     this.#epoch = parts.clock.time() - parts.clock.now() / 1000;
   }
 
@@ -178,6 +186,7 @@ export class Performer {
     this.#isClosed = true;
     this.#cancelTimer?.();
     this.#operands.clear();
+    this.#given.clear();
   }
 
   /** Carries out instructions. Returns the stimuli of those that ended at once. */
@@ -292,8 +301,13 @@ export class Performer {
   /**
    * Stores values that a client sent. Returns the bytes of those that were accepted, and the number of keys
    * that were freed before.
+   *
+   * @param giver The link that brought them, unless it is the scheduler's stream.
    */
-  takeData(data: ReadonlyMap<Key, Serialized>): { nbytes: Record<string, number>; frees: number } {
+  takeData(
+    data: ReadonlyMap<Key, Serialized>,
+    giver?: Giver,
+  ): { nbytes: Record<string, number>; frees: number } {
     const { store } = this.#parts;
     const sizes = new TextMap<Key, number>();
     for (const [key, value] of data) {
@@ -302,7 +316,11 @@ export class Performer {
     }
     this.handle([{ op: "update-data", data: sizes, stimulus_id: this.stimulusId("update-data") }]);
     const taken: Record<string, number> = Object.create(null);
-    for (const [key, nbytes] of sizes) if (store.has(key)) taken[key] = nbytes;
+    for (const [key, nbytes] of sizes) {
+      if (!store.has(key)) continue;
+      taken[key] = nbytes;
+      if (giver !== undefined && !this.#isClosed) this.#given.add(key, giver);
+    }
     return { nbytes: taken, frees: this.#parts.state.frees };
   }
 

@@ -67,7 +67,7 @@ function performerOf(
     store,
     peers: { getData: () => Promise.reject(new Error("No peer is asked")) },
     scope,
-    send: (message) => sent.push(message),
+    send: (message) => message.op !== "check-data" && sent.push(message),
     executor,
     actors: {
       make: () => {},

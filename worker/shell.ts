@@ -267,7 +267,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
           workerOperations(
             store,
             () => self.shell,
-            (data) => self.shell === undefined ? { nbytes: {} } : self.shell.#performer.takeData(data),
+            (data, comm) => self.shell ? self.shell.#performer.takeData(data, comm) : { nbytes: {} },
             settings.transfersMax,
             transfers,
           ),

@@ -11,7 +11,7 @@ import { TextMap } from "../../internal/text_map.ts";
 import { gatherFromWorkers, type Results, untilFree } from "../../rpc/gather_from_workers.ts";
 import { RpcError } from "../../rpc/errors.ts";
 import { inParts } from "../../rpc/in_parts.ts";
-import type { ConnectionPool } from "../../rpc/pool.ts";
+import type { ConnectionPool, DialLimits } from "../../rpc/pool.ts";
 import { looksRefused } from "../../comm/retry.ts";
 import { getLogger } from "../../config/logging.ts";
 import type { Address, Key } from "../../messages/common.ts";
@@ -29,10 +29,6 @@ import type { KeyState } from "../state/key_state.ts";
 
 const logger = getLogger("distributed.client");
 
-/** Bytes that a distant client gets through the scheduler at a time: a new link would take longer. */
-const RELAYED_BYTES = 8 * 2 ** 20;
-/** Milliseconds for which an unreachable worker is not tried again. */
-const UNREACHABLE_MS = 60_000;
 /** Maximum number of keys in a check whether a worker still holds results. */
 const LOOKED_UP_MAX = 100;
 
@@ -52,12 +48,8 @@ export class ResultFetcher {
   #scheduler: Address;
   #sharesMemory: boolean;
   readonly #routes: WorkerRoutes;
-  /** Unreachable workers, with the time until which they are not tried again. */
-  #unreachable = new Map<Address, number>();
   /** Why workers did not answer the last time, by address. */
   #failures = new Map<Address, Error>();
-  /** Whether the scheduler has refused to fetch results. */
-  #isShortcutRefused = false;
   readonly #joint = new JointFetches((...args) => this.#fetch(...args));
 
   constructor(
@@ -96,6 +88,7 @@ export class ResultFetcher {
   ): Promise<KeyState[]> {
     const wanted: Wanted = new TextMap();
     let nbytes = 0;
+    let holder: Address | undefined;
     for (const state of states) {
       if (state.result !== undefined || fetched.has(state)) continue; // hot: came along
       const same = wanted.get(state.key);
@@ -105,9 +98,10 @@ export class ResultFetcher {
       }
       wanted.set(state.key, [state]);
       nbytes += state.nbytes;
+      holder ??= state.workers[0];
     }
     if (wanted.size === 0) return [];
-    if (this.#routes.isFar && nbytes <= RELAYED_BYTES) await this.#byShortcut(wanted, fetched, signal);
+    if (this.#routes.shouldGather(nbytes, holder)) await this.#byShortcut(wanted, fetched, signal);
     if (wanted.size > 0) await this.#directly(wanted, fetched, signal);
     const missing: KeyState[] = [];
     while (wanted.size > 0) missing.push(...await this.#fromScheduler(wanted, fetched, signal));
@@ -116,30 +110,30 @@ export class ResultFetcher {
 
   /** Takes the keys out of `wanted` that the scheduler gives at the first try. */
   async #byShortcut(wanted: Wanted, fetched: Fetched, signal: AbortSignal | undefined): Promise<void> {
-    if (this.#isShortcutRefused || this.#routes.isCutOff) return;
     try {
-      await this.#fromScheduler(new TextMap(wanted), fetched, signal);
+      await this.#fromScheduler(new TextMap(wanted), fetched, signal, SHORT_DIAL);
     } catch (error) {
-      const isOfLink = isLinkFailure(error);
-      if (signal?.aborted === true || !(isOfLink || error instanceof RpcError)) throw error;
-      this.#isShortcutRefused ||= !isOfLink;
+      if (signal?.aborted === true) throw error;
+      if (error instanceof RpcError) this.#routes.noteGatherRefused();
+      else if (!isLinkFailure(error)) throw error;
     }
     for (const [key, states] of wanted) if (states.every((state) => fetched.has(state))) wanted.delete(key);
   }
 
   /** Takes the keys out of `wanted` that workers in reach give. */
   async #directly(wanted: Wanted, fetched: Fetched, signal: AbortSignal | undefined): Promise<void> {
+    const routes = this.#routes;
     const holders = new TextMap<Key, Address[]>();
     for (const [key, [state]] of wanted) {
       // One holder is enough: the scheduler knows the others, and whether they can be reached.
-      const worker = state?.workers.find((one) => this.#routes.shouldDial(one) && !this.#isUnreachable(one));
+      const worker = state?.workers.find((one) => routes.shouldDial(one) && !routes.isSilent(one));
       if (worker !== undefined) holders.set(key, [worker]);
     }
     await this.#fromHolders(holders, wanted, fetched, signal);
-    if (this.#routes.isCutOff) return;
+    if (routes.isCutOff) return;
     // The scheduler would wait for a silent holder as long again.
     const unanswered = [...wanted.keys()].filter((key) =>
-      wanted.get(key)?.[0]?.workers.some((one) => this.#isUnreachable(one))
+      wanted.get(key)?.[0]?.workers.some((one) => routes.isSilent(one))
     );
     if (unanswered.length > 0) {
       await this.#fromHolders(await this.#otherHolders(unanswered, signal), wanted, fetched, signal);
@@ -176,20 +170,12 @@ export class ResultFetcher {
       );
       for (const key of some) {
         const worker = Object.hasOwn(all, key)
-          ? all[key]?.find((one) => !this.#isUnreachable(one))
+          ? all[key]?.find((one) => !this.#routes.isSilent(one))
           : undefined;
         if (worker !== undefined) holders.set(key, [worker]);
       }
     });
     return holders;
-  }
-
-  #isUnreachable(worker: Address): boolean {
-    const until = this.#unreachable.get(worker);
-    if (until === undefined) return false;
-    if (this.#platform.clock.now() < until) return true;
-    this.#unreachable.delete(worker);
-    return false;
   }
 
   async #fromWorker(
@@ -210,12 +196,8 @@ export class ResultFetcher {
       this.#failures.delete(worker);
       return results;
     } catch (error) {
-      if (signal.aborted) throw error;
-      if (error instanceof CommTimeoutError) {
-        this.#unreachable.set(worker, this.#platform.clock.now() + UNREACHABLE_MS);
-      } else if (!(error instanceof CommClosed)) {
-        throw error;
-      }
+      if (signal.aborted || !isLinkFailure(error)) throw error;
+      if (error instanceof CommTimeoutError) this.#routes.noteSilent(worker);
       // A refused certificate stays refused until it is replaced, so all results take the detour until then.
       const isNews = looksRefused(error) && this.failureOf(worker) !== error.message;
       this.#failures.set(worker, error);
@@ -248,11 +230,18 @@ export class ResultFetcher {
     wanted: Wanted,
     fetched: Fetched,
     signal: AbortSignal | undefined,
+    dial?: DialLimits,
   ): Promise<KeyState[]> {
     const keys = [...wanted.keys()];
     const parts = await inParts(keys, async (some) => {
       const request = { keys: some, serializers: SERIALIZERS };
-      const reply = await this.#pool.call(this.#scheduler, SCHEDULER_OPERATIONS.gather, request, signal);
+      const reply = await this.#pool.call(
+        this.#scheduler,
+        SCHEDULER_OPERATIONS.gather,
+        request,
+        signal,
+        dial,
+      );
       if (reply.status !== "OK") return reply.keys;
       this.#keep(Object.entries(reply.data) as [Key, unknown][], wanted, fetched);
       return some;

@@ -181,6 +181,7 @@ export class Scatterer {
       await this.#ended(future, deadline.signal);
       if (future.status !== "cancelled") return future;
       future.release();
+      this.#host.checkOpen(); // closing cancels it, too
       if (tries === TRIES) throw this.#host.errorOf(stateOf(future));
       logger.debug(`Holders of "${key}" left or freed it before the scheduler knew of it; giving it again`);
       await this.#host.platform.clock.sleep(PAUSE_MS * 2 ** (tries - 1), deadline.signal);
@@ -289,8 +290,7 @@ export class Scatterer {
     if (!isDirect) return await this.#throughScheduler(key, payload, candidates, broadcast, signal);
     const copies = copiesOf(broadcast, candidates.length);
     const { routes } = this.#host;
-    // Of a broadcast from far away, one copy goes the long way, not one for each worker.
-    if ((routes.isCutOff || (routes.isFar && copies > 1)) && payload.nbytes > SMALL_BYTES) {
+    if (this.#shouldRelay(payload, candidates, copies)) {
       const stored = await this.#tryThroughScheduler(key, payload, options, signal);
       if (stored !== undefined) return stored;
     }
@@ -317,6 +317,15 @@ export class Scatterer {
     }
     if (failure !== undefined) throw failure;
     return await this.#throughScheduler(key, payload, candidates, broadcast, signal);
+  }
+
+  /** Whether a large value takes the way through the scheduler. A small one has tried that before. */
+  #shouldRelay({ nbytes }: Serialized, [worker]: readonly Address[], copies: number): boolean {
+    const { routes } = this.#host;
+    if (nbytes <= SMALL_BYTES) return false;
+    // Of a broadcast from far away, one copy goes the long way, not one for each worker.
+    if (routes.isCutOff || (routes.isFar && copies > 1)) return true;
+    return worker !== undefined && routes.sparesFirstDial(nbytes, worker);
   }
 
   /** Has the scheduler store the payload on `candidates`, as the last resort: a failure is thrown. */

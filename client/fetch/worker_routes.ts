@@ -21,6 +21,12 @@ const logger = getLogger("distributed.client");
 export const SHORT_DIAL: DialLimits = { timeout: 2000, tries: 1 };
 /** Dials that must fail before all workers count as out of reach. A single worker may just be gone. */
 const FAILURES_MIN = 2;
+/** Bytes of results that a distant client gets through the scheduler at a time: a new link takes longer. */
+const RELAYED_BYTES = 8 * 2 ** 20;
+/** The same for results and values, until a worker was reached: the dial may also be in vain. */
+const UNTRIED_BYTES = 64 * 2 ** 20;
+/** Milliseconds for which a silent worker is not asked for results. */
+const SILENT_MS = 60_000;
 /** First and longest pause between two probes, in milliseconds. */
 const PROBE_MS = { first: 1000, most: 60_000 };
 
@@ -48,6 +54,9 @@ export class WorkerRoutes {
   /** When the next probe may begin. */
   #probeAt = 0;
   #probePauseMs = PROBE_MS.first;
+  /** Workers that gave no results in time, with the time until which they are not asked again. */
+  readonly #silent = new Map<Address, number>();
+  #isGatherRefused = false;
 
   constructor(parts: RouteParts) {
     this.#parts = parts;
@@ -71,7 +80,42 @@ export class WorkerRoutes {
   /** Whether to dial a worker. If none is in reach, that is now and then tried again in the background. */
   shouldDial(worker: Address): boolean { // hot: per result
     if (!this.isCutOff) return true;
-    if (this.#parts.mayDial !== false) this.#probe(worker);
+    this.#probe(worker);
+    return false;
+  }
+
+  /** Whether to ask the scheduler for results of this size before any worker. `holder` has one of them. */
+  shouldGather(nbytes: number, holder: Address | undefined): boolean {
+    if (!this.isFar || this.isCutOff || this.#isGatherRefused) return false;
+    return nbytes <= RELAYED_BYTES || (holder !== undefined && this.sparesFirstDial(nbytes, holder));
+  }
+
+  /** Notes that the scheduler does not fetch results for this client. */
+  noteGatherRefused(): void {
+    this.#isGatherRefused = true;
+  }
+
+  /**
+   * Whether a distant client, which has reached no worker yet, passes this much through the scheduler. If so,
+   * `worker` is tried in the background, for later values.
+   */
+  sparesFirstDial(nbytes: number, worker: Address): boolean {
+    if (!this.isFar || !this.isInDoubt || nbytes > UNTRIED_BYTES) return false;
+    this.#probe(worker);
+    return true;
+  }
+
+  /** Notes that a worker could not be dialled, or gave no results in time. */
+  noteSilent(worker: Address): void {
+    this.#silent.set(worker, this.#parts.clock.now() + SILENT_MS);
+  }
+
+  /** Whether a worker was silent a short while ago. */
+  isSilent(worker: Address): boolean { // hot: per result
+    const until = this.#silent.get(worker);
+    if (until === undefined) return false;
+    if (this.#parts.clock.now() < until) return true;
+    this.#silent.delete(worker);
     return false;
   }
 
@@ -102,7 +146,7 @@ export class WorkerRoutes {
 
   /** Asks a worker for no results, if a probe is due. The pool ends the request when it closes. */
   #probe(worker: Address): void {
-    if (this.#parts.clock.now() < this.#probeAt) return;
+    if (this.#parts.mayDial === false || this.#parts.clock.now() < this.#probeAt) return;
     this.#probeAt = Infinity;
     const request = { keys: [], who: null };
     this.call(worker, WORKER_OPERATIONS.get_data, request, undefined, SHORT_DIAL).catch(() => {

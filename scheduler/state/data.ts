@@ -11,12 +11,15 @@ import type { Address, Key } from "../../messages/common.ts";
 import type { ClientState } from "./client_state.ts";
 import { wantTask } from "./graph.ts";
 import type { SchedulerMachine } from "./machine.ts";
-import { addReplica, isFreeing, willFree } from "./replicas.ts";
+import { addReplica, forgetOldOrders, freeValue, isFreeing, isToFetch, willFree } from "./replicas.ts";
 import { inMemoryReport, reportTask, tellWanters } from "./reports.ts";
 import type { UnwantedData } from "./stimulus.ts";
 import { NO_DETAILS } from "./task_details.ts";
 import { State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
+
+/** Orders to free values are remembered for a while. From so many on, a worker's questions add none. */
+const FREEING_MAX = 100_000;
 
 /** Registers values that workers were given. The client wants them; a value without a holder is cancelled. */
 export function updateData(
@@ -63,6 +66,20 @@ export function dropData(m: SchedulerMachine, { who_has, nbytes, frees = {} }: U
 }
 
 /**
+ * Has a worker free those of its values that nobody has announced. A giver that is still to announce one is
+ * refused then, and gives it again.
+ */
+export function checkData(m: SchedulerMachine, ws: WorkerState, keys: readonly Key[]): void {
+  forgetOldOrders(m, ws);
+  for (const key of keys) {
+    if (ws.freeing.size >= FREEING_MAX) return;
+    const ts = m.tasks.get(key);
+    if (ts !== undefined && (!ts.isData || ts.whoHas.has(ws) || isToFetch(m, ts, ws))) continue;
+    if (!isFreeing(m, ws, key)) freeValue(m, key, ws, true);
+  }
+}
+
+/**
  * Returns the workers that keep a value which they were given. The client gives it again if there is none.
  * Dask's workers don't say after how many orders they took it. If one is still to confirm an order to free
  * the key, the value counts as freed: tasks would wait for it without end.
@@ -78,7 +95,9 @@ function holdersOf(
     const ws = m.workers.get(address);
     if (ws === undefined) continue;
     const orders = frees[address];
-    const isFreed = orders === undefined ? isFreeing(m, ws, key) : willFree(ws, key, orders);
+    const isFreed = orders === undefined
+      ? isFreeing(m, ws, key)
+      : orders < ws.doubtfulBefore || willFree(ws, key, orders);
     if (!isFreed) found.push(ws);
   }
   return found;

@@ -3,6 +3,7 @@ import type { ClientStreamMessage } from "../../messages/client_scheduler.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import { A, ALICE, B, BOB, keys, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../testing/scheduler_simulation.ts";
+import { FREED_SECONDS } from "./replicas.ts";
 
 function given(key: string, workers: readonly Address[], client: ClientId = ALICE): ClientStreamMessage {
   return { op: "update-data", who_has: { [key]: workers }, nbytes: { [key]: 100 }, client };
@@ -158,4 +159,31 @@ Deno.test("updateData: a worker's word that it freed a value does not count for 
   const waiting = unconfirmed()?.length;
   s.worker(A, { ...gone, stimulus_id: "a third" });
   assertEquals([waiting, unconfirmed()?.length], [1, 1], "it is still to be confirmed");
+});
+
+Deno.test("checkData has a worker free the values that nobody announced, and believes it nothing", () => {
+  const s = started();
+  s.client(ALICE, given("own", [A]));
+  s.client(ALICE, given("other", [B]));
+  s.client(ALICE, updateGraph([["task"]]));
+  const check = () =>
+    s.worker(A, { op: "check-data", keys: keys("own", "other", "task", "x"), stimulus_id: "c" });
+  assertEquals(check(), [`${A} free-keys other x`]);
+  assertEquals(check(), [], "it was told already");
+  assertEquals([...s.state.whoHas(keys("own", "other")).values()], [[A], [B]]);
+});
+
+Deno.test("updateData refuses a value that was freed for lack of its announcement, however late that comes", () => {
+  const s = started();
+  const give = (frees: number) =>
+    s.client(ALICE, { ...given("x", [A]), frees: { [A]: frees } } as ClientStreamMessage);
+  s.worker(A, { op: "check-data", keys: keys("x"), stimulus_id: "c" });
+  give(0);
+  assertEquals(s.stateOf("x"), "unknown");
+  s.now += FREED_SECONDS + 1;
+  s.worker(A, { op: "check-data", keys: [], stimulus_id: "c" });
+  assertEquals(s.state.workers.get(A)?.freeing.size, 0);
+  give(0);
+  assertEquals(s.stateOf("x"), "unknown");
+  assertEquals(give(1), ["alice key-in-memory x"]);
 });

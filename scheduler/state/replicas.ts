@@ -67,15 +67,26 @@ export function freeReplicas(m: SchedulerMachine, ts: TaskState): void {
 }
 
 /** Tells a worker to free a scattered value. The value may be given again before the order is carried out. */
-function freeValue(m: SchedulerMachine, key: Key, ws: WorkerState): void {
+export function freeValue(m: SchedulerMachine, key: Key, ws: WorkerState, isUnannounced = false): void {
   m.outbox.freeKey(ws, key, m.stimulusId);
-  for (const [old, { time }] of ws.freeing) {
-    if (m.now - time <= FREED_SECONDS) break;
-    ws.freeing.delete(old);
-  }
-  const unconfirmed = ws.freeing.get(key)?.unconfirmed ?? [];
+  forgetOldOrders(m, ws);
+  const before = ws.freeing.get(key);
   ws.freeing.delete(key);
-  ws.freeing.set(key, { number: ws.frees, time: m.now, unconfirmed: [...unconfirmed, m.stimulusId] });
+  ws.freeing.set(key, {
+    number: ws.frees,
+    time: m.now,
+    unconfirmed: [...before?.unconfirmed ?? [], m.stimulusId],
+    isUnannounced: isUnannounced || before?.isUnannounced === true,
+  });
+}
+
+/** Forgets the orders to free values that a worker must have got by now. */
+export function forgetOldOrders(m: SchedulerMachine, ws: WorkerState): void {
+  for (const [key, { time, number, isUnannounced }] of ws.freeing) {
+    if (m.now - time <= FREED_SECONDS) break;
+    if (isUnannounced) ws.doubtfulBefore = number;
+    ws.freeing.delete(key);
+  }
 }
 
 /**

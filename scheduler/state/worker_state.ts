@@ -61,6 +61,8 @@ export interface FreeOrder {
   readonly time: number;
   /** Stimuli of this order, and of those before it, that the worker has not confirmed. */
   readonly unconfirmed: string[];
+  /** Whether one of them freed a value that nobody had announced. */
+  readonly isUnannounced: boolean;
 }
 
 /** Facts about a worker. */
@@ -131,6 +133,8 @@ export class WorkerState {
   frees = 0;
   /** Scattered values that it was told to free, the latest last. */
   readonly freeing: Map<Key, FreeOrder> = new TextMap();
+  /** Number of the last forgotten order for an unannounced value. What it took before that may be gone. */
+  doubtfulBefore = 0;
   /**
    * Results that it was sent, with the id of that message, until it has answered. What else it says of them
    * until then was true before.

@@ -22,6 +22,7 @@ import type {
 } from "../../messages/worker_scheduler.ts";
 import { assert, unreachable } from "../../internal/assert.ts";
 import { canCarry, isBeforeHandOver } from "./carried_inputs.ts";
+import { checkData } from "./data.ts";
 import { canComputeAgain, computeAgain } from "./detour.ts";
 import { TaskTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
@@ -58,6 +59,8 @@ export function handleWorker(m: SchedulerMachine, ws: WorkerState, message: Work
       return taskErred(m, ws, message);
     case "add-keys":
       return addKeys(m, ws, message);
+    case "check-data":
+      return checkData(m, ws, message.keys);
     case "release-worker-data":
       return releaseWorkerData(m, ws, message);
     case "reschedule":

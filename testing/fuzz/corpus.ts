@@ -213,6 +213,7 @@ function ownMessages(): unknown[] {
       ...stimulus,
     }],
     [{ op: "fetch-failed", worker: "tcp://127.0.0.1:1", keys: ["inc-1"], reason: "nobody", ...stimulus }],
+    [{ op: "check-data", keys: ["inc-1", "unknown"], ...stimulus }],
     [{ op: "worker-status-change", status: "paused", ...stimulus }, { op: "keep-alive" }],
     [{ op: "worker-threads", nthreads: 1, ...stimulus }, {
       op: "recall-tasks",

@@ -19,7 +19,7 @@ import { check } from "../../simulation/world/world.ts";
 import type { Speech } from "../../simulation/world/speech.ts";
 
 /** Messages that Python's workers do not have. */
-const OURS: readonly string[] = ["keep-alive", "worker-threads", "fetch-failed"];
+const OURS: readonly string[] = ["keep-alive", "worker-threads", "fetch-failed", "check-data"];
 /** Stands for the function of a Python task, of which its shell is told nothing. */
 const FUNCTION = "python" as FunctionHash;
 /** Mean seconds in which a worker turns graphs into rows. */

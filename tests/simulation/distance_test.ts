@@ -1,7 +1,14 @@
 /** Clients that are far from their cluster, or reach only its scheduler. Round trips are counted. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { ActorLostError, Config, type ScatterOptions, TimeoutError, wait } from "../../mod.ts";
+import {
+  ActorLostError,
+  Config,
+  type ScatterOptions,
+  SchedulerClosed,
+  TimeoutError,
+  wait,
+} from "../../mod.ts";
 import { Conditions } from "../../simulation/conditions.ts";
 import { TestCluster } from "../../testing.ts";
 import { simulateActors } from "../../testing/simulation/actors.ts";
@@ -79,10 +86,39 @@ Deno.test("A distant client passes no large values through its scheduler, but on
   using way = new Way(TRIP_MS);
   await using cluster = await start();
   const megabytes = () => ["scheduler", "worker"].map((kind) => Math.round((way.bytes[kind] ?? 0) / 2 ** 20));
+  await cluster.client.scatter(bytesOf(LARGE - 1)); // meanwhile it finds out that it reaches workers
+  await cluster.advance("1s");
+  assertEquals(megabytes(), [9, 0]);
   await (await cluster.client.scatter(bytesOf(LARGE))).result();
-  assertEquals(megabytes(), [0, 18]);
+  assertEquals(megabytes(), [9, 18]);
   await cluster.client.scatter(bytesOf(LARGE + 1), { broadcast: true });
-  assertEquals([megabytes(), await copiesOn(cluster)], [[9, 18], 1 + WORKERS.length]);
+  assertEquals([megabytes(), await copiesOn(cluster)], [[18, 18], 2 + WORKERS.length]);
+});
+
+Deno.test("A distant client that reaches no worker does not wait to find that out", async () => {
+  using _way = new Way(TRIP_MS);
+  await using cluster = await start();
+  cluster.partition("client", WORKERS);
+  for (let i = 0; i < 3; i++) {
+    const trips = await tripsOf(cluster, async () => {
+      using value = await cluster.client.scatter(bytesOf(LARGE + i));
+      await value.result();
+    });
+    assert(trips < DIAL_MS / TRIP_MS / 2, `${trips} round trips`);
+    await cluster.advance("2s");
+  }
+});
+
+Deno.test("A distant client that can't dial its scheduler soon asks the worker for a small result", async () => {
+  using _way = new Way(TRIP_MS);
+  await using cluster = await TestCluster.start({ nWorkers: 1, taskDuration: 0 });
+  const client = await cluster.connectClient();
+  const future = client.submit(bytesOf, 20_000);
+  await wait([future]);
+  cluster.partition("client-2", "scheduler");
+  const trips = await tripsOf(cluster, () => future.result());
+  assert(trips < 1.5 * DIAL_MS / TRIP_MS, `${trips} round trips`);
+  cluster.heal();
 });
 
 Deno.test("A distant client does not count on a scheduler that may be outside of the workers' network", async () => {
@@ -298,6 +334,27 @@ Deno.test("A client that closes while the scheduler stores its value leaves noth
   await cluster.advance("1m");
   const { workers } = await cluster.client.schedulerInfo();
   assertEquals(Object.values(workers).map(({ metrics }) => metrics.managedBytes), WORKERS.map(() => 0));
+});
+
+Deno.test("Values that workers took from a client that is gone are freed, and no others", async () => {
+  using _way = new Way(1);
+  await using cluster = await start();
+  const held = await cluster.client.scatter(bytesOf(1000), { workers: ["w2"] });
+  const client = await cluster.connectClient();
+  await client.scatter(bytesOf(1000), { workers: ["w2"] });
+  cluster.freezeWorker("w1");
+  const scattering = assertRejects(
+    () => client.scatter(bytesOf(500_000), { broadcast: true }),
+    SchedulerClosed,
+  );
+  await cluster.advance(500);
+  await client.close();
+  await scattering;
+  cluster.thawWorker("w1");
+  await cluster.advance("3m");
+  const { workers } = await cluster.client.schedulerInfo();
+  assertEquals(Object.values(workers).flatMap(({ metrics }) => metrics.managedBytes || []), [1000]);
+  assertEquals((await held.result()).length, 1000);
 });
 
 Deno.test("A client that dials no worker stores a large value though one of them stands still", async () => {

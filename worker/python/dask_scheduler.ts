@@ -58,6 +58,7 @@ export async function registrationForDask(
 export function messageForDask(message: WorkerStreamMessage): RawMessage | undefined { // hot: per task
   switch (message.op) {
     case "worker-threads":
+    case "check-data":
       return undefined;
     case "fetch-failed":
       logger.warning(message.reason); // the results are asked for again, as Dask's workers do

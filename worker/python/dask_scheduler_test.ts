@@ -15,6 +15,7 @@ Deno.test("messageForDask leaves out what Dask's scheduler does not know", () =>
   const worker = "tcp://h:1" as Address;
   const said: readonly (readonly [WorkerStreamMessage, RawMessage | undefined])[] = [
     [{ op: "worker-threads", nthreads: 1, ...cause }, undefined],
+    [{ op: "check-data", keys: [key], ...cause }, undefined],
     [{ op: "fetch-failed", worker, keys: [key], reason: "r", ...cause }, undefined],
     [{ op: "reschedule", key, run_id: 5, ...cause }, { op: "reschedule", key, ...cause }],
     [{ op: "add-keys", keys: [key], ...cause }, { op: "add-keys", keys: [key], ...cause }],
