@@ -142,8 +142,9 @@ export class SchedulerLink {
     await sayGoodbye(this.address, this.#clock, async (signal) => {
       this.#stream.send({ op: "close-client" });
       this.#stream.send({ op: "close-stream" });
-      await orAborted(this.#stream.close(), signal);
-      await orAborted(this.#reading, signal); // the scheduler closes the link
+      this.#stream.hurry();
+      // The scheduler closes the link. If this side did, a report could reset it, with all that is unread.
+      await orAborted(this.#reading, signal);
     });
   }
 

@@ -5,9 +5,10 @@ import { clientOf } from "../../client/client.ts";
 import { Session } from "../../client/session.ts";
 import { connect } from "../../comm/connect.ts";
 import { systemPlatform } from "../../comm/platform.ts";
+import { linkOptions } from "../../comm/secure.ts";
 import { type Clock, systemClock } from "../../internal/clock.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { Scheduler } from "../../mod.ts";
+import { Scheduler, Security } from "../../mod.ts";
 import { call } from "../../rpc/call.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
@@ -20,26 +21,30 @@ Deno.test("A graph of more tasks than fit into one part is computed, each task w
   assertEquals(await client.gather(twice), numbers.map((x) => 2 * (x + 1)));
 });
 
-Deno.test("A scheduler has released all that a client wanted once the client is closed, however much it was", async () => {
-  await using scheduler = await Scheduler.start({
-    host: "127.0.0.1",
-    port: 0,
-    protocol: "tcp",
-    validate: true,
+for (const protocol of ["tcp", "tls"] as const) {
+  Deno.test(`A scheduler has released all that a client wanted once the client is closed, over ${protocol}`, async () => {
+    const secured = protocol === "tls" ? { security: await Security.temporary() } : {};
+    await using scheduler = await Scheduler.start({
+      host: "127.0.0.1",
+      port: 0,
+      protocol,
+      ...secured,
+      validate: true,
+    });
+    await using comm = await connect(scheduler.address, await linkOptions(secured.security, "client"));
+    const known = async () => {
+      const states = Object.values(await call(comm, SCHEDULER_OPERATIONS.get_task_prefix_states, {}));
+      return states.flatMap((counts) => Object.values(counts)).reduce((sum, count) => sum + count, 0);
+    };
+    // A client waits two seconds for the answer to its goodbye. A slow machine takes longer for so much.
+    const clock: Clock = {
+      ...systemClock,
+      timer: (ms, callback) => systemClock.timer(ms < 1000 ? ms : 60 * ms, callback),
+    };
+    const client = clientOf(await Session.open(scheduler.address, secured, { ...systemPlatform, clock }));
+    const futures = client.map((x: number) => x, Array.from({ length: 2500 }, (_, i) => i));
+    while (await known() < futures.length);
+    await client.close();
+    assertEquals(await known(), 0);
   });
-  await using comm = await connect(scheduler.address);
-  const known = async () => {
-    const states = Object.values(await call(comm, SCHEDULER_OPERATIONS.get_task_prefix_states, {}));
-    return states.flatMap((counts) => Object.values(counts)).reduce((sum, count) => sum + count, 0);
-  };
-  // A client waits two seconds for the answer to its goodbye. A slow machine takes longer to release so much.
-  const clock: Clock = {
-    ...systemClock,
-    timer: (ms, callback) => systemClock.timer(ms < 1000 ? ms : 60 * ms, callback),
-  };
-  const client = clientOf(await Session.open(scheduler.address, {}, { ...systemPlatform, clock }));
-  const futures = client.map((x: number) => x, Array.from({ length: 2500 }, (_, i) => i));
-  while (await known() < futures.length);
-  await client.close();
-  assertEquals(await known(), 0);
-});
+}
