@@ -8,7 +8,8 @@
  * @module
  */
 
-import { Deadline, orAborted } from "../internal/deadline.ts";
+import { onAbort } from "../internal/abort.ts";
+import { Deadline } from "../internal/deadline.ts";
 import { TimeoutError } from "../internal/errors.ts";
 import type { Address } from "../messages/common.ts";
 import type { FieldsOf, Operation } from "../messages/operations.ts";
@@ -70,8 +71,8 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #dials = new Set<Promise<void>>();
   /** Aborts the dials to each peer. */
   readonly #dialling = new Map<Address, Set<AbortController>>();
-  /** Resolved when a link may be free. */
-  #change: PromiseWithResolvers<void> | undefined = undefined;
+  /** Wakes each request that waits at the limit, in their order. */
+  readonly #waiting = new Set<() => void>();
   /** Watches the peers of requests; the role has it watch the peers of its streams, too. */
   readonly liveness: LivenessMonitor;
   /** Whether links are closed when their request has ended. */
@@ -304,14 +305,24 @@ export class ConnectionPool implements AsyncDisposable {
   ): Promise<Link> {
     for (;;) {
       if (this.#ended.signal.aborted) throw closedError(address);
+      if (signal?.aborted === true) this.#changed(); // it may have been woken for a link
       signal?.throwIfAborted();
       const idle = this.#takeIdle(address);
       if (idle !== undefined) return idle;
       if (this.open < this.#limit + this.#waits) return await this.#dial(address, signal, limits);
       if (this.#closeOneIdle()) continue;
-      this.#change ??= Promise.withResolvers();
-      await orAborted(this.#change.promise, signal);
+      await this.#nextChange(signal);
     }
+  }
+
+  /** Resolves when a link may be free for this request, or it is given up. */
+  async #nextChange(signal: AbortSignal | undefined): Promise<void> {
+    const { promise, resolve: wake } = Promise.withResolvers<void>();
+    const stop = signal && onAbort(signal, wake);
+    this.#waiting.add(wake);
+    await promise;
+    this.#waiting.delete(wake);
+    stop?.();
   }
 
   async #dial(
@@ -414,9 +425,11 @@ export class ConnectionPool implements AsyncDisposable {
     this.#changed();
   }
 
-  #changed(): void {
-    this.#change?.resolve();
-    this.#change = undefined;
+  /** One link may be free. To wake all who wait, each time, would take quadratic time. */
+  #changed(): void { // hot: per request
+    if (this.#waiting.size === 0) return;
+    const [wake] = this.#waiting;
+    if (wake !== undefined && this.#waiting.delete(wake)) wake();
   }
 
   /** Drops all links; requests reject. Idempotent. */
@@ -427,7 +440,7 @@ export class ConnectionPool implements AsyncDisposable {
   async #close(): Promise<void> {
     this.#ended.abort();
     for (const link of this.#links) this.#drop(link);
-    this.#changed();
+    for (const wake of this.#waiting) wake();
     await this.liveness.close();
     await Promise.all(this.#dials);
   }

@@ -361,3 +361,25 @@ Deno.test("ConnectionPool waits only a while for dials, and fails all requests w
     24,
   ]);
 });
+
+Deno.test("ConnectionPool wakes one request for each link that is free, and the next if that gives up", async () => {
+  await using peer = await Peer.start("inproc");
+  await using stack = new AsyncDisposableStack();
+  const others: Address[] = []; // one for each request, so that no throttle holds it back
+  while (others.length < 40) others.push(stack.use(await Peer.start("inproc")).address);
+  await using pool = new ConnectionPool({ limit: 1 });
+  const held = pool.call(peer.address, ...hold);
+  await peer.holding(1);
+  let listens = 0;
+  const controllers = others.map(() => new AbortController());
+  const ends = controllers.map(({ signal }, i) => {
+    const listen = signal.addEventListener.bind(signal);
+    signal.addEventListener = (...args: Parameters<typeof listen>) => (listens++, listen(...args));
+    return pool.call(others[i] as Address, ...echo(i), signal).catch(() => "given up");
+  });
+  peer.held[0]?.resolve(null);
+  await held;
+  controllers[0]?.abort();
+  assertEquals((await Promise.all(ends)).slice(1), numbersTo(40).slice(1));
+  assert(listens < 8 * ends.length, `${listens} waits`);
+});

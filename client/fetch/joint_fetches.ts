@@ -6,6 +6,7 @@
  */
 
 import { CommTimeoutError } from "../../comm/errors.ts";
+import { orAborted } from "../../internal/deadline.ts";
 import { TextMap } from "../../internal/text_map.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
@@ -15,6 +16,10 @@ import type { KeyState } from "../state/key_state.ts";
 const ALONE_MAX = 8;
 /** Maximum number of results that are fetched together. */
 const JOINT_MAX = 256;
+/** Bytes up to which a result is small. Of these, even callers with time-outs of their own share a fetch. */
+const SMALL_BYTES = 2 ** 20;
+/** Bytes of small results that are fetched together: so much may keep each of their callers waiting. */
+const JOINT_BYTES = 16 * 2 ** 20;
 
 /** Fetched results, still serialized. */
 export type Fetched = Map<KeyState, Serialized>;
@@ -29,8 +34,12 @@ export type Fetch = (
 /** Results of one worker that were asked for at the same moment. */
 interface Joint {
   readonly states: Map<Key, KeyState>;
-  /** The signal of all callers. Who has a time-out of their own must not wait for results of others. */
+  /** The signal of all callers. Of small results, each caller can have another. */
   readonly signal: AbortSignal | undefined;
+  /** Aborted when all callers have given up. */
+  readonly givenUp: AbortController;
+  callers: number;
+  nbytes: number;
   readonly fetched: Fetched;
   /** Resolves to the tasks whose results no holder gave. */
   readonly missing: Promise<KeyState[]>;
@@ -39,8 +48,11 @@ interface Joint {
 /** Joins fetches of single results while many are under way. */
 export class JointFetches {
   readonly #fetch: Fetch;
-  /** Those that begin in the next microtask, by their worker. */
-  readonly #open = new Map<Address | undefined, Joint>();
+  /** Those that begin in the next microtask, by their worker: of small results, and of others. */
+  readonly #open = {
+    small: new Map<Address | undefined, Joint>(),
+    other: new Map<Address | undefined, Joint>(),
+  };
   #alone = 0;
 
   /** @param fetch Does the work. */
@@ -72,12 +84,15 @@ export class JointFetches {
   async #join(state: KeyState, fetched: Fetched, signal?: AbortSignal): Promise<KeyState[] | undefined> {
     const joint = this.#jointFor(state, signal);
     joint.states.set(state.key, state);
+    joint.callers++;
+    joint.nbytes += state.nbytes;
     try {
-      const missing = await joint.missing;
+      const missing = await orAborted(joint.missing, signal);
       const value = joint.fetched.get(state);
       if (value !== undefined) fetched.set(state, value);
       return missing.includes(state) ? [state] : [];
     } catch (error) {
+      if (signal?.aborted === true && --joint.callers === 0) joint.givenUp.abort(signal.reason);
       if (signal?.aborted === true || joint.states.size === 1 || error instanceof CommTimeoutError) {
         throw error;
       }
@@ -85,17 +100,30 @@ export class JointFetches {
     }
   }
 
-  #jointFor({ key, workers: [worker] }: KeyState, signal: AbortSignal | undefined): Joint {
-    const open = this.#open.get(worker);
-    const hasRoom = open !== undefined && open.signal === signal && open.states.size < JOINT_MAX;
+  #jointFor({ key, nbytes, workers: [worker] }: KeyState, signal: AbortSignal | undefined): Joint {
+    const isSmall = nbytes <= SMALL_BYTES;
+    const joints = isSmall ? this.#open.small : this.#open.other;
+    const open = joints.get(worker);
+    const hasRoom = open !== undefined && open.states.size < JOINT_MAX &&
+      (isSmall ? open.nbytes < JOINT_BYTES : open.signal === signal);
     // Two callers can't share a result: each may change its memory.
     if (hasRoom && !open.states.has(key)) return open;
     const missing = Promise.resolve().then(() => {
-      if (this.#open.get(worker) === joint) this.#open.delete(worker);
-      return this.#fetch([...joint.states.values()], joint.fetched, signal);
+      if (joints.get(worker) === joint) joints.delete(worker);
+      return this.#fetch([...joint.states.values()], joint.fetched, joint.givenUp.signal);
     });
-    const joint: Joint = { states: new TextMap(), signal, fetched: new Map(), missing };
-    this.#open.set(worker, joint);
+    missing.catch(() => {}); // all callers may have given up
+    const givenUp = new AbortController();
+    const joint: Joint = {
+      states: new TextMap(),
+      signal,
+      givenUp,
+      callers: 0,
+      nbytes: 0,
+      fetched: new Map(),
+      missing,
+    };
+    joints.set(worker, joint);
     return joint;
   }
 }

@@ -25,8 +25,8 @@ function busyFetches() {
     asked.push({ keys: states.map(({ key }) => key).join(" "), signal, end, fail });
     return promise;
   });
-  const fetch = async (key: string, signal?: AbortSignal) => {
-    const state = { key: key as Key, workers: [key[0] as Address] } as unknown as KeyState;
+  const fetch = async (key: string, signal?: AbortSignal, nbytes = 1e7) => {
+    const state = { key: key as Key, nbytes, workers: [key[0] as Address] } as unknown as KeyState;
     const fetched: Fetched = new Map();
     const missing = await joint.fetch([state], fetched, signal);
     return missing.length > 0 ? "missing" : fetched.get(state);
@@ -62,17 +62,28 @@ Deno.test("JointFetches lets the error of one result reach no other caller", asy
   assertEquals(await good, serializeValue("a1"));
 });
 
-Deno.test("JointFetches joins only callers who give up together", async () => {
+Deno.test("JointFetches joins large results only for callers who give up together", async () => {
   const { fetch, news } = busyFetches();
   const [one, other] = [new AbortController(), new AbortController()];
   const ends = Promise.allSettled([fetch("a1", one.signal), fetch("a2", one.signal)]);
   void fetch("a3", other.signal);
   const asked = await news();
-  assertEquals(asked.map(({ keys, signal }) => [keys, signal === one.signal]), [["a1 a2", true], [
-    "a3",
-    false,
-  ]]);
+  assertEquals(asked.map(({ keys }) => keys), ["a1 a2", "a3"]);
   one.abort("enough");
-  asked[0]?.fail(one.signal.reason);
   assertEquals([(await ends).map(({ status }) => status), await news()], [["rejected", "rejected"], []]);
+  assertEquals(asked.map(({ signal }) => signal?.aborted), [true, false]);
+  asked[0]?.fail(one.signal.reason);
+});
+
+Deno.test("JointFetches joins small results of callers who give up one by one", async () => {
+  const { fetch, news } = busyFetches();
+  const [one, other] = [new AbortController(), new AbortController()];
+  const [first, , second] = [fetch("a1", one.signal, 9), fetch("a2"), fetch("a3", other.signal, 9)];
+  const asked = await news();
+  assertEquals(asked.map(({ keys }) => keys), ["a1 a3", "a2"]);
+  one.abort(new Error("enough"));
+  await assertRejects(() => first, Error, "enough");
+  assertEquals(asked[0]?.signal?.aborted, false);
+  asked[0]?.end();
+  assertEquals(await second, serializeValue("a3"));
 });

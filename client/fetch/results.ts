@@ -7,6 +7,7 @@
 
 import type { Platform } from "../../comm/platform.ts";
 import { CommClosed, CommTimeoutError, isLinkFailure } from "../../comm/errors.ts";
+import { orAborted } from "../../internal/deadline.ts";
 import { TextMap } from "../../internal/text_map.ts";
 import { gatherFromWorkers, type Results, untilFree } from "../../rpc/gather_from_workers.ts";
 import { RpcError } from "../../rpc/errors.ts";
@@ -50,6 +51,8 @@ export class ResultFetcher {
   readonly #routes: WorkerRoutes;
   /** Why workers did not answer the last time, by address. */
   #failures = new Map<Address, Error>();
+  /** Checks under way whether workers are still there. */
+  readonly #looks = new Map<Address, Promise<boolean>>();
   readonly #joint = new JointFetches((...args) => this.#fetch(...args));
 
   constructor(
@@ -214,15 +217,17 @@ export class ResultFetcher {
 
   /** Returns why waiting for a worker is useless; undefined if it is not. */
   async #look(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<Error | undefined> {
-    const some = keys.slice(0, LOOKED_UP_MAX);
-    const holders = await this.#pool.call(
-      this.#scheduler,
-      SCHEDULER_OPERATIONS.who_has,
-      { keys: some },
-      signal,
-    );
-    if (some.some((key) => holders[key]?.includes(worker) === true)) return undefined;
-    return new CommClosed(worker, `"${worker}" no longer holds "${some[0]}"`);
+    // Thousands of fetches may wait for one worker. If it holds the keys of one, it is there for all.
+    const other = this.#looks.get(worker);
+    if (other !== undefined && await orAborted(other, signal)) return undefined;
+    const holds = this.#holdsAny(worker, keys.slice(0, LOOKED_UP_MAX), signal);
+    this.#looks.set(worker, holds.catch(() => false).finally(() => this.#looks.delete(worker)));
+    return await holds ? undefined : new CommClosed(worker, `"${worker}" no longer holds "${keys[0]}"`);
+  }
+
+  async #holdsAny(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<boolean> {
+    const holders = await this.#pool.call(this.#scheduler, SCHEDULER_OPERATIONS.who_has, { keys }, signal);
+    return keys.some((key) => holders[key]?.includes(worker) === true);
   }
 
   /** Takes at least one key out of `wanted`. Returns the tasks whose results no holder gave. */
