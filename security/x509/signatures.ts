@@ -7,6 +7,7 @@
 import { constants, type KeyObject, verify, X509Certificate } from "node:crypto";
 import { DerReader, oidText, Tag } from "./der.ts";
 import type { Certificate } from "./certificate.ts";
+import { PassedChecks } from "./passed_checks.ts";
 
 /** Hash by signature algorithm; SHA-1 and MD5 are not trusted. `null`: the algorithm has its own. */
 const HASHES: Readonly<Record<string, string | null>> = {
@@ -34,15 +35,21 @@ const PSS_HASHES: Readonly<Record<string, readonly [hash: string, salt: number]>
   "2.16.840.1.101.3.4.2.3": ["sha512", 64],
 };
 
+const verified = new PassedChecks();
+
 /** Whether `signed` (a certificate or revocation list, DER) carries a signature by the key of `issuer`. */
-export function isSignedBy(signed: Uint8Array, issuer: Certificate): boolean {
+export function isSignedBy(signed: Uint8Array, { raw }: Certificate): boolean {
+  return verified.passes([signed, raw], () => verifies(signed, raw));
+}
+
+function verifies(signed: Uint8Array, issuer: Certificate["raw"]): boolean {
   try {
     const outer = new DerReader(signed).enter(Tag.sequence);
     const body = outer.next(Tag.sequence).whole;
     const algorithm = outer.enter(Tag.sequence);
     const oid = oidText(algorithm.next(Tag.oid).content);
     const signature = outer.next(Tag.bitString).content.subarray(1);
-    const { publicKey } = new X509Certificate(issuer.raw);
+    const { publicKey } = new X509Certificate(issuer);
     if (oid === RSA_PSS) return isPssSigned(body, signature, publicKey, algorithm);
     const hash = Object.hasOwn(HASHES, oid) ? HASHES[oid] : undefined;
     return hash !== undefined && verify(hash, body, publicKey, signature);

@@ -15,6 +15,7 @@
 
 import { generateKeyPairSync } from "node:crypto";
 import { runtime } from "../../internal/runtime.ts";
+import { PassedChecks } from "./passed_checks.ts";
 import { pem } from "./pem.ts";
 import type { Certificate } from "./certificate.ts";
 
@@ -23,6 +24,7 @@ type Readable = Pick<Certificate, "raw">;
 /** The message for a certificate that can be read: its key is another one. */
 let expected: string | undefined;
 let strangerKey: string | undefined;
+const read = new PassedChecks();
 
 /**
  * Whether webpki reads `certificate`.
@@ -33,7 +35,7 @@ let strangerKey: string | undefined;
 export function isReadable(certificate: Readable, good: Readable): boolean {
   if (runtime.name !== "Deno") return true;
   expected ??= webpkiSays(good);
-  return webpkiSays(certificate) === expected;
+  return read.passes([certificate.raw], () => webpkiSays(certificate) === expected);
 }
 
 /**
