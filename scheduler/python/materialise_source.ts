@@ -8,6 +8,7 @@
  * @module
  */
 
+import { createHash } from "node:crypto";
 import { DENO_TASK, KEEPING_DENO_TASKS } from "../../messages/packed_task.ts";
 
 /**
@@ -20,6 +21,7 @@ const SOURCE = `
 ${DENO_TASK}
 ${KEEPING_DENO_TASKS}
 import asyncio
+import logging
 import msgpack
 from numbers import Number
 
@@ -86,12 +88,32 @@ def answer(graph):
 def work(graphs):
     return msgpack.dumps([answer(graph) for graph in msgpack.loads(graphs, **READ)])
 
-async def main(graphs):
+async def make_tasks_of_graphs(graphs):
     # Off the worker's event loop, and off Dask's single thread for such work: modules of the graph may use that.
     return await asyncio.get_running_loop().run_in_executor(None, work, graphs)
+
+# Dask logs each call of "run", which would be a line for each submit.
+logging.getLogger("distributed.worker").addFilter(
+    lambda record: record.funcName != "run" or record.args != ("make_tasks_of_graphs",)
+)
 `;
 
-/** An expression of Python whose value is the function. */
-export const MATERIALISE = `(lambda source, names: (exec(source, names), names["main"])[1])(${
-  JSON.stringify(SOURCE)
-}, {"__name__": "dask_graphs"})`;
+/** Key of the module in `sys.modules`. A scheduler of another release may have another source. */
+const KEY = `dask_graphs_${createHash("sha256").update(SOURCE).digest("hex").slice(0, 16)}`;
+
+/** Makes the module. Its name is not its key, so nothing in it is pickled by name. */
+const LOAD = `
+import sys, types
+module = types.ModuleType("dask_graphs")
+exec(source, vars(module))
+sys.modules[key] = module
+`;
+
+/**
+ * Arguments of Python's `eval` that give the function. The source is compiled once in a process: that takes
+ * longer than all the rest for a small graph.
+ */
+export const MATERIALISE: readonly [expression: string, names: Readonly<Record<string, string>>] = [
+  '(__import__("sys").modules.get(key) or exec(load) or module).make_tasks_of_graphs',
+  { key: KEY, load: LOAD, source: SOURCE },
+];

@@ -28,7 +28,7 @@ import type { ConnectionPool } from "../../rpc/pool.ts";
 import { MATERIALISE } from "./materialise_source.ts";
 
 /** The function, as the operation `run` wants it. */
-const FUNCTION = encodePickle(new PyObject(new PyGlobal("builtins", "eval"), [MATERIALISE]));
+const FUNCTION = encodePickle(new PyObject(new PyGlobal("builtins", "eval"), MATERIALISE));
 
 /** Answer to one graph, as the worker's function writes it. */
 interface RawAnswer {

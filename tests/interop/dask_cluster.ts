@@ -87,6 +87,7 @@ Deno.test("a Python program runs functions of JavaScript on Dask's own scheduler
     fed: [1, 2, 3, 4, 5],
     run: [1],
     logs: 2,
+    quiet: true,
   });
 });
 

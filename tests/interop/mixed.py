@@ -75,6 +75,7 @@ def main(address: str, folder: str | None = None) -> None:
                     "fed": fed(),
                     "run": list(client.run(lambda: 1).values()),  # only Python's workers can
                     "logs": len(client.get_worker_logs(n=1)),
+                    "quiet": str(client.get_worker_logs()).count("make_tasks_of_graphs") == 0,
                 }
             )
         )

@@ -155,6 +155,7 @@ Deno.test("a Python program runs functions of JavaScript, and dataframes and arr
     fed: [1, 2, 3, 4, 5],
     run: [1],
     logs: 2,
+    quiet: true,
   });
 });
 
