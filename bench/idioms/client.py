@@ -7,7 +7,7 @@ import random
 import sys
 import time
 
-from distributed import Client, Lock, Queue, wait
+from distributed import Client, Lock, Queue, wait, worker_client
 from distributed.security import Security
 
 
@@ -26,6 +26,11 @@ def bytes_of(client, count, nbytes):
 
 async def results(client, count, start):
     values = await asyncio.gather(*[future.result() for future in bytes_of(client, count, 20_000)])
+    return all(len(value) == 20_000 for value in values)
+
+
+async def limited(client, count, start):
+    values = await asyncio.gather(*[future.result(timeout=300) for future in bytes_of(client, count, 20_000)])
     return all(len(value) == 20_000 for value in values)
 
 
@@ -83,12 +88,29 @@ async def records(client, count, start):
     return len(await client.submit(make, count, random.random())) == count
 
 
+def outer(x):
+    with worker_client() as inner:
+        return inner.submit(lambda y: y + 1, x).result()
+
+
+async def nested(client, count, start):
+    return all(x >= 1 for x in await client.gather(client.map(outer, distinct(count))))
+
+
 class Counter:
     count = 0
 
     def add(self):
         self.count += 1
         return self.count
+
+
+async def actors(client, count, start):
+    async def answer():
+        counter = await client.submit(Counter, actor=True, pure=False)
+        return await counter.add() == 1
+
+    return all(await asyncio.gather(*[answer() for _ in range(count)]))
 
 
 async def actor(client, count, start):

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Client, type Future, wait } from "../../mod.ts";
+import { type Client, type Future, wait, workerClient } from "../../mod.ts";
 import { connectByArguments } from "../connect.ts";
 
 /** Does something `count` times. What it does before it calls `start` is not timed. */
@@ -30,6 +30,11 @@ function bytesOf(client: Client, count: number, nbytes: number): Future<Uint8Arr
 const IDIOMS: Readonly<Record<string, Idiom>> = {
   async results(client, count) {
     const values = await Promise.all(bytesOf(client, count, 20_000).map((future) => future.result()));
+    return values.every(({ length }) => length === 20_000);
+  },
+  async limited(client, count) {
+    const futures = bytesOf(client, count, 20_000);
+    const values = await Promise.all(futures.map((future) => future.result({ timeout: "5m" })));
     return values.every(({ length }) => length === 20_000);
   },
   async scatter(client, count) {
@@ -77,6 +82,21 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     const make = (length: number, x: number) =>
       Array.from({ length }, (_, id) => ({ id, name: `n${id}`, x }));
     return (await client.submit(make, count, Math.random()).result()).length === count;
+  },
+  async nested(client, count) {
+    const outer = async (x: number) => {
+      await using inner = await workerClient();
+      return await inner.submit((y: number) => y + 1, x).result();
+    };
+    return (await client.gather(client.map(outer, distinct(count)))).every((x) => x >= 1);
+  },
+  async actors(client, count) {
+    const make = (x: number) => ({ get: () => x });
+    const answers = indices(count).map(async (i) => {
+      using actor = await client.actor(make, i);
+      return await actor.get() === i;
+    });
+    return (await Promise.all(answers)).every(Boolean);
   },
   async actor(client, count, start) {
     using counter = await client.actor(

@@ -17,6 +17,7 @@ import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";
 /** Idioms by their names in `client.ts` and `client.py`, each with how often it is done, and what it is. */
 const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] = [
   ["results", 500, "results of 20 kB, each asked for by itself, at once"],
+  ["limited", 2000, "such results, each with a time-out of its own"],
   ["scatter", 300, "numbers, each scattered by itself, at once"],
   ["queue", 500, "items put into a queue at once, and taken at once"],
   ["lock", 100, "callers who wait for one lock"],
@@ -24,6 +25,8 @@ const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] 
   ["table", 1000, "tasks that look something up in a scattered table of 20,000 entries"],
   ["errors", 500, "tasks that fail"],
   ["records", 250_000, "records in one result"],
+  ["nested", 200, "tasks that each submit a task, and wait for it"],
+  ["actors", 10, "actors, made at once"],
   ["actor", 500, "calls of an actor, one after the other"],
   ["run", 100, "calls of `client.run`, one after the other, after the first"],
   ["spill", 1200, "results of 1 MiB, most of them written to disk and read again"],
