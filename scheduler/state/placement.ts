@@ -304,6 +304,13 @@ export function hasResources(ws: WorkerState, needed: Readonly<Record<string, nu
   return true;
 }
 
+/** Estimates how long a task would wait for resources on a worker that has them, behind `demand`. */
+// hot: per task
+export function secondsForResources(ts: TaskState, ws: WorkerState, demand = ws.claims?.demand): number {
+  if (demand === undefined || ts.resources === null) return 0;
+  return demand.roundsBefore(ts.resources, ws.resources) * ts.group.prefix.duration || 0; // ∞ × 0 is 0
+}
+
 /**
  * Cache for lists of restrictions with more names than the cluster has workers. All tasks of a graph share a
  * list.
@@ -370,7 +377,9 @@ function best(m: SchedulerMachine, ts: TaskState, candidates: Set<WorkerState>):
   let found: WorkerState | null = null;
   let foundStart = Infinity;
   for (const ws of candidates) {
-    const start = candidates.size === 1 ? 0 : delayOf(m, ws) + communicationCost(m, ts, ws);
+    const start = candidates.size === 1
+      ? 0
+      : Math.max(delayOf(m, ws), secondsForResources(ts, ws)) + communicationCost(m, ts, ws);
     assert(start >= 0, "A task would begin in the past, or at no time");
     if (found === null || start < foundStart || (start === foundStart && ws.nbytes < found.nbytes)) {
       found = ws;

@@ -31,6 +31,8 @@ export class Pool {
   readonly saturated: WorkerSet = new WorkerSet(this, 8);
   /** Workers with more tasks than threads. */
   readonly crowded: WorkerSet = new WorkerSet(this, 16);
+  /** Workers whose tasks need more of a resource than there is. */
+  readonly overclaimed: WorkerSet = new WorkerSet(this, 32);
   /** Ready tasks for which all workers are full. */
   readonly queued: TaskQueue = new TaskQueue();
   /** Ready tasks that no worker may run. */

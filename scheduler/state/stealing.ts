@@ -9,7 +9,8 @@
  *   leave one that is stuck, whatever their usual duration.
  * - Where a task goes is decided when it is given back, as more is known then.
  *
- * Between two looks, `spreading.ts` moves tasks that are cheap to move.
+ * Between two looks, `spreading.ts` moves tasks that are cheap to move. `resource_stealing.ts` chooses those
+ * that wait for resources, and not for threads.
  *
  * @module
  */
@@ -19,10 +20,11 @@ import type { Key } from "../../messages/common.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { canRunElsewhere } from "./detour.ts";
 import { COST_MULTIPLIERS, levelOf, secondsToFetch, stuckSeconds } from "./moving_costs.ts";
-import { occupancy, threadsInUse } from "./placement.ts";
+import { MANY_WORKERS, occupancy, threadsInUse } from "./placement.ts";
 import type { Pool } from "./pool.ts";
+import { ResourceLook } from "./resource_stealing.ts";
 import type { TaskState } from "./task_state.ts";
-import { Thieves } from "./thieves.ts";
+import { isExpected, Thieves } from "./thieves.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /** Maximum seconds until the first look for tasks to move, however rare further ones are. */
@@ -40,17 +42,13 @@ const LOOKED_AT_OFTEN = 10_000;
 /** Maximum number of tasks that are asked for in one look: to place them takes much longer than to ask. */
 const MOVED_AT_ONCE = 4096;
 
-/**
- * Number of looks after which a worker is taken to keep a task that it was asked for. Python's workers answer
- * always; ours only if they give it back.
- */
-const LOOKS_UNTIL_KEPT = 3;
-
 /** Asks workers for tasks that others could run now, if it is time for that. */
 export function stealTasks(m: SchedulerMachine, now: number): void { // hot: per batch
   let isUneven = false;
-  for (const { crowded, idle } of m.pools) isUneven ||= crowded.size > 0 && idle.size > 0;
-  if (!isUneven) {
+  for (const pool of m.pools) {
+    isUneven ||= (pool.crowded.size > 0 && pool.idle.size > 0) || lacksResources(pool);
+  }
+  if (!isUneven || m.stealingInterval === Infinity) {
     m.stealAt = Infinity;
     return;
   }
@@ -63,7 +61,7 @@ export function stealTasks(m: SchedulerMachine, now: number): void { // hot: per
   m.stealAt = Infinity; // the next stimulus may make another look worth it
   m.looks++;
   let seen = 0;
-  for (const pool of m.pools) seen += stealWithin(m, pool);
+  for (const pool of m.pools) seen += stealWithin(m, pool) + stealForResources(m, pool);
   m.stealingPause = m.stealingInterval * Math.max(seen / LOOKED_AT_OFTEN, 1);
   m.stealAt = Math.max(m.stealAt, now + m.stealingPause);
 }
@@ -93,26 +91,45 @@ function stealWithin(m: SchedulerMachine, pool: Pool): number {
     if (keys.length === 0) continue;
     left -= keys.length;
     assert(left >= 0, "More tasks are recalled in one look than may be");
-    if (pool.runtime === "deno") {
-      m.outbox.tellWorker(worker, { op: "recall-tasks", keys, stimulus_id: m.stimulusId });
-    } else {
-      for (const key of keys) {
-        m.outbox.tellWorker(worker, { op: "steal-request", key, stimulus_id: m.stimulusId });
-      }
-    }
-    lookAgain(m, m.now);
+    askFor(m, worker, keys);
   }
   return seen;
+}
+
+/** Whether tasks wait for resources on some workers, and not on others. */
+function lacksResources({ overclaimed, running }: Pool): boolean { // hot: per batch
+  return overclaimed.size > 0 && running.values().some((ws) => !overclaimed.has(ws));
+}
+
+/** Returns a number of tasks that would take as long to look at. */
+function stealForResources(m: SchedulerMachine, pool: Pool): number {
+  if (!lacksResources(pool)) return 0;
+  const look = new ResourceLook(m, pool);
+  let seen = pool.running.size;
+  for (const worker of pool.overclaimed) {
+    seen += Math.min(worker.processing.size, LOOKED_AT);
+    const keys = look.tasksToMove(worker).map(({ key }) => key);
+    if (keys.length > 0) askFor(m, worker, keys);
+  }
+  return seen + look.pairs / MANY_WORKERS;
+}
+
+/** Asks a worker to give tasks back. */
+function askFor(m: SchedulerMachine, worker: WorkerState, keys: Key[]): void {
+  const { stimulusId: stimulus_id, outbox } = m;
+  if (worker.pool.runtime === "deno") outbox.tellWorker(worker, { op: "recall-tasks", keys, stimulus_id });
+  else for (const key of keys) outbox.tellWorker(worker, { op: "steal-request", key, stimulus_id });
+  lookAgain(m, m.now);
 }
 
 /** Counts tasks where they will be, if their worker was asked for them just now. */
 function foresee(m: SchedulerMachine, victim: Victim, thieves: Thieves): void {
   const { worker } = victim;
-  for (const [ts, { to, look }] of worker.recalled) {
+  for (const [ts, move] of worker.recalled) {
     assert(ts.processingOn === worker, "A task has left its worker, and is still recalled from it");
-    if (to === null || (worker.pool.runtime === "deno" && m.looks - look >= LOOKS_UNTIL_KEPT)) continue;
+    if (move.to === null || !isExpected(m, worker, move)) continue;
     victim.give(ts.group.prefix.duration + secondsToFetch(m, ts, worker));
-    thieves.expect(to, ts);
+    thieves.expect(move.to, ts);
     lookAgain(m, m.now);
   }
 }

@@ -214,3 +214,13 @@ Deno.test("A look that is planned for much later comes sooner when something hap
   fixture.worker(B, { op: "keep-alive" });
   assertEquals(wait(fixture), [`${A} recall-tasks y`]);
 });
+
+Deno.test("No task is stolen if stealing is off, not even at a first look", () => {
+  const options = { workerSaturation: Infinity, unknownTaskDuration: 100, stealingInterval: Infinity };
+  const fixture = new SchedulerFixture(options);
+  fixture.addWorker(A);
+  fixture.client(ALICE, updateGraph([["x"], ["y"], ["z"]]));
+  fixture.addWorker(B);
+  fixture.flush();
+  assertEquals([wait(fixture), wait(fixture)], [[], []]);
+});

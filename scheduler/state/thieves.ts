@@ -8,12 +8,24 @@ import { assert } from "../../internal/assert.ts";
 import { Heap, type HeapItem } from "../../internal/heap.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { stuckSeconds } from "./moving_costs.ts";
-import { MANY_WORKERS, occupancy, poolOf, possibleWorkers } from "./placement.ts";
+import { MANY_WORKERS, occupancy, poolOf, possibleWorkers, secondsForResources } from "./placement.ts";
+import { Demand } from "./resource_demand.ts";
 import type { TaskState } from "./task_state.ts";
-import type { WorkerState } from "./worker_state.ts";
+import type { Move, WorkerState } from "./worker_state.ts";
 
 /** Shared by thieves that fetch nothing. */
 const NOTHING: Set<TaskState> = new Set();
+
+/**
+ * Number of looks after which a worker is taken to keep a task that it was asked for. Python's workers answer
+ * always; ours only if they give it back.
+ */
+const LOOKS_UNTIL_KEPT = 3;
+
+/** Whether a worker may still give back a task that it was asked for. */
+export function isExpected(m: SchedulerMachine, ws: WorkerState, { look }: Move): boolean {
+  return ws.pool.runtime !== "deno" || m.looks - look < LOOKS_UNTIL_KEPT;
+}
 
 /** A worker that could take over tasks, with those that it is to get. */
 export class Thief implements HeapItem {
@@ -29,6 +41,8 @@ export class Thief implements HeapItem {
   readonly #bandwidth: number;
   /** Inputs that it will fetch for these tasks. */
   #fetches = NOTHING;
+  /** Resources that its tasks need, with these; undefined while that is what the worker has noted. */
+  #demand: Demand | undefined = undefined;
 
   constructor(m: SchedulerMachine, worker: WorkerState) {
     assert(worker.pool.running.has(worker), "A worker is to take over tasks, and takes none");
@@ -57,7 +71,8 @@ export class Thief implements HeapItem {
       // What it does before takes longer than to fetch an input that is on its way.
       if (this.#hasFreeThread || !this.#getsAnyway(dts)) nbytes += dts.size;
     }
-    return this.delay + nbytes / this.#bandwidth;
+    const wait = secondsForResources(ts, this.worker, this.#demand);
+    return Math.max(this.delay, wait) + nbytes / this.#bandwidth;
   }
 
   #getsAnyway(dts: TaskState): boolean {
@@ -65,7 +80,8 @@ export class Thief implements HeapItem {
   }
 
   /** It is to get a task. */
-  give({ dependencies, group }: TaskState): void {
+  give({ dependencies, group, resources }: TaskState): void {
+    if (resources !== null) (this.#demand ??= new Demand(this.worker.claims?.demand)).add(resources);
     let nbytes = 0;
     for (const dts of dependencies.list) {
       if (this.worker.hasWhat.has(dts) || this.#getsAnyway(dts)) continue;
@@ -184,7 +200,8 @@ function toEnd(thieves: Set<Thief> | undefined, thief: Thief): void {
   if (thieves?.delete(thief) === true) thieves.add(thief);
 }
 
-function earliest(ts: TaskState, thieves: Iterable<Thief>): Thief | undefined {
+/** Returns the one that could begin a task first. */
+export function earliest(ts: TaskState, thieves: Iterable<Thief>): Thief | undefined {
   let found: Thief | undefined;
   let least = Infinity;
   for (const thief of thieves) {

@@ -138,6 +138,11 @@ function checkWorker(check: Check, ws: WorkerState): void {
   for (const ts of ws.fetchingFollowers) check(ts.state === State.WAITING, `${name} awaits "${ts.key}"`);
   for (const ts of ws.longRunning) check(ws.processing.has(ts), `${name} does not run "${ts.key}"`);
   if (pool.running.has(ws) && ws.processing.size < ws.nthreads) check(pool.idle.has(ws), `${name} is idle`);
+  for (const ts of ws.claims?.tasks.keys() ?? []) {
+    check(ws.processing.has(ts), `"${ts.key}" has left ${name}`);
+  }
+  const isOverclaimed = ws.claims?.demand.exceeds(ws.resources) === true;
+  check(isOverclaimed === pool.overclaimed.has(ws), `${name} lacks resources, or does not`);
   const needs = new Map<TaskState, number>();
   for (const ts of ws.processing) {
     check(ts.processingOn === ws && ts.pool === pool, `"${ts.key}" is not with ${name}`);

@@ -16,6 +16,7 @@ import type { SchedulerCommand } from "../../messages/scheduler_worker.ts";
 import { Counts } from "./counts.ts";
 import { UnmanagedMemory } from "./memory.ts";
 import type { Pool } from "./pool.ts";
+import type { Claims } from "./resource_demand.ts";
 import type { TaskPrefix } from "./task_prefix.ts";
 import { Members } from "../../internal/members.ts";
 import { TaskLine } from "./task_line.ts";
@@ -174,6 +175,8 @@ export class WorkerState {
   readonly unmanaged: UnmanagedMemory = new UnmanagedMemory();
   /** Amounts of abstract resources that it has. */
   resources: Readonly<Record<string, number>>;
+  /** Tasks in `processing` that need some of them; null if there is none. */
+  claims: Claims<TaskState> | null = null;
   /** Its registration. */
   readonly info: WorkerInfo;
   /** Whether it has left. */

@@ -16,6 +16,7 @@ import type { TimedRun } from "./timed_runs.ts";
 import { FeedAhead } from "./feed_ahead.ts";
 import { LargeInputs } from "./large_inputs.ts";
 import type { Instruction } from "./instruction.ts";
+import { ConstrainedTasks, Resources } from "./resources.ts";
 import { isBefore, TaskHeap } from "./task_heap.ts";
 import {
   NO_GENERATION,
@@ -76,7 +77,7 @@ export class WorkerMachine {
   /** Tasks to be run, first by priority first. Their priority does not change. */
   readonly ready = new Heap<TaskState>(isBefore);
   /** Tasks to be run that need abstract resources. */
-  readonly constrained = new Heap<TaskState>(isBefore);
+  readonly constrained = new ConstrainedTasks();
   /** Tasks that take a slot: `EXECUTING`, and cancelled or resumed from it. */
   readonly executing = new TasksUnderWay();
   /** Tasks that run without a slot: `LONG_RUNNING`, and cancelled or resumed from it. */
@@ -98,9 +99,7 @@ export class WorkerMachine {
   /** Busy peers, with the time at which they may be asked again. */
   readonly busyWorkers = new Map<Address, number>();
   /** Abstract resources. */
-  readonly totalResources: ReadonlyMap<string, number>;
-  /** Abstract resources that are free. */
-  readonly availableResources: Map<string, number>;
+  readonly resources: Resources;
   /** The latest transitions. */
   readonly story: Story<StateName>;
   /** Number of keys that the scheduler told this worker to free. */
@@ -178,8 +177,7 @@ export class WorkerMachine {
     this.defaultDataSize = options.defaultDataSize ?? 1024;
     this.cancelGrace = options.cancelGrace ?? 1;
     this.validate = options.validate ?? false;
-    this.totalResources = new Map(Object.entries(options.resources ?? {}));
-    this.availableResources = new Map(this.totalResources);
+    this.resources = new Resources(options.resources ?? {});
     this.story = new Story(STATE_NAMES, options.logLength ?? 1000);
     // Dask: distributed.worker.transfer.message-bytes-limit, distributed.worker.connections.outgoing
     this.transferMessageBytesLimit = options.transferMessageBytesLimit ?? 50_000_000;
@@ -331,18 +329,14 @@ export class WorkerMachine {
     if (this.cancelledRuns.size > 0) this.cancelledRuns.delete(ts);
     if (this.timedRuns.size > 0) this.timedRuns.delete(ts);
     ts.executingRunId = null;
-    if (!ts.holdsResources) return;
-    ts.holdsResources = false;
-    for (const name in ts.resources) {
-      this.availableResources.set(name, (this.availableResources.get(name) ?? 0) + (ts.resources[name] ?? 0));
-    }
+    if (ts.holdsResources) this.resources.giveBack(ts);
   }
 
   /** The task to be handed out next, whether there is a slot or not; `undefined` if none can run. */
   nextReady(): TaskState | undefined { // hot: per task
-    const constrained = this.constrained.peek();
+    const constrained = this.constrained.next(this.resources);
     const ready = this.ready.peek();
-    if (constrained === undefined || !this.#resourcesSuffice(constrained)) return ready;
+    if (constrained === undefined) return ready;
     return ready === undefined || isBefore(constrained, ready) ? constrained : ready;
   }
 
@@ -358,28 +352,10 @@ export class WorkerMachine {
     assertTask(this.running, ts, "gets a slot while the worker is paused");
     const heap = ts.state === State.READY ? this.ready : this.constrained;
     assertTask(heap.remove(ts), ts, "gets a slot, and was not ready");
-    this.#takeResources(ts);
+    if (ts.resources !== null) this.resources.take(ts);
     this.executing.add(ts);
     this.largeInputs.add(ts);
     this.leastUrgent = Math.max(this.leastUrgent, urgencyOf(ts));
-  }
-
-  #resourcesSuffice(ts: TaskState): boolean {
-    for (const name in ts.resources) {
-      if ((this.availableResources.get(name) ?? 0) < (ts.resources[name] ?? 0)) return false;
-    }
-    return true;
-  }
-
-  #takeResources(ts: TaskState): void {
-    if (ts.resources === null) return;
-    assertTask(!ts.holdsResources, ts, "takes its resources twice");
-    ts.holdsResources = true;
-    for (const name in ts.resources) {
-      const left = (this.availableResources.get(name) ?? 0) - (ts.resources[name] ?? 0);
-      assert(left >= 0, () => `Task "${ts.key}" takes more of resource "${name}" than there is`);
-      this.availableResources.set(name, left);
-    }
   }
 
   /**

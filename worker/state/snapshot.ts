@@ -89,7 +89,7 @@ export interface WorkerStateSnapshot {
 }
 
 /** The tasks, first by priority first. */
-function sorted(tasks: Heap<TaskState>): TaskState[] {
+function sorted(tasks: Pick<Heap<TaskState>, "values">): TaskState[] {
   return [...tasks.values()].sort(TaskHeap.compare);
 }
 
@@ -109,7 +109,7 @@ export function snapshot(m: WorkerMachine): WorkerStateSnapshot {
     has_what: byPeer(m.hasWhat, keysOf),
     missing: keysOf(m.missing),
     busy_workers: [...m.busyWorkers.keys()],
-    available_resources: Object.fromEntries(m.availableResources),
+    available_resources: Object.fromEntries(m.resources.available),
     nbytes: m.nbytes,
     transfer_incoming_bytes: m.transferIncomingBytes,
     transfer_incoming_count: m.inFlightWorkers.size,

@@ -230,13 +230,13 @@ function validatePeers(m: WorkerMachine): void {
 }
 
 function validateResources(m: WorkerMachine): void {
-  for (const [name, total] of m.totalResources) {
+  for (const [name, total] of m.resources.total) {
     let taken = 0;
     for (const ts of [...m.executing, ...m.longRunning]) {
       if (ts.holdsResources) taken += ts.resources?.[name] ?? 0;
     }
-    const available = m.availableResources.get(name) ?? 0;
-    assert(Math.abs(total - taken - available) < 1e-6, () => {
+    const available = m.resources.available.get(name) ?? 0;
+    assert(Math.abs(total - taken - available) <= 1e-6 * total, () => {
       return `${available} of resource "${name}" is free, but ${taken} of ${total} is taken`;
     });
   }

@@ -405,6 +405,37 @@ Deno.test("WorkerState gives back resources however a task ends", () => {
   }
 });
 
+/** Feeds tasks that need resources, in this order. Returns those that begin. */
+function needing(state: ReturnType<typeof make>, tasks: Record<string, Record<string, number>>): string[] {
+  const stimuli = Object.entries(tasks).map(([key, resource_restrictions], i) =>
+    compute(key, {}, { resource_restrictions, priority: [0, i] })
+  );
+  return begun(stimuli.flatMap((stimulus) => feed(state, stimulus)));
+}
+
+const begun = (said: ReturnType<typeof feed>) => said.flatMap((one) => one.op === "execute" ? [one.key] : []);
+
+Deno.test("WorkerState loses no part of a resource by rounding", () => {
+  const state = make({ nthreads: 30, resources: { GPU: 1 } });
+  for (const count of [10, 20, 3]) {
+    const tasks = Object.fromEntries(
+      Array.from({ length: count }, (_, i) => [`${count}-${i}`, { GPU: 1 / count }]),
+    );
+    assertEquals(needing(state, { ...tasks, [`whole-${count}`]: { GPU: 1 } }).length, count);
+    assertEquals(begun(feed(state, ...Object.keys(tasks).map((key) => succeeded(key)))), [`whole-${count}`]);
+    feed(state, succeeded(`whole-${count}`));
+    assertEquals(state.snapshot().available_resources, { GPU: 1 });
+  }
+});
+
+Deno.test("WorkerState lets a task pass those that wait for other resources, and no others", () => {
+  const state = make({ nthreads: 9, resources: { GPU: 2, DB: 1, NET: 1 } });
+  const tasks = { a: { GPU: 1 }, both: { GPU: 2, NET: 1 }, b: { GPU: 1 }, net: { NET: 1 }, db: { DB: 1 } };
+  assertEquals(needing(state, tasks), ["a", "db"]);
+  assertEquals(begun(feed(state, succeeded("a"))), ["both"]);
+  assertEquals(begun(feed(state, succeeded("both"))), ["b", "net"]);
+});
+
 Deno.test("WorkerState runs the more urgent of a plain task and one that needs resources", () => {
   for (const urgent of ["plain", "constrained"]) {
     const state = make({ resources: { GPU: 1 } });

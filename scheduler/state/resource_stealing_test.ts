@@ -1,0 +1,44 @@
+import { assertEquals } from "@std/assert";
+import type { Key } from "../../messages/common.ts";
+import { A, ALICE, B, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
+import { updateGraph } from "../../testing/scheduler_simulation.ts";
+
+/** Two workers with 16 threads and a GPU. A has an input of `nbytes`, and tasks that take it. */
+function waiting(names: readonly string[], nbytes = 8): SchedulerFixture {
+  const fixture = new SchedulerFixture({ unknownTaskDuration: 100 });
+  const add = (address: typeof A) => {
+    const facts = { address, status: "running", nthreads: 16, name: address, memory_limit: null } as const;
+    fixture.state.addWorker({ ...facts, resources: { GPU: 1 } }, fixture.now++);
+  };
+  add(A);
+  fixture.client(ALICE, updateGraph([["input"]]));
+  fixture.finish("input", nbytes);
+  fixture.client(ALICE, updateGraph(names.map((name) => [name, ["input"], "g"]), { resources: { GPU: 1 } }));
+  add(B);
+  fixture.flush();
+  return fixture;
+}
+
+function look(fixture: SchedulerFixture): string[] {
+  fixture.state.handle([{ op: "tick" }], fixture.now++);
+  return fixture.flush();
+}
+
+Deno.test("Half of the tasks that wait for a GPU move to a worker with another, and are asked for once", () => {
+  const fixture = waiting(["v", "w", "x", "y", "z"]);
+  assertEquals([look(fixture), look(fixture)], [[`${A} recall-tasks y z`], []]);
+  const run_id = fixture.state.tasks.get("z" as Key)?.runId ?? -1;
+  const sent = fixture.worker(A, { op: "reschedule", key: "z" as Key, run_id, stimulus_id: "recalled" });
+  assertEquals(sent.at(-1), `${B} compute-task z`);
+});
+
+Deno.test("A task waits for a GPU if its input would take longer to move, and no timer runs for it", () => {
+  const fixture = waiting(["x", "y"], 11e9); // 110 s at 100 MB/s
+  assertEquals([look(fixture), fixture.state.nextDeadline], [[], null]);
+});
+
+Deno.test("A worker that leaves is not asked for tasks that waited for its GPU", () => {
+  const fixture = waiting(["x", "y"]);
+  fixture.removeWorker(A);
+  assertEquals(look(fixture).filter((line) => line.startsWith(A)), []);
+});
