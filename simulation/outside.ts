@@ -42,7 +42,7 @@ export class Outside {
       }
       if (until === Infinity) return;
       await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, until - realNow());
+        const timer = setTimeout(resolve, Math.max(until - realNow(), 0));
         this.#onChange = () => {
           clearTimeout(timer);
           resolve();
