@@ -143,7 +143,8 @@ export class SchedulerLink {
       this.#stream.send({ op: "close-client" });
       this.#stream.send({ op: "close-stream" });
       this.#stream.hurry();
-      // The scheduler closes the link. If this side did, a report could reset it, with all that is unread.
+      // Wait for the scheduler to close the link. If this side closed first, a late report could reset it,
+      // and the goodbye would be lost unread.
       await orAborted(this.#reading, signal);
     });
   }

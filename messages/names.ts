@@ -82,6 +82,9 @@ export function isResources(value: unknown): value is Readonly<Record<string, nu
     amounts.every(([name, amount]) => NAME.accepts(name) && AMOUNT.accepts(amount));
 }
 
+/** Share of a resource that may be missing by errors of rounding. Ten tasks that need 0.1 fit into 1. */
+export const RESOURCE_ROUNDING = 1e-9;
+
 /** Names of annotations that mean something to schedulers and workers. */
 const MEANT: readonly string[] = [
   "priority",

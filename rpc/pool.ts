@@ -57,6 +57,12 @@ export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
 /** Limits of one dial. */
 export type DialLimits = Pick<ConnectOptions, "timeout" | "tries">;
 
+/** A request that waits for a link. */
+interface Waiter {
+  /** Has it look again; undefined while it is awake. */
+  wake: (() => void) | undefined;
+}
+
 /** Links by peer. */
 export class ConnectionPool implements AsyncDisposable {
   readonly #options: ConnectionPoolOptions;
@@ -71,8 +77,8 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #dials = new Set<Promise<void>>();
   /** Aborts the dials to each peer. */
   readonly #dialling = new Map<Address, Set<AbortController>>();
-  /** Wakes each request that waits at the limit, in their order. */
-  readonly #waiting = new Set<() => void>();
+  /** Requests at the limit, in their order. One that is woken in vain keeps its place. */
+  readonly #waiting = new Set<Waiter>();
   /** Watches the peers of requests; the role has it watch the peers of its streams, too. */
   readonly liveness: LivenessMonitor;
   /** Whether links are closed when their request has ended. */
@@ -303,26 +309,25 @@ export class ConnectionPool implements AsyncDisposable {
     signal: AbortSignal | undefined,
     limits: DialLimits | undefined,
   ): Promise<Link> {
-    for (;;) {
-      if (this.#ended.signal.aborted) throw closedError(address);
-      if (signal?.aborted === true) this.#changed(); // it may have been woken for a link
-      signal?.throwIfAborted();
-      const idle = this.#takeIdle(address);
-      if (idle !== undefined) return idle;
-      if (this.open < this.#limit + this.#waits) return await this.#dial(address, signal, limits);
-      if (this.#closeOneIdle()) continue;
-      await this.#nextChange(signal);
+    const waiter: Waiter = { wake: undefined };
+    const stop = signal?.aborted === false ? onAbort(signal, () => waiter.wake?.()) : undefined;
+    try {
+      for (;;) {
+        if (this.#ended.signal.aborted) throw closedError(address);
+        if (signal?.aborted === true) this.#changed(); // it may have been woken for a link
+        signal?.throwIfAborted();
+        const idle = this.#takeIdle(address);
+        if (idle !== undefined) return idle;
+        if (this.open < this.#limit + this.#waits) break;
+        if (this.#closeOneIdle()) continue;
+        this.#waiting.add(waiter);
+        await new Promise<void>((resolve) => waiter.wake = () => resolve(waiter.wake = undefined));
+      }
+    } finally {
+      this.#waiting.delete(waiter);
+      stop?.();
     }
-  }
-
-  /** Resolves when a link may be free for this request, or it is given up. */
-  async #nextChange(signal: AbortSignal | undefined): Promise<void> {
-    const { promise, resolve: wake } = Promise.withResolvers<void>();
-    const stop = signal && onAbort(signal, wake);
-    this.#waiting.add(wake);
-    await promise;
-    this.#waiting.delete(wake);
-    stop?.();
+    return await this.#dial(address, signal, limits);
   }
 
   async #dial(
@@ -428,8 +433,7 @@ export class ConnectionPool implements AsyncDisposable {
   /** One link may be free. To wake all who wait, each time, would take quadratic time. */
   #changed(): void { // hot: per request
     if (this.#waiting.size === 0) return;
-    const [wake] = this.#waiting;
-    if (wake !== undefined && this.#waiting.delete(wake)) wake();
+    this.#waiting.values().find(({ wake }) => wake !== undefined)?.wake?.();
   }
 
   /** Drops all links; requests reject. Idempotent. */
@@ -440,7 +444,7 @@ export class ConnectionPool implements AsyncDisposable {
   async #close(): Promise<void> {
     this.#ended.abort();
     for (const link of this.#links) this.#drop(link);
-    for (const wake of this.#waiting) wake();
+    for (const { wake } of this.#waiting) wake?.();
     await this.liveness.close();
     await Promise.all(this.#dials);
   }

@@ -370,16 +370,18 @@ Deno.test("ConnectionPool wakes one request for each link that is free, and the 
   await using pool = new ConnectionPool({ limit: 1 });
   const held = pool.call(peer.address, ...hold);
   await peer.holding(1);
-  let listens = 0;
+  let looks = 0;
+  const order: unknown[] = [];
   const controllers = others.map(() => new AbortController());
   const ends = controllers.map(({ signal }, i) => {
-    const listen = signal.addEventListener.bind(signal);
-    signal.addEventListener = (...args: Parameters<typeof listen>) => (listens++, listen(...args));
-    return pool.call(others[i] as Address, ...echo(i), signal).catch(() => "given up");
+    const look = signal.throwIfAborted.bind(signal);
+    signal.throwIfAborted = () => (looks++, look());
+    return pool.call(others[i] as Address, ...echo(i), signal).then((x) => order.push(x), () => {});
   });
   peer.held[0]?.resolve(null);
   await held;
   controllers[0]?.abort();
-  assertEquals((await Promise.all(ends)).slice(1), numbersTo(40).slice(1));
-  assert(listens < 8 * ends.length, `${listens} waits`);
+  await Promise.all(ends);
+  assertEquals(order, numbersTo(40).slice(1));
+  assert(looks < 12 * ends.length, `${looks} looks`);
 });

@@ -97,7 +97,7 @@ export class ScatterRelay {
     const store = () => scatterToWorkers(data, running, copiesOf(broadcast, running.length), turn, give);
     const holders = await store();
     // While one worker took its values, another may have been told to free one: an equal value was released.
-    for (let tries = 1; tries < TRIES && failure === undefined && this.#isAnyLost(holders, frees); tries++) {
+    for (let tries = 1; tries < TRIES && failure === undefined && this.#dropFreed(holders, frees); tries++) {
       for (const [key, more] of await store()) {
         holders.set(key, [...new Set(more.concat(holders.get(key) ?? []))]);
       }
@@ -118,12 +118,15 @@ export class ScatterRelay {
     return keys;
   }
 
-  /** Whether all workers that took one of the values were told to free it since. */
-  #isAnyLost(holders: ReadonlyMap<Key, readonly Address[]>, frees: Record<Address, number>): boolean {
-    const { state } = this.#host;
-    return holders.entries().some(([key, workers]) =>
-      workers.length > 0 && workers.every((worker) => state.willFree(worker, key, frees[worker] ?? 0))
-    );
+  /** Takes out the workers that were told to free a value since. Returns whether one has no holder left. */
+  #dropFreed(holders: Map<Key, Address[]>, frees: Record<Address, number>): boolean {
+    let isAnyLost = false;
+    for (const [key, workers] of holders) {
+      const left = workers.filter((worker) => !this.#host.state.willFree(worker, key, frees[worker] ?? 0));
+      isAnyLost ||= workers.length > 0 && left.length === 0;
+      holders.set(key, left);
+    }
+    return isAnyLost;
   }
 
   #checkClient(client: ClientId): void {

@@ -87,7 +87,7 @@ export interface ServedWorker {
 export function workerOperations(
   store: Store,
   worker: () => ServedWorker | undefined,
-  takeData: (data: ReadonlyMap<Key, Serialized>, comm: Comm) => Omit<UpdateWorkerDataReply, "status">,
+  takeData: (data: ReadonlyMap<Key, Serialized>, giver?: Comm) => Omit<UpdateWorkerDataReply, "status">,
   transfersMax: number,
   transfers: Transfers = new Transfers(systemClock),
 ): Handlers<typeof WORKER_OPERATIONS> {
@@ -111,7 +111,8 @@ export function workerOperations(
     update_data: (request, comm) => {
       started(); // throws while the worker starts: nothing could keep the values
       const values = new Map(Object.entries(request.data)) as Map<Key, Serialized>;
-      return { ...takeData(values, comm), status: "OK" };
+      // Python's late announcement of a value that was freed meanwhile could not be told from a valid one.
+      return { ...takeData(values, isPython(comm.peerInfo) ? undefined : comm), status: "OK" };
     },
     run: (request, _comm, signal) => started().run(request, signal),
     actor_execute: (request, _comm, signal) => started().callActor(request, signal),

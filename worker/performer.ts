@@ -302,7 +302,7 @@ export class Performer {
    * Stores values that a client sent. Returns the bytes of those that were accepted, and the number of keys
    * that were freed before.
    *
-   * @param giver The link that brought them, unless it is the scheduler's stream.
+   * @param giver The link that brought them, if they are to be checked after its end.
    */
   takeData(
     data: ReadonlyMap<Key, Serialized>,

@@ -16,10 +16,8 @@ import type { KeyState } from "../state/key_state.ts";
 const ALONE_MAX = 8;
 /** Maximum number of results that are fetched together. */
 const JOINT_MAX = 256;
-/** Bytes up to which a result is small. Of these, even callers with time-outs of their own share a fetch. */
-const SMALL_BYTES = 2 ** 20;
-/** Bytes of small results that are fetched together: so much may keep each of their callers waiting. */
-const JOINT_BYTES = 16 * 2 ** 20;
+/** Bytes that callers with different signals fetch together: each may wait for what the others gave up. */
+const SHARED_BYTES = 2 ** 20;
 
 /** Fetched results, still serialized. */
 export type Fetched = Map<KeyState, Serialized>;
@@ -34,8 +32,8 @@ export type Fetch = (
 /** Results of one worker that were asked for at the same moment. */
 interface Joint {
   readonly states: Map<Key, KeyState>;
-  /** The signal of all callers. Of small results, each caller can have another. */
-  readonly signal: AbortSignal | undefined;
+  /** The signal of all callers; null if they have different ones. */
+  signal: AbortSignal | undefined | null;
   /** Aborted when all callers have given up. */
   readonly givenUp: AbortController;
   callers: number;
@@ -48,11 +46,8 @@ interface Joint {
 /** Joins fetches of single results while many are under way. */
 export class JointFetches {
   readonly #fetch: Fetch;
-  /** Those that begin in the next microtask, by their worker: of small results, and of others. */
-  readonly #open = {
-    small: new Map<Address | undefined, Joint>(),
-    other: new Map<Address | undefined, Joint>(),
-  };
+  /** Those that begin in the next microtask, by their worker. */
+  readonly #open = new Map<Address | undefined, Joint>();
   #alone = 0;
 
   /** @param fetch Does the work. */
@@ -84,6 +79,7 @@ export class JointFetches {
   async #join(state: KeyState, fetched: Fetched, signal?: AbortSignal): Promise<KeyState[] | undefined> {
     const joint = this.#jointFor(state, signal);
     joint.states.set(state.key, state);
+    if (joint.signal !== signal) joint.signal = null;
     joint.callers++;
     joint.nbytes += state.nbytes;
     try {
@@ -101,15 +97,13 @@ export class JointFetches {
   }
 
   #jointFor({ key, nbytes, workers: [worker] }: KeyState, signal: AbortSignal | undefined): Joint {
-    const isSmall = nbytes <= SMALL_BYTES;
-    const joints = isSmall ? this.#open.small : this.#open.other;
-    const open = joints.get(worker);
+    const open = this.#open.get(worker);
     const hasRoom = open !== undefined && open.states.size < JOINT_MAX &&
-      (isSmall ? open.nbytes < JOINT_BYTES : open.signal === signal);
+      (open.signal === signal || open.nbytes + nbytes <= SHARED_BYTES);
     // Two callers can't share a result: each may change its memory.
     if (hasRoom && !open.states.has(key)) return open;
     const missing = Promise.resolve().then(() => {
-      if (joints.get(worker) === joint) joints.delete(worker);
+      if (this.#open.get(worker) === joint) this.#open.delete(worker);
       return this.#fetch([...joint.states.values()], joint.fetched, joint.givenUp.signal);
     });
     missing.catch(() => {}); // all callers may have given up
@@ -123,7 +117,7 @@ export class JointFetches {
       fetched: new Map(),
       missing,
     };
-    joints.set(worker, joint);
+    this.#open.set(worker, joint);
     return joint;
   }
 }

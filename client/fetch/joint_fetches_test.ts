@@ -78,7 +78,7 @@ Deno.test("JointFetches joins large results only for callers who give up togethe
 Deno.test("JointFetches joins small results of callers who give up one by one", async () => {
   const { fetch, news } = busyFetches();
   const [one, other] = [new AbortController(), new AbortController()];
-  const [first, , second] = [fetch("a1", one.signal, 9), fetch("a2"), fetch("a3", other.signal, 9)];
+  const [first, second] = [fetch("a1", one.signal, 9), fetch("a3", other.signal, 9), fetch("a2")];
   const asked = await news();
   assertEquals(asked.map(({ keys }) => keys), ["a1 a3", "a2"]);
   one.abort(new Error("enough"));

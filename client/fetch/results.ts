@@ -32,6 +32,8 @@ const logger = getLogger("distributed.client");
 
 /** Maximum number of keys in a check whether a worker still holds results. */
 const LOOKED_UP_MAX = 100;
+/** Number of such checks under way from which on fetches from one worker share theirs. */
+const LOOKS_MAX = 8;
 
 /**
  * Families of values that clients read. Workers of Python try them in this order. After `error` they give
@@ -52,7 +54,7 @@ export class ResultFetcher {
   /** Why workers did not answer the last time, by address. */
   #failures = new Map<Address, Error>();
   /** Checks under way whether workers are still there. */
-  readonly #looks = new Map<Address, Promise<boolean>>();
+  readonly #looks = new Set<{ readonly worker: Address; readonly holds: Promise<boolean> }>();
   readonly #joint = new JointFetches((...args) => this.#fetch(...args));
 
   constructor(
@@ -218,11 +220,14 @@ export class ResultFetcher {
   /** Returns why waiting for a worker is useless; undefined if it is not. */
   async #look(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<Error | undefined> {
     // Thousands of fetches may wait for one worker. If it holds the keys of one, it is there for all.
-    const other = this.#looks.get(worker);
-    if (other !== undefined && await orAborted(other, signal)) return undefined;
-    const holds = this.#holdsAny(worker, keys.slice(0, LOOKED_UP_MAX), signal);
-    this.#looks.set(worker, holds.catch(() => false).finally(() => this.#looks.delete(worker)));
-    return await holds ? undefined : new CommClosed(worker, `"${worker}" no longer holds "${keys[0]}"`);
+    const other = this.#looks.size < LOOKS_MAX
+      ? undefined
+      : this.#looks.values().find((one) => one.worker === worker);
+    if (other !== undefined && await orAborted(other.holds.catch(() => false), signal)) return undefined;
+    const look = { worker, holds: this.#holdsAny(worker, keys.slice(0, LOOKED_UP_MAX), signal) };
+    this.#looks.add(look);
+    const holds = await look.holds.finally(() => this.#looks.delete(look));
+    return holds ? undefined : new CommClosed(worker, `"${worker}" no longer holds "${keys[0]}"`);
   }
 
   async #holdsAny(worker: Address, keys: readonly Key[], signal: AbortSignal): Promise<boolean> {

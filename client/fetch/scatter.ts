@@ -325,7 +325,7 @@ export class Scatterer {
     if (nbytes <= SMALL_BYTES) return false;
     // Of a broadcast from far away, one copy goes the long way, not one for each worker.
     if (routes.isCutOff || (routes.isFar && copies > 1)) return true;
-    return worker !== undefined && routes.sparesFirstDial(nbytes, worker);
+    return worker !== undefined && routes.relaysWhileProbing(nbytes, worker);
   }
 
   /** Has the scheduler store the payload on `candidates`, as the last resort: a failure is thrown. */

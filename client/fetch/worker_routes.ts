@@ -84,10 +84,10 @@ export class WorkerRoutes {
     return false;
   }
 
-  /** Whether to ask the scheduler for results of this size before any worker. `holder` has one of them. */
+  /** Whether to ask the scheduler first for results of this size. It may probe `holder`, who has one. */
   shouldGather(nbytes: number, holder: Address | undefined): boolean {
     if (!this.isFar || this.isCutOff || this.#isGatherRefused) return false;
-    return nbytes <= RELAYED_BYTES || (holder !== undefined && this.sparesFirstDial(nbytes, holder));
+    return nbytes <= RELAYED_BYTES || (holder !== undefined && this.relaysWhileProbing(nbytes, holder));
   }
 
   /** Notes that the scheduler does not fetch results for this client. */
@@ -99,7 +99,7 @@ export class WorkerRoutes {
    * Whether a distant client, which has reached no worker yet, passes this much through the scheduler. If so,
    * `worker` is tried in the background, for later values.
    */
-  sparesFirstDial(nbytes: number, worker: Address): boolean {
+  relaysWhileProbing(nbytes: number, worker: Address): boolean {
     if (!this.isFar || !this.isInDoubt || nbytes > UNTRIED_BYTES) return false;
     this.#probe(worker);
     return true;

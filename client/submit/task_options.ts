@@ -51,7 +51,9 @@ export interface TaskOptions {
   retries?: number | RetryPolicy;
   /**
    * Abstract resources that each task needs while it runs, such as `{ GPU: 1 }`. Only workers that have them
-   * run it, as long as enough is free (`resources` of `Worker.start`, `--resources`). Default: none.
+   * run it, as long as enough is free (`resources` of `Worker.start`, `--resources`). Amounts may be
+   * fractions. A task also takes a thread, so ten with `{ GPU: 0.1 }` run at once only on ten threads.
+   * Default: none.
    */
   resources?: Readonly<Record<string, number>>;
   /**

@@ -18,7 +18,7 @@ import { NO_DETAILS } from "./task_details.ts";
 import { State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
-/** Orders to free values are remembered for a while. From so many on, a worker's questions add none. */
+/** With this many remembered orders to free values, `check-data` frees no more: these stay for good. */
 const FREEING_MAX = 100_000;
 
 /** Registers values that workers were given. The client wants them; a value without a holder is cancelled. */
@@ -73,10 +73,15 @@ export function checkData(m: SchedulerMachine, ws: WorkerState, keys: readonly K
   forgetOldOrders(m, ws);
   for (const key of keys) {
     if (ws.freeing.size >= FREEING_MAX) return;
-    const ts = m.tasks.get(key);
-    if (ts !== undefined && (!ts.isData || ts.whoHas.has(ws) || isToFetch(m, ts, ws))) continue;
-    if (!isFreeing(m, ws, key)) freeValue(m, key, ws, true);
+    if (isStray(m, ws, key)) freeValue(m, key, ws, true);
   }
+}
+
+/** Whether a worker has no reason to hold a value, and was not just told to free it. */
+function isStray(m: SchedulerMachine, ws: WorkerState, key: Key): boolean {
+  const ts = m.tasks.get(key);
+  if (ts !== undefined && (!ts.isData || ts.whoHas.has(ws) || isToFetch(m, ts, ws))) return false;
+  return !isFreeing(m, ws, key);
 }
 
 /**
@@ -95,10 +100,9 @@ function holdersOf(
     const ws = m.workers.get(address);
     if (ws === undefined) continue;
     const orders = frees[address];
-    const isFreed = orders === undefined
-      ? isFreeing(m, ws, key)
-      : orders < ws.doubtfulBefore || willFree(ws, key, orders);
-    if (!isFreed) found.push(ws);
+    if (orders === undefined ? isFreeing(m, ws, key) : willFree(ws, key, orders)) continue;
+    if (orders === undefined || orders >= ws.doubtfulBefore) found.push(ws);
+    else if (isStray(m, ws, key)) freeValue(m, key, ws); // it may still be there
   }
   return found;
 }

@@ -7,9 +7,11 @@
 
 import { assert } from "../../internal/assert.ts";
 import { TextSet } from "../../internal/text_map.ts";
+import { RESOURCE_ROUNDING } from "../../messages/names.ts";
 import type { Counts } from "./counts.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import type { Pool } from "./pool.ts";
+import { roundsOf } from "./resource_demand.ts";
 import { joinSiblings, leadSiblings } from "./siblings.ts";
 import type { TaskPrefix } from "./task_prefix.ts";
 import { State, type TaskState } from "./task_state.ts";
@@ -304,11 +306,36 @@ export function hasResources(ws: WorkerState, needed: Readonly<Record<string, nu
   return true;
 }
 
-/** Estimates how long a task would wait for resources on a worker that has them, behind `demand`. */
+/**
+ * Estimates how long a task would wait for resources on a worker, behind `demand`. Other tasks count as long
+ * as this one. A resource that has been held for longer is expected to be held as long again.
+ */
 // hot: per task
-export function secondsForResources(ts: TaskState, ws: WorkerState, demand = ws.claims?.demand): number {
-  if (demand === undefined || ts.resources === null) return 0;
-  return demand.roundsBefore(ts.resources, ws.resources) * ts.group.prefix.duration || 0; // ∞ × 0 is 0
+export function secondsForResources(
+  m: SchedulerMachine,
+  { resources, group }: TaskState,
+  ws: WorkerState,
+  demand = ws.claims?.demand,
+): number {
+  if (demand === undefined) return 0;
+  const duration = Math.max(group.prefix.duration, 1e-6);
+  let seconds = 0;
+  for (const name in resources) {
+    const need = resources[name] ?? 0;
+    const rounds = need === 0 ? 0 : roundsOf(demand.of(name) + need, ws.resources[name] ?? 0);
+    if (rounds === 0) continue;
+    const isHeld = (ws.claims?.demand.of(name) ?? 0) > RESOURCE_ROUNDING * need;
+    const held = isHeld ? m.now - (ws.claims?.progressAt.get(name) ?? m.now) : 0;
+    seconds = Math.max(seconds, rounds * duration + Math.max(held - duration, 0));
+  }
+  return seconds;
+}
+
+/** Updates whether tasks of a worker wait for resources. Called after these or the tasks have changed. */
+export function updateOverclaimed(ws: WorkerState): void {
+  if (ws.claims?.tasks.size === 0) ws.claims = null; // with it go the errors of rounding
+  if (!ws.hasLeft && ws.claims?.demand.exceeds(ws.resources) === true) ws.pool.overclaimed.add(ws);
+  else ws.pool.overclaimed.delete(ws);
 }
 
 /**
@@ -379,7 +406,7 @@ function best(m: SchedulerMachine, ts: TaskState, candidates: Set<WorkerState>):
   for (const ws of candidates) {
     const start = candidates.size === 1
       ? 0
-      : Math.max(delayOf(m, ws), secondsForResources(ts, ws)) + communicationCost(m, ts, ws);
+      : Math.max(delayOf(m, ws), secondsForResources(m, ts, ws)) + communicationCost(m, ts, ws);
     assert(start >= 0, "A task would begin in the past, or at no time");
     if (found === null || start < foundStart || (start === foundStart && ws.nbytes < found.nbytes)) {
       found = ws;

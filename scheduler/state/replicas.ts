@@ -8,7 +8,7 @@
 import { assert } from "../../internal/assert.ts";
 import type { Key } from "../../messages/common.ts";
 import type { SchedulerMachine } from "./machine.ts";
-import { checkIdleSaturated } from "./placement.ts";
+import { checkIdleSaturated, updateOverclaimed } from "./placement.ts";
 import { Claims } from "./resource_demand.ts";
 import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -128,8 +128,8 @@ export function addToProcessing(m: SchedulerMachine, ts: TaskState, ws: WorkerSt
   if (ws.busy <= ws.nthreads) ws.progressAt = m.now;
   countTask(ts, ws);
   if (ts.resources !== null) {
-    (ws.claims ??= new Claims()).add(ts, ts.resources);
-    checkClaims(ws);
+    (ws.claims ??= new Claims()).add(ts, ts.resources, m.now);
+    updateOverclaimed(ws);
   }
   for (const dts of ts.dependencies.list) {
     if (dts.whoHas.has(ws)) continue;
@@ -160,22 +160,15 @@ export function exitProcessing(m: SchedulerMachine, ts: TaskState): WorkerState 
   assert(ws.processing.delete(ts), "A task leaves a worker that does not know of it");
   if (ws.actors.size > 0) ws.actors.delete(ts);
   if (ws.longRunning.size === 0 || !ws.longRunning.delete(ts)) discountTask(ts, ws);
-  if (ws.recalled.size > 0) ws.recalled.delete(ts);
+  const wasRecalled = ws.recalled.size > 0 && ws.recalled.delete(ts);
   if (ws.claims !== null) {
-    ws.claims.delete(ts);
-    checkClaims(ws);
+    ws.claims.delete(ts, wasRecalled ? undefined : m.now);
+    updateOverclaimed(ws);
   }
   if (ws.needsWhat.size > 0) { for (const dts of ts.dependencies.list) needLess(dts, ws); }
   if (ws.hasLeft) return null;
   checkIdleSaturated(m, ws);
   return ws;
-}
-
-/** Updates whether tasks of a worker wait for resources. Called after these or the tasks have changed. */
-export function checkClaims(ws: WorkerState): void {
-  if (ws.claims?.tasks.size === 0) ws.claims = null; // with it go the errors of rounding
-  if (!ws.hasLeft && ws.claims?.demand.exceeds(ws.resources) === true) ws.pool.overclaimed.add(ws);
-  else ws.pool.overclaimed.delete(ws);
 }
 
 /** One task less on a worker needs a result. */

@@ -5,11 +5,10 @@
  * @module
  */
 
+import { RESOURCE_ROUNDING } from "../../messages/names.ts";
+
 /** Amounts of abstract resources, by name. */
 export type Amounts = Readonly<Record<string, number>>;
-
-/** Share of a resource that is taken for an error of rounding, as in ten times 0.1. */
-const ROUNDING = 1e-9;
 
 /** The sum of what some tasks need. */
 export class Demand {
@@ -22,32 +21,28 @@ export class Demand {
 
   /** Counts a task. */
   add(needs: Amounts): void {
-    for (const name in needs) this.#amounts.set(name, (this.#amounts.get(name) ?? 0) + (needs[name] ?? 0));
+    for (const name in needs) this.#amounts.set(name, this.of(name) + (needs[name] ?? 0));
   }
 
   /** No longer counts a task. */
   remove(needs: Amounts): void {
-    for (const name in needs) this.#amounts.set(name, (this.#amounts.get(name) ?? 0) - (needs[name] ?? 0));
+    for (const name in needs) this.#amounts.set(name, this.of(name) - (needs[name] ?? 0));
+  }
+
+  /** How much of a resource the tasks need. */
+  of(name: string): number {
+    return this.#amounts.get(name) ?? 0;
   }
 
   /** Whether some of the tasks have to wait on a worker that `has` so much. */
   exceeds(has: Amounts): boolean {
     return this.#amounts.entries().some(([name, amount]) => roundsOf(amount, has[name] ?? 0) > 0);
   }
-
-  /** Returns for how many of its own durations one more task would wait, if the others take as long. */
-  roundsBefore(needs: Amounts, has: Amounts): number {
-    let rounds = 0;
-    for (const name in needs) {
-      const amount = (this.#amounts.get(name) ?? 0) + (needs[name] ?? 0);
-      if (needs[name] !== 0) rounds = Math.max(rounds, roundsOf(amount, has[name] ?? 0));
-    }
-    return rounds;
-  }
 }
 
-function roundsOf(wanted: number, available: number): number {
-  return wanted - available > ROUNDING * available ? (wanted - available) / available : 0;
+/** Returns for how many rounds the last of some tasks waits, if they want so much of a resource. */
+export function roundsOf(wanted: number, available: number): number {
+  return wanted - available > RESOURCE_ROUNDING * available ? (wanted - available) / available : 0;
 }
 
 /** The tasks of a worker that need resources. */
@@ -56,16 +51,24 @@ export class Claims<Task> {
   readonly tasks: Map<Task, Amounts> = new Map();
   /** Their sum. */
   readonly demand: Demand = new Demand();
+  /** By resource: when a task last ended that needed it, or the first of the present ones came. */
+  readonly progressAt: Map<string, number> = new Map();
 
   /** Notes a task. */
-  add(task: Task, needs: Amounts): void {
+  add(task: Task, needs: Amounts, now: number): void {
+    for (const name in needs) {
+      if (this.demand.of(name) <= RESOURCE_ROUNDING * (needs[name] ?? 0)) this.progressAt.set(name, now);
+    }
     this.tasks.set(task, needs);
     this.demand.add(needs);
   }
 
-  /** Forgets a task, if it is one of them. */
-  delete(task: Task): void {
+  /** Forgets a task, if it is one of them. `endedAt` is undefined if it may just have moved on. */
+  delete(task: Task, endedAt: number | undefined): void {
     const needs = this.tasks.get(task);
-    if (needs !== undefined && this.tasks.delete(task)) this.demand.remove(needs);
+    if (needs === undefined) return;
+    this.tasks.delete(task);
+    this.demand.remove(needs);
+    if (endedAt !== undefined) { for (const name in needs) this.progressAt.set(name, endedAt); }
   }
 }

@@ -9,34 +9,44 @@
 import { canRunElsewhere } from "./detour.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { levelOf } from "./moving_costs.ts";
-import { possibleWorkers } from "./placement.ts";
+import { secondsForResources } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import { Demand } from "./resource_demand.ts";
 import type { TaskState } from "./task_state.ts";
-import { earliest, isExpected, Thief } from "./thieves.ts";
+import { isExpected, type Thief, Thieves } from "./thieves.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /** Seconds that a task must begin earlier to be moved. Less would not pay for the messages. */
 const GAIN_MIN = 0.05;
-/** Tasks of a worker that may stay, in a row, before the earlier ones are not looked at. */
+/** After this many tasks in a row that would gain too little, the look at a worker ends. */
 const STAYS_MAX = 32;
-/** Maximum number of pairs of a task and a worker that are compared in one look. */
-const PAIRS_MAX = 100_000;
+/** Steps after which a look ends (see {@linkcode Thieves.steps}). Other workers come first in the next. */
+const STEPS_MAX = 100_000;
 
 /** One look at the workers of a pool that have more tasks than resources for them. */
 export class ResourceLook {
-  /** Number of pairs of a task and a worker that were compared. */
-  pairs = 0;
+  /** When a task that stayed may be worth moving, if nothing happens until then. */
+  nextAt = Infinity;
   readonly #m: SchedulerMachine;
   /** Workers where no task waits for a resource. The others get theirs when they have caught up. */
-  readonly #thieves = new Map<WorkerState, Thief>();
+  readonly #thieves: Thieves;
   /** What each of the others would keep. */
   readonly #kept = new Map<WorkerState, Demand>();
 
   constructor(m: SchedulerMachine, { running, overclaimed }: Pool) {
     this.#m = m;
-    for (const ws of running) if (!overclaimed.has(ws)) this.#thieves.set(ws, new Thief(m, ws));
+    this.#thieves = new Thieves(m, running.values().filter((ws) => !overclaimed.has(ws)));
     for (const ws of overclaimed) this.#kept.set(ws, this.#foresee(ws));
+  }
+
+  /** The work that it took so far. */
+  get steps(): number {
+    return this.#thieves.steps;
+  }
+
+  /** Whether it has taken long enough. */
+  get isOver(): boolean {
+    return this.steps >= STEPS_MAX;
   }
 
   /** Counts tasks where they will be, if their worker was asked for them just now. */
@@ -45,47 +55,49 @@ export class ResourceLook {
     for (const [ts, move] of ws.recalled) {
       if (move.to === null || !isExpected(this.#m, ws, move)) continue;
       kept.remove(ws.claims?.tasks.get(ts) ?? {});
-      this.#thieves.get(move.to)?.give(ts);
+      this.#thieves.expect(move.to, ts);
+      this.nextAt = this.#m.now;
     }
     return kept;
   }
 
-  /** Returns the tasks that a worker is to give back, in their order, and notes them as recalled. */
-  tasksToMove(ws: WorkerState): TaskState[] {
+  /** Returns up to `most` tasks that a worker is to give back, in their order, and notes them as recalled. */
+  tasksToMove(ws: WorkerState, most: number): TaskState[] {
     const m = this.#m;
     const kept = this.#kept.get(ws);
-    if (kept === undefined || ws.claims === null || this.#thieves.size === 0) return [];
+    if (kept === undefined || ws.claims === null) return [];
     const chosen: TaskState[] = [];
-    let stays = 0;
+    const tasks = [...ws.claims.tasks.keys()];
     // The last ones first: the others may have begun.
-    for (const [ts, needs] of [...ws.claims.tasks].reverse()) {
-      if (stays === STAYS_MAX || this.pairs >= PAIRS_MAX) break;
-      if (ws.recalled.has(ts) || ws.longRunning.has(ts)) continue;
+    for (let stays = 0, ts = tasks.pop(); ts !== undefined; ts = tasks.pop()) {
+      if (stays === STAYS_MAX || chosen.length === most || this.isOver) break;
+      const thief = ws.recalled.has(ts) || ws.longRunning.has(ts) ? undefined : this.#thieves.best(ts);
+      if (thief === undefined) continue;
+      const needs = ws.claims.tasks.get(ts) ?? {};
       kept.remove(needs);
-      const { duration } = ts.group.prefix;
-      const thief = this.#thiefOf(ts, ws, kept.roundsBefore(needs, ws.resources) * duration);
-      if (thief === undefined) {
+      if (!this.#gains(ts, ws, kept, thief)) {
         kept.add(needs);
         stays++;
         continue;
       }
       ws.addRecalled(ts, { to: thief.worker, look: m.looks });
-      m.moves.add(levelOf(m, ts), duration);
-      thief.give(ts);
+      m.moves.add(levelOf(m, ts), ts.group.prefix.duration);
+      this.#thieves.give(thief, ts);
       chosen.push(ts);
       stays = 0;
     }
     return chosen.reverse();
   }
 
-  /** Returns a worker that would begin a task well before the `wait` on its own is over, in seconds. */
-  #thiefOf(ts: TaskState, ws: WorkerState, wait: number): Thief | undefined {
+  /** Whether a task would begin well earlier at `thief` than behind the `others` on its own worker. */
+  #gains(ts: TaskState, ws: WorkerState, others: Demand, thief: Thief): boolean {
     const m = this.#m;
-    if (!(wait > GAIN_MIN)) return undefined;
-    this.pairs += ws.pool.running.size;
-    const allowed = possibleWorkers(m, ts);
-    const thief = earliest(ts, this.#thieves.values().filter(({ worker }) => allowed?.has(worker) === true));
-    if (thief === undefined || wait - thief.startOf(ts) <= GAIN_MIN) return undefined;
-    return m.reach.isWhole(m.now) || canRunElsewhere(m, ts, ws) ? thief : undefined;
+    const wait = secondsForResources(m, ts, ws, others);
+    if (wait === 0) return false;
+    const lack = thief.startOf(ts) + GAIN_MIN - wait;
+    if (lack < 0 && (m.reach.isWhole(m.now) || canRunElsewhere(m, ts, ws))) return true;
+    // Its wait grows if the holder of the resource does not end, which may be waiting for this very task.
+    if (Number.isFinite(lack)) this.nextAt = Math.min(this.nextAt, m.now + lack);
+    return false;
   }
 }

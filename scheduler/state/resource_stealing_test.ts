@@ -3,11 +3,17 @@ import type { Key } from "../../messages/common.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../testing/scheduler_simulation.ts";
 
-/** Two workers with 16 threads and a GPU. A has an input of `nbytes`, and tasks that take it. */
+/** Two workers with many threads and a GPU. A has an input of `nbytes`, and tasks that take it. */
 function waiting(names: readonly string[], nbytes = 8): SchedulerFixture {
   const fixture = new SchedulerFixture({ unknownTaskDuration: 100 });
   const add = (address: typeof A) => {
-    const facts = { address, status: "running", nthreads: 16, name: address, memory_limit: null } as const;
+    const facts = {
+      address,
+      status: "running",
+      nthreads: 10_000,
+      name: address,
+      memory_limit: null,
+    } as const;
     fixture.state.addWorker({ ...facts, resources: { GPU: 1 } }, fixture.now++);
   };
   add(A);
@@ -32,9 +38,26 @@ Deno.test("Half of the tasks that wait for a GPU move to a worker with another, 
   assertEquals(sent.at(-1), `${B} compute-task z`);
 });
 
-Deno.test("A task waits for a GPU if its input would take longer to move, and no timer runs for it", () => {
+Deno.test("A task waits for a GPU until that has been held for longer than its input takes to move", () => {
   const fixture = waiting(["x", "y"], 11e9); // 110 s at 100 MB/s
-  assertEquals([look(fixture), fixture.state.nextDeadline], [[], null]);
+  assertEquals(look(fixture), []);
+  const began = fixture.now;
+  let sent: string[] = [];
+  while (sent.length === 0 && fixture.now < began + 1000) {
+    fixture.now = fixture.state.nextDeadline ?? Infinity;
+    sent = look(fixture);
+  }
+  assertEquals([sent, Math.round((fixture.now - began) / 10)], [[`${A} recall-tasks y`], 11]);
+});
+
+Deno.test("Tasks that name their worker hide no others, and a look asks for a limited number", () => {
+  const names = (prefix: string, length: number) => Array.from({ length }, (_, i) => `${prefix}${i}`);
+  const fixture = waiting(names("x", 9000));
+  const options = { resources: { GPU: 1 }, workers: [A] };
+  fixture.client(ALICE, updateGraph(names("named", 100).map((name) => [name, [], "g"]), options));
+  const recalled = () => fixture.state.workers.get(A)?.recalled.size;
+  if (recalled() === 0) look(fixture);
+  assertEquals(recalled(), 4096);
 });
 
 Deno.test("A worker that leaves is not asked for tasks that waited for its GPU", () => {

@@ -238,7 +238,7 @@ export class SchedulerState {
   /** Whether a worker frees a value that it took after `frees` orders to free a key. */
   willFree(worker: Address, key: Key, frees: number): boolean {
     const ws = this.#machine.workers.get(worker);
-    return ws !== undefined && willFree(ws, key, frees);
+    return ws !== undefined && (willFree(ws, key, frees) || (frees >= 0 && frees < ws.doubtfulBefore));
   }
 
   /** Returns how many keys a worker was told to free. */

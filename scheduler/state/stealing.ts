@@ -20,7 +20,7 @@ import type { Key } from "../../messages/common.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { canRunElsewhere } from "./detour.ts";
 import { COST_MULTIPLIERS, levelOf, secondsToFetch, stuckSeconds } from "./moving_costs.ts";
-import { MANY_WORKERS, occupancy, threadsInUse } from "./placement.ts";
+import { occupancy, threadsInUse } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import { ResourceLook } from "./resource_stealing.ts";
 import type { TaskState } from "./task_state.ts";
@@ -39,6 +39,9 @@ const LOOKED_AT = 4096;
 /** Number of tasks that can be looked at in each interval. After more, the next look is later. */
 const LOOKED_AT_OFTEN = 10_000;
 
+/** Steps of a look for resources that take as long as the look at one task. */
+const STEPS_PER_TASK = 4;
+
 /** Maximum number of tasks that are asked for in one look: to place them takes much longer than to ask. */
 const MOVED_AT_ONCE = 4096;
 
@@ -46,7 +49,7 @@ const MOVED_AT_ONCE = 4096;
 export function stealTasks(m: SchedulerMachine, now: number): void { // hot: per batch
   let isUneven = false;
   for (const pool of m.pools) {
-    isUneven ||= (pool.crowded.size > 0 && pool.idle.size > 0) || lacksResources(pool);
+    isUneven ||= (pool.crowded.size > 0 && pool.idle.size > 0) || hasUnevenClaims(pool);
   }
   if (!isUneven || m.stealingInterval === Infinity) {
     m.stealAt = Infinity;
@@ -97,21 +100,29 @@ function stealWithin(m: SchedulerMachine, pool: Pool): number {
 }
 
 /** Whether tasks wait for resources on some workers, and not on others. */
-function lacksResources({ overclaimed, running }: Pool): boolean { // hot: per batch
+function hasUnevenClaims({ overclaimed, running }: Pool): boolean { // hot: per batch
   return overclaimed.size > 0 && running.values().some((ws) => !overclaimed.has(ws));
 }
 
-/** Returns a number of tasks that would take as long to look at. */
+/** Asks for tasks that wait for resources. Returns a number of tasks that would take as long to look at. */
 function stealForResources(m: SchedulerMachine, pool: Pool): number {
-  if (!lacksResources(pool)) return 0;
+  if (!hasUnevenClaims(pool)) return 0;
   const look = new ResourceLook(m, pool);
-  let seen = pool.running.size;
-  for (const worker of pool.overclaimed) {
-    seen += Math.min(worker.processing.size, LOOKED_AT);
-    const keys = look.tasksToMove(worker).map(({ key }) => key);
+  let [listed, left] = [pool.running.size, MOVED_AT_ONCE];
+  for (const worker of [...pool.overclaimed]) {
+    if (left === 0 || look.isOver) {
+      lookAgain(m, m.now);
+      break;
+    }
+    pool.overclaimed.delete(worker); // the others come first next time
+    pool.overclaimed.add(worker);
+    listed += worker.processing.size;
+    const keys = look.tasksToMove(worker, left).map(({ key }) => key);
+    left -= keys.length;
     if (keys.length > 0) askFor(m, worker, keys);
   }
-  return seen + look.pairs / MANY_WORKERS;
+  lookAgain(m, look.nextAt);
+  return (listed + look.steps) / STEPS_PER_TASK;
 }
 
 /** Asks a worker to give tasks back. */

@@ -38,10 +38,10 @@ export class Thief implements HeapItem {
   #busy: number;
   #seconds: number;
   readonly #stuck: number;
-  readonly #bandwidth: number;
+  readonly #m: SchedulerMachine;
   /** Inputs that it will fetch for these tasks. */
   #fetches = NOTHING;
-  /** Resources that its tasks need, with these; undefined while that is what the worker has noted. */
+  /** What the worker's tasks need, plus those given here; undefined until one with resources is given. */
   #demand: Demand | undefined = undefined;
 
   constructor(m: SchedulerMachine, worker: WorkerState) {
@@ -50,7 +50,7 @@ export class Thief implements HeapItem {
     this.#busy = worker.busy;
     this.#seconds = occupancy(m, worker);
     this.#stuck = stuckSeconds(m, worker, this.#seconds);
-    this.#bandwidth = m.bandwidth;
+    this.#m = m;
     this.delay = this.#delayNow();
   }
 
@@ -71,8 +71,8 @@ export class Thief implements HeapItem {
       // What it does before takes longer than to fetch an input that is on its way.
       if (this.#hasFreeThread || !this.#getsAnyway(dts)) nbytes += dts.size;
     }
-    const wait = secondsForResources(ts, this.worker, this.#demand);
-    return Math.max(this.delay, wait) + nbytes / this.#bandwidth;
+    const wait = secondsForResources(this.#m, ts, this.worker, this.#demand);
+    return Math.max(this.delay, wait) + nbytes / this.#m.bandwidth;
   }
 
   #getsAnyway(dts: TaskState): boolean {
@@ -90,7 +90,7 @@ export class Thief implements HeapItem {
       nbytes += dts.size;
     }
     this.#busy++;
-    this.#seconds += group.prefix.duration + nbytes / this.#bandwidth;
+    this.#seconds += group.prefix.duration + nbytes / this.#m.bandwidth;
     this.delay = this.#delayNow();
   }
 
@@ -105,6 +105,8 @@ export class Thief implements HeapItem {
  * others the next time.
  */
 export class Thieves {
+  /** A measure of the work so far: workers and inputs that were looked at for tasks. */
+  steps = 0;
   readonly #m: SchedulerMachine;
   readonly #byWorker = new Map<WorkerState, Thief>();
   readonly #byDelay = new Heap<Thief>((left, right) => left.isBefore(right));
@@ -130,7 +132,9 @@ export class Thieves {
 
   /** Returns the one that could begin a task first; undefined if none may run it. */
   best(ts: TaskState): Thief | undefined {
-    return earliest(ts, this.#candidates(ts));
+    const candidates = this.#candidates(ts);
+    this.steps += (1 + candidates.size) * (1 + ts.dependencies.size);
+    return earliest(ts, candidates);
   }
 
   /** A task is to go to one of them. */
@@ -189,7 +193,12 @@ export class Thieves {
     if (known === undefined) this.#allowed.set(restrictions, known = new Map());
     let found = known.get(ts.resources);
     if (found === undefined) {
-      known.set(ts.resources, found = new Set(this.#among(possibleWorkers(this.#m, ts) ?? [])));
+      const m = this.#m;
+      const thieves = this.#among(possibleWorkers(m, ts) ?? []);
+      this.steps += restrictions?.length ?? poolOf(ts).running.size;
+      // Only the first ones are compared, so these must be the ones with free resources.
+      const isFree = ({ worker }: Thief) => secondsForResources(m, ts, worker) === 0;
+      known.set(ts.resources, found = new Set([...thieves.filter(isFree), ...thieves]));
     }
     return found;
   }
@@ -200,8 +209,7 @@ function toEnd(thieves: Set<Thief> | undefined, thief: Thief): void {
   if (thieves?.delete(thief) === true) thieves.add(thief);
 }
 
-/** Returns the one that could begin a task first. */
-export function earliest(ts: TaskState, thieves: Iterable<Thief>): Thief | undefined {
+function earliest(ts: TaskState, thieves: Iterable<Thief>): Thief | undefined {
   let found: Thief | undefined;
   let least = Infinity;
   for (const thief of thieves) {

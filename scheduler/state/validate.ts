@@ -142,7 +142,7 @@ function checkWorker(check: Check, ws: WorkerState): void {
     check(ws.processing.has(ts), `"${ts.key}" has left ${name}`);
   }
   const isOverclaimed = ws.claims?.demand.exceeds(ws.resources) === true;
-  check(isOverclaimed === pool.overclaimed.has(ws), `${name} lacks resources, or does not`);
+  check(isOverclaimed === pool.overclaimed.has(ws), `${name} is wrongly in, or missing from, "overclaimed"`);
   const needs = new Map<TaskState, number>();
   for (const ts of ws.processing) {
     check(ts.processingOn === ws && ts.pool === pool, `"${ts.key}" is not with ${name}`);

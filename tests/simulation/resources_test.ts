@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { Random } from "../../internal/random.ts";
-import { Config, type Future, type TaskOptions, wait } from "../../mod.ts";
+import { Config, type Future, type TaskOptions, wait, workerClient } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 
 const SEEDS = 40;
@@ -60,6 +60,18 @@ Deno.test("Tasks wait for the GPU of their worker if they name it, or stealing i
     new Config().with({ "distributed.scheduler.work-stealing": false }, "test"),
   );
   assertEquals(await secondsOf(off, ones(4), await off.client.scatter(1)), 4);
+});
+
+Deno.test("Short tasks do not stay behind one that holds a GPU, and waits for them", async () => {
+  await using cluster = await start([1, 1]);
+  const parent = cluster.client.with({ resources: { GPU: 1 }, workers: ["w1"] }).submit(async () => {
+    await using inner = await workerClient();
+    const input = await inner.scatter(1, { workers: ["w2"] });
+    const submitter = inner.with({ pure: false, resources: { GPU: 1 } });
+    const child = (_input: number) => new Promise((done) => setTimeout(done, 20));
+    return (await inner.gather(Array.from({ length: 12 }, () => submitter.submit(child, input)))).length;
+  });
+  assertEquals(await parent.result({ timeout: "3s" }), 12);
 });
 
 Deno.test("Random graphs with resources end well while workers come and go, and tasks move", async () => {

@@ -7,11 +7,9 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import { Heap } from "../../internal/heap.ts";
+import { RESOURCE_ROUNDING } from "../../messages/names.ts";
 import { isBefore, TaskHeap } from "./task_heap.ts";
 import type { TaskState } from "./task_state.ts";
-
-/** Share of a resource that may be missing by errors of rounding. Ten tasks that need 0.1 fit into 1. */
-const ROUNDING = 1e-9;
 
 /** Which resources are free. */
 export class Resources {
@@ -30,7 +28,7 @@ export class Resources {
   /** Whether what a task needs is free. */
   sufficeFor({ resources }: TaskState): boolean {
     for (const name in resources) {
-      const free = (this.available.get(name) ?? 0) + ROUNDING * (this.total.get(name) ?? 0);
+      const free = (this.available.get(name) ?? 0) + RESOURCE_ROUNDING * (this.total.get(name) ?? 0);
       if (free < (resources[name] ?? 0)) return false;
     }
     return true;

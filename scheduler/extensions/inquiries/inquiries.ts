@@ -15,8 +15,7 @@ import { Entries } from "../../../protocol/slices.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { scheduleUnrunnable } from "../../state/membership.ts";
-import { totalOccupancy } from "../../state/placement.ts";
-import { checkClaims } from "../../state/replicas.ts";
+import { totalOccupancy, updateOverclaimed } from "../../state/placement.ts";
 import { RequestError } from "../../state/requests.ts";
 import { workersToClose } from "../../state/retire.ts";
 import { explain } from "./explain.ts";
@@ -87,7 +86,7 @@ export class Inquiries implements Extension {
       const ws = m.workers.get(worker);
       if (ws === undefined) throw new RequestError("KeyError", worker);
       ws.resources = { ...ws.resources, ...resources };
-      checkClaims(ws);
+      updateOverclaimed(ws);
       if (ws.pool.running.has(ws)) scheduleUnrunnable(m, ws);
       return "OK";
     },
