@@ -310,7 +310,7 @@ export class ConnectionPool implements AsyncDisposable {
     limits: DialLimits | undefined,
   ): Promise<Link> {
     const waiter: Waiter = { wake: undefined };
-    const stop = signal?.aborted === false ? onAbort(signal, () => waiter.wake?.()) : undefined;
+    let stop: (() => void) | undefined;
     try {
       for (;;) {
         if (this.#ended.signal.aborted) throw closedError(address);
@@ -321,6 +321,7 @@ export class ConnectionPool implements AsyncDisposable {
         if (this.open < this.#limit + this.#waits) break;
         if (this.#closeOneIdle()) continue;
         this.#waiting.add(waiter);
+        if (signal !== undefined) stop ??= onAbort(signal, () => waiter.wake?.());
         await new Promise<void>((resolve) => waiter.wake = () => resolve(waiter.wake = undefined));
       }
     } finally {

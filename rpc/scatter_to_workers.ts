@@ -81,6 +81,7 @@ export async function scatterToWorkers(
   }
 }
 
-function pick(values: Values, keys: readonly Key[]): Values {
+/** Returns the values of some keys. */
+export function pick(values: Values, keys: readonly Key[]): Values {
   return Object.fromEntries(keys.map((key) => [key, values[key] as Serialized]));
 }

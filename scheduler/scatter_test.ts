@@ -26,6 +26,7 @@ async function asked(
     state: {
       hasClient: () => true,
       freesOf: () => 3,
+      wasToldToFree: () => wasFreed,
       willFree: (_worker: Address, _key: Key, frees: number) => wasFreed && frees < 3,
     },
     performer: {
@@ -77,11 +78,12 @@ Deno.test("ScatterRelay gives a value again that was freed while another worker 
     state: {
       hasClient: () => true,
       freesOf: () => 0,
-      willFree: (worker: Address, _key: Key, frees: number) =>
-        worker === WORKER && orders > Math.max(frees, 0),
+      wasToldToFree: (worker: Address) => worker === WORKER && orders > 0,
+      willFree: (worker: Address, _key: Key, frees: number) => worker === WORKER && orders > frees,
     },
     performer: {
       waitForWorkers: () => Promise.resolve([WORKER, slow]),
+      waitUntilFreed: () => Promise.resolve(),
       clientSays: (_client: ClientId, [message]: { frees: object }[]) => said.push({ ...message?.frees }),
     },
     peers: { hurry: () => false },

@@ -29,6 +29,7 @@ function setBack(m: SchedulerMachine, seconds: number): void {
     ws.lastSeen -= seconds;
     ws.progressAt -= seconds;
     ws.reportedAt -= seconds;
+    ws.claims?.setBack(seconds);
   }
   for (const cs of m.clients.values()) cs.lastSeen -= seconds;
   m.reach.setBack(seconds);

@@ -11,7 +11,15 @@ import type { Address, Key } from "../../messages/common.ts";
 import type { ClientState } from "./client_state.ts";
 import { wantTask } from "./graph.ts";
 import type { SchedulerMachine } from "./machine.ts";
-import { addReplica, forgetOldOrders, freeValue, isFreeing, isToFetch, willFree } from "./replicas.ts";
+import {
+  addReplica,
+  forgetOldOrders,
+  freeValue,
+  isFreeing,
+  isToFetch,
+  mayHaveFreed,
+  willFree,
+} from "./replicas.ts";
 import { inMemoryReport, reportTask, tellWanters } from "./reports.ts";
 import type { UnwantedData } from "./stimulus.ts";
 import { NO_DETAILS } from "./task_details.ts";
@@ -101,7 +109,7 @@ function holdersOf(
     if (ws === undefined) continue;
     const orders = frees[address];
     if (orders === undefined ? isFreeing(m, ws, key) : willFree(ws, key, orders)) continue;
-    if (orders === undefined || orders >= ws.doubtfulBefore) found.push(ws);
+    if (orders === undefined || !mayHaveFreed(ws, orders)) found.push(ws);
     else if (isStray(m, ws, key)) freeValue(m, key, ws); // it may still be there
   }
   return found;

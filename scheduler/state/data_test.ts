@@ -183,7 +183,7 @@ Deno.test("updateData refuses a value that was freed for lack of its announcemen
   s.now += FREED_SECONDS + 1;
   s.worker(A, { op: "check-data", keys: [], stimulus_id: "c" });
   assertEquals(s.state.workers.get(A)?.freeing.size, 0);
-  assertEquals([s.state.willFree(A, "x" as Key, 0), s.state.willFree(A, "x" as Key, -1)], [true, false]);
+  assertEquals([s.state.willFree(A, "x" as Key, 0), s.state.wasToldToFree(A, "x" as Key)], [true, false]);
   assertEquals([give(0)[0], s.stateOf("x")], [`${A} free-keys x`, "unknown"]);
   assertEquals(give(2), ["alice key-in-memory x"]);
 });

@@ -7,7 +7,6 @@
 
 import { assert } from "../../internal/assert.ts";
 import { TextSet } from "../../internal/text_map.ts";
-import { RESOURCE_ROUNDING } from "../../messages/names.ts";
 import type { Counts } from "./counts.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import type { Pool } from "./pool.ts";
@@ -324,8 +323,7 @@ export function secondsForResources(
     const need = resources[name] ?? 0;
     const rounds = need === 0 ? 0 : roundsOf(demand.of(name) + need, ws.resources[name] ?? 0);
     if (rounds === 0) continue;
-    const isHeld = (ws.claims?.demand.of(name) ?? 0) > RESOURCE_ROUNDING * need;
-    const held = isHeld ? m.now - (ws.claims?.progressAt.get(name) ?? m.now) : 0;
+    const held = ws.claims?.secondsHeld(name, need, m.now) ?? 0;
     seconds = Math.max(seconds, rounds * duration + Math.max(held - duration, 0));
   }
   return seconds;

@@ -99,6 +99,11 @@ export function willFree(ws: WorkerState, key: Key, frees: number): boolean {
   return order !== undefined && order.number > frees;
 }
 
+/** Whether a forgotten order may have freed a value that a worker took after `frees` orders. */
+export function mayHaveFreed(ws: WorkerState, frees: number): boolean {
+  return frees < ws.doubtfulBefore;
+}
+
 /** Whether a worker was told to free a value, and has not confirmed that yet. */
 export function isFreeing(m: SchedulerMachine, ws: WorkerState, key: Key): boolean {
   const order = ws.freeing.get(key);

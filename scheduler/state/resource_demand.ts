@@ -52,13 +52,11 @@ export class Claims<Task> {
   /** Their sum. */
   readonly demand: Demand = new Demand();
   /** By resource: when a task last ended that needed it, or the first of the present ones came. */
-  readonly progressAt: Map<string, number> = new Map();
+  readonly #progressAt = new Map<string, number>();
 
   /** Notes a task. */
   add(task: Task, needs: Amounts, now: number): void {
-    for (const name in needs) {
-      if (this.demand.of(name) <= RESOURCE_ROUNDING * (needs[name] ?? 0)) this.progressAt.set(name, now);
-    }
+    for (const name in needs) if (!this.#isHeld(name, needs[name] ?? 0)) this.#progressAt.set(name, now);
     this.tasks.set(task, needs);
     this.demand.add(needs);
   }
@@ -69,6 +67,21 @@ export class Claims<Task> {
     if (needs === undefined) return;
     this.tasks.delete(task);
     this.demand.remove(needs);
-    if (endedAt !== undefined) { for (const name in needs) this.progressAt.set(name, endedAt); }
+    if (endedAt !== undefined) { for (const name in needs) this.#progressAt.set(name, endedAt); }
+  }
+
+  /** Returns for how long a resource has been held and no task with it has ended. */
+  secondsHeld(name: string, need: number, now: number): number {
+    return this.#isHeld(name, need) ? now - (this.#progressAt.get(name) ?? now) : 0;
+  }
+
+  /** The clock was set back. */
+  setBack(seconds: number): void {
+    for (const [name, time] of this.#progressAt) this.#progressAt.set(name, time - seconds);
+  }
+
+  /** What rounding has left of earlier tasks does not count. */
+  #isHeld(name: string, need: number): boolean {
+    return this.demand.of(name) > RESOURCE_ROUNDING * need;
   }
 }

@@ -20,5 +20,11 @@ Deno.test("Claims gives back what a task needed, once, and knows when each resou
   for (const task of ["x", "x", "unknown"]) claims.delete(task, undefined);
   claims.delete("other", 4);
   assertEquals([[...claims.tasks.keys()], claims.demand.of("GPU")], [["y", "z"], 2]);
-  assertEquals(Object.fromEntries(claims.progressAt), { GPU: 0, DB: 4 });
+  const held = (now: number) => ["GPU", "DB"].map((name) => claims.secondsHeld(name, 1, now));
+  assertEquals(held(10), [10, 0]);
+  claims.add("next", { DB: 1 }, 10);
+  claims.delete("y", 11);
+  assertEquals(held(12), [1, 2]);
+  claims.setBack(100);
+  assertEquals(held(-88), [1, 2]);
 });

@@ -13,7 +13,7 @@ import { secondsForResources } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import { Demand } from "./resource_demand.ts";
 import type { TaskState } from "./task_state.ts";
-import { isExpected, type Thief, Thieves } from "./thieves.ts";
+import { type Thief, Thieves } from "./thieves.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /** Seconds that a task must begin earlier to be moved. Less would not pay for the messages. */
@@ -52,10 +52,8 @@ export class ResourceLook {
   /** Counts tasks where they will be, if their worker was asked for them just now. */
   #foresee(ws: WorkerState): Demand {
     const kept = new Demand(ws.claims?.demand);
-    for (const [ts, move] of ws.recalled) {
-      if (move.to === null || !isExpected(this.#m, ws, move)) continue;
+    for (const ts of this.#thieves.expectFrom(ws)) {
       kept.remove(ws.claims?.tasks.get(ts) ?? {});
-      this.#thieves.expect(move.to, ts);
       this.nextAt = this.#m.now;
     }
     return kept;

@@ -22,7 +22,7 @@ import { type Afterwards, SchedulerMachine, type SchedulerStateOptions } from ".
 import { heartbeatInterval } from "./membership.ts";
 import { totalOccupancy } from "./placement.ts";
 import { sendFollowers } from "./followers.ts";
-import { willFree } from "./replicas.ts";
+import { mayHaveFreed, willFree } from "./replicas.ts";
 import { RequestError } from "./requests.ts";
 import { endPauses } from "./retries.ts";
 import { holders } from "./reports.ts";
@@ -238,7 +238,12 @@ export class SchedulerState {
   /** Whether a worker frees a value that it took after `frees` orders to free a key. */
   willFree(worker: Address, key: Key, frees: number): boolean {
     const ws = this.#machine.workers.get(worker);
-    return ws !== undefined && (willFree(ws, key, frees) || (frees >= 0 && frees < ws.doubtfulBefore));
+    return ws !== undefined && (willFree(ws, key, frees) || mayHaveFreed(ws, frees));
+  }
+
+  /** Whether a worker was lately told to free a value. */
+  wasToldToFree(worker: Address, key: Key): boolean {
+    return this.#machine.workers.get(worker)?.freeing.has(key) === true;
   }
 
   /** Returns how many keys a worker was told to free. */

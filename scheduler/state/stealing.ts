@@ -24,7 +24,7 @@ import { occupancy, threadsInUse } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import { ResourceLook } from "./resource_stealing.ts";
 import type { TaskState } from "./task_state.ts";
-import { isExpected, Thieves } from "./thieves.ts";
+import { Thieves } from "./thieves.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /** Maximum seconds until the first look for tasks to move, however rare further ones are. */
@@ -136,11 +136,8 @@ function askFor(m: SchedulerMachine, worker: WorkerState, keys: Key[]): void {
 /** Counts tasks where they will be, if their worker was asked for them just now. */
 function foresee(m: SchedulerMachine, victim: Victim, thieves: Thieves): void {
   const { worker } = victim;
-  for (const [ts, move] of worker.recalled) {
-    assert(ts.processingOn === worker, "A task has left its worker, and is still recalled from it");
-    if (move.to === null || !isExpected(m, worker, move)) continue;
+  for (const ts of thieves.expectFrom(worker)) {
     victim.give(ts.group.prefix.duration + secondsToFetch(m, ts, worker));
-    thieves.expect(move.to, ts);
     lookAgain(m, m.now);
   }
 }

@@ -23,7 +23,7 @@ const NOTHING: Set<TaskState> = new Set();
 const LOOKS_UNTIL_KEPT = 3;
 
 /** Whether a worker may still give back a task that it was asked for. */
-export function isExpected(m: SchedulerMachine, ws: WorkerState, { look }: Move): boolean {
+function isExpected(m: SchedulerMachine, ws: WorkerState, { look }: Move): boolean {
   return ws.pool.runtime !== "deno" || m.looks - look < LOOKS_UNTIL_KEPT;
 }
 
@@ -147,10 +147,17 @@ export class Thieves {
     for (const dts of ts.dependencies.list) toEnd(this.#holders.get(dts), thief);
   }
 
-  /** A worker will get a task, if it is one of them. */
-  expect(ws: WorkerState, ts: TaskState): void {
-    const thief = this.#byWorker.get(ws);
-    if (thief !== undefined) this.give(thief, ts);
+  /** Counts the tasks that `victim` was asked for just now where they will be. Returns these tasks. */
+  expectFrom(victim: WorkerState): TaskState[] {
+    const leaving: TaskState[] = [];
+    for (const [ts, move] of victim.recalled) {
+      assert(ts.processingOn === victim, "A task has left its worker, and is still recalled from it");
+      if (move.to === null || !isExpected(this.#m, victim, move)) continue;
+      const thief = this.#byWorker.get(move.to);
+      if (thief !== undefined) this.give(thief, ts);
+      leaving.push(ts);
+    }
+    return leaving;
   }
 
   /** The first, and those that hold an input: no other one could begin earlier. */
