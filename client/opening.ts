@@ -18,6 +18,7 @@ import { announceConfig, currentConfig } from "../config/load.ts";
 import { getLogger } from "../config/logging.ts";
 import { timeoutMs } from "../internal/deadline.ts";
 import { wrongArgument } from "../internal/errors.ts";
+import type { Key } from "../messages/common.ts";
 import type { StreamStart } from "../messages/membership.ts";
 import type { Security } from "../security/security.ts";
 import type { ClientOptions } from "./client_options.ts";
@@ -34,6 +35,8 @@ const HEARTBEAT_MS = 5000;
 export interface SessionOptions extends ClientOptions {
   /** Whether a thread gives signs of life while the program is busy. Default: true. */
   hasPulse?: boolean;
+  /** Key of the task whose client this is. Default: it is that of a program. */
+  task?: Key | undefined;
 }
 
 /** What holds for a session on all of its links. */
@@ -67,7 +70,7 @@ export async function openLink(
   options: SessionOptions,
   platform: Platform,
 ): Promise<{ readonly first: FirstLink; readonly terms: SessionTerms }> {
-  const { security, name, schedulerFile, config = currentConfig(), hasPulse = true } = options;
+  const { security, name, task, schedulerFile, config = currentConfig(), hasPulse = true } = options;
   announceConfig(config, "client");
   applyErrorLength(config);
   const heartbeatMs = config.milliseconds(HEARTBEAT) ?? HEARTBEAT_MS;
@@ -91,14 +94,14 @@ export async function openLink(
     logger,
   });
   const client = clientId(name, platform.ids);
-  const { start, hasReached } = firstTry(search, { client, reconnectMs }, platform.clock);
+  const { start, hasReached } = firstTry(search, { client, task, reconnectMs }, platform.clock);
   const first = await startSteadily(start, {
     clock: platform.clock,
     logger,
     signal: search.signal,
     hasReached,
   });
-  const registration = { name, client, reconnectMs, ticket: ticketOf(first.start) };
+  const registration = { name, client, task, reconnectMs, ticket: ticketOf(first.start) };
   const limits = { heartbeatMs, largeBytes };
   const terms = { registration, links, security: own, hasPulse, ...limits, isDirect, config, platform };
   return { first, terms };

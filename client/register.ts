@@ -12,7 +12,7 @@ import { getLogger } from "../config/logging.ts";
 import type { Clock } from "../internal/clock.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Ids } from "../internal/ids.ts";
-import { type ClientId, MessageError, type RawMessage } from "../messages/common.ts";
+import { type ClientId, type Key, MessageError, type RawMessage } from "../messages/common.ts";
 import type { StreamStart } from "../messages/membership.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { call } from "../rpc/call.ts";
@@ -37,6 +37,8 @@ export interface Registration {
   readonly name: string | undefined;
   /** Its name with the scheduler. */
   readonly client: ClientId;
+  /** Key of the task that it belongs to, if any. */
+  readonly task?: Key | undefined;
   /** Milliseconds for which it looks for the scheduler if the link breaks. */
   readonly reconnectMs: number;
   /** What the scheduler gave it at its first registration, if that is to go on. */
@@ -69,7 +71,7 @@ export interface FirstLink extends RegisteredLink {
 /** Returns one try to find a scheduler and register for the first time, and tells whether it found one. */
 export function firstTry(
   search: Pick<SchedulerSearch, "reach" | "signal">,
-  who: Pick<Registration, "client" | "reconnectMs">,
+  who: Pick<Registration, "client" | "task" | "reconnectMs">,
   clock: Pick<Clock, "now">,
 ): { readonly start: () => Promise<FirstLink>; readonly hasReached: () => boolean } {
   let hasReached = false;
@@ -101,7 +103,7 @@ export function firstTry(
  */
 export async function register(
   comm: Comm,
-  { client, reconnectMs, ticket }: Omit<Registration, "name">,
+  { client, task, reconnectMs, ticket }: Omit<Registration, "name">,
   signal: AbortSignal | undefined,
 ): Promise<RegisteredLink> {
   const refused = (why: string, options?: ErrorOptions) =>
@@ -113,6 +115,7 @@ export async function register(
     // Dask's scheduler refuses fields that it does not know.
     ...isOurs && reconnectMs > 0 && { reconnect: reconnectMs / 1000 },
     ...isOurs && ticket !== undefined && { session: ticket.session },
+    ...isOurs && task !== undefined && { task },
   };
   try {
     const [start, ...rest] = await call(comm, SCHEDULER_OPERATIONS["register-client"], request, signal);

@@ -107,7 +107,7 @@ export class Session implements FutureOwner {
   readonly #values: TaskValues;
   /** Disposed of when the scheduler is lost; undefined after that. */
   #owned: Set<Disposable> | undefined = new Set();
-  readonly #dask = new DaskMessages();
+  readonly #dask: DaskMessages;
   readonly #lookout = new WorkerLookout(this);
   #closing: Promise<void> | undefined;
   /** Aborted when the client closes. */
@@ -122,9 +122,10 @@ export class Session implements FutureOwner {
 
   private constructor(first: FirstLink, parts: SessionParts) {
     const { client, comm, distance, start: { heard, relays } } = first;
-    const { links, platform, registration: { ticket } } = parts;
+    const { links, platform, registration: { ticket, task } } = parts;
     const { clock } = platform;
     this.#parts = parts;
+    this.#dask = new DaskMessages(task);
     this.id = client;
     this.platform = platform;
     this.largeArguments = new LargeArguments(parts.largeBytes);

@@ -16,9 +16,13 @@ import { DistributedError, messageOf } from "../internal/errors.ts";
 import { checkOptions } from "../internal/options.ts";
 import { findPlace, type TaskPlace } from "../internal/task_place.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
-import type { Address } from "../messages/common.ts";
+import type { Address, Key } from "../messages/common.ts";
+import { SharedLinks } from "../rpc/shared_links.ts";
 import { type Client, clientOf } from "./client.ts";
 import { Session } from "./session.ts";
+
+/** What all clients in this thread share; the network has their links. */
+let shared: { readonly platform: Platform; readonly config: Config } | undefined;
 
 /**
  * Returns a client for the task that calls it, so that tasks can submit tasks. While the task waits for them,
@@ -50,11 +54,14 @@ export async function workerClient(options: WaitOptions = {}): Promise<Client> {
   }
   if (place.client !== undefined) return await place.client(options) as Client;
   const ended = place.secede();
-  const platform: Platform = { ...systemPlatform, network: new WorkerNetwork(place) };
-  const config = new Config(); // the worker's own would name its keys
+  const { platform, config } = shared ??= {
+    platform: { ...systemPlatform, network: new WorkerNetwork(place) },
+    config: new Config(), // the worker's own would name its keys
+  };
   const session = await Session.open(place.scheduler, {
     ...options,
     config,
+    task: place.task()?.key as Key | undefined,
     hasPulse: false,
     reconnect: 0, // the worker restarts its tasks if it loses the scheduler
   }, platform);
@@ -66,12 +73,20 @@ export async function workerClient(options: WaitOptions = {}): Promise<Client> {
 /** Links by way of the worker. */
 class WorkerNetwork {
   readonly #place: TaskPlace;
+  readonly #shared = new SharedLinks(
+    { connect: (to, options) => this.#dial(to, options) },
+    systemPlatform.clock,
+  );
 
   constructor(place: TaskPlace) {
     this.#place = place;
   }
 
-  async connect(address: string, options: ConnectOptions = {}): Promise<Comm> {
+  connect(address: string, options?: ConnectOptions): Promise<Comm> {
+    return this.#shared.connect(normalizeAddress(address), options);
+  }
+
+  async #dial(address: string, options: ConnectOptions = {}): Promise<Comm> {
     const peerAddress = normalizeAddress(address);
     const { signal, compression = null, silenceTimeout, limits, expect = "worker" } = options;
     try {

@@ -57,6 +57,8 @@ export interface Comm extends AsyncDisposable {
   readonly peerLimits: MessageLimits;
   /** TLS facts; absent unless the scheme is `tls`. */
   readonly tls?: TlsInfo;
+  /** The link of which this is a channel, if it is one; see {@linkcode Comm.becomeCarrier}. */
+  readonly carrier?: Comm | undefined;
   /** Whether the link has ended. */
   readonly closed: boolean;
   /**
@@ -111,12 +113,30 @@ export interface Comm extends AsyncDisposable {
    * answer, the caller after it.
    */
   becomeStream(): void;
+  /**
+   * Turns the link into a carrier of channels, each of which is a comm to the same peer. Both ends call this
+   * after the last message; from then on they can only close it. Absent where a link is made of no bytes.
+   *
+   * @param accept Gets the channels that the peer opens. Absent on the side that dialled, which opens them.
+   * @throws {CommClosed} If the link ended, or the peer has sent more already.
+   */
+  becomeCarrier?(accept?: (channel: Comm) => void): Channels;
   /** Sends waiting messages, then ends the link. Idempotent. */
   close(): Promise<void>;
   /** As `ByteStream.askMachine`; absent where a link is made of no bytes. */
   askMachine?(): void;
   /** Ends the link at once. Pending reads and writes reject, with `reason` if there is one. Idempotent. */
   abort(reason?: CommClosed): void;
+}
+
+/** The channels of a link. */
+export interface Channels {
+  /** Resolves when the link has ended: to the reason, unless that was an orderly end. */
+  readonly ended: Promise<Error | undefined>;
+  /** Returns a new channel; undefined if the link has ended, or is to. */
+  open(): Comm | undefined;
+  /** Opens no more channels, and closes the link when the last one has ended. */
+  retire(): void;
 }
 
 /** Accepts comms. */

@@ -22,6 +22,8 @@ export interface ConnectOptions extends LinkOptions {
   readonly tries?: number | undefined;
   /** Cancels the attempt; the promise rejects with its reason. */
   readonly signal?: AbortSignal | undefined;
+  /** Whether the link is to show that the peer answers. Then it is a new connection, never a channel. */
+  readonly isProbe?: boolean | undefined;
   /** Time, for tests. */
   readonly clock?: Clock | undefined;
   /** Randomness of pauses, for tests. */

@@ -18,7 +18,8 @@ import { decodeLimits, decodeMessage, encodeMessage, type EncodeOptions } from "
 import type { MessageLimits } from "../protocol/message_limits.ts";
 import { TlsRefusedError } from "../security/verdict.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
-import type { Comm, HandshakeInfo } from "./comm.ts";
+import { Carrier } from "../transport/carrier.ts";
+import type { Channels, Comm, HandshakeInfo } from "./comm.ts";
 import type { TlsInfo } from "../security/peer.ts";
 import { CommClosed } from "./errors.ts";
 import { messageOf } from "../internal/errors.ts";
@@ -114,7 +115,13 @@ export async function openStreamComm(stream: ByteStream, options: StreamCommOpti
       mapEntries: options.isAccepted ? MAP_ENTRIES : Infinity,
       forms: formsFor(remote),
     });
-    return new StreamComm(stream, reader, options, remote, negotiated, ours, decoding);
+    return new StreamComm(stream, reader, {
+      options,
+      peerInfo: remote,
+      compression: negotiated,
+      ours,
+      decoding,
+    });
   } catch (error) {
     stream.abort();
     throw signal?.aborted === true ? signal.reason : error;
@@ -175,11 +182,22 @@ function looksLikeHttp(chunk: Uint8Array): boolean {
   return new TextDecoder().decode(chunk.subarray(0, 7)) === "HTTP/1.";
 }
 
+/** What the handshakes have settled. It holds for the channels of the link, too. */
+interface Terms {
+  readonly options: Omit<StreamCommOptions, "signal">;
+  readonly peerInfo: HandshakeInfo;
+  readonly compression: string | null;
+  readonly ours: LinkMessageLimits;
+  readonly decoding: DecodeLimits;
+}
+
 class StreamComm implements Comm {
   readonly localAddress: Address;
   readonly peerAddress: Address;
   readonly peerInfo: HandshakeInfo;
   readonly tls?: TlsInfo;
+  readonly carrier: Comm | undefined;
+  readonly #terms: Terms;
   readonly #stream: ByteStream;
   readonly #reader: FrameReader;
   readonly #ours: LinkMessageLimits;
@@ -192,19 +210,16 @@ class StreamComm implements Comm {
   #prefault: Prefault | undefined = undefined;
   /** Number of bytes that were written to the stream so far. */
   #givenBytes: number;
-  receivedBytes = 0;
+  #receivedBytes = 0;
+  /** Reads and writes the stream, once that carries channels. */
+  #channels: Carrier | undefined = undefined;
   #ended: CommClosed | undefined = undefined;
   #closing: Promise<void> | undefined = undefined;
 
-  constructor(
-    stream: ByteStream,
-    reader: FrameReader,
-    ends: Pick<StreamCommOptions, "localAddress" | "peerAddress" | "shardBytes" | "zeroFill">,
-    peerInfo: HandshakeInfo,
-    compression: string | null,
-    ours: LinkMessageLimits,
-    decoding: DecodeLimits,
-  ) {
+  constructor(stream: ByteStream, reader: FrameReader, terms: Terms, carrier?: Comm) {
+    const { options: ends, peerInfo, compression, ours, decoding } = terms;
+    this.#terms = terms;
+    this.carrier = carrier;
     this.localAddress = ends.localAddress;
     this.peerAddress = ends.peerAddress;
     this.peerInfo = peerInfo;
@@ -250,6 +265,26 @@ class StreamComm implements Comm {
     this.#decoding = { ...this.#decoding, values: this.#ours.stream.values, mapEntries: Infinity };
   }
 
+  becomeCarrier(accept?: (channel: Comm) => void): Channels {
+    if (this.#ended !== undefined) throw this.#ended;
+    if (this.#reader.isInside) throw this.#fail(`"${this.peerAddress}" spoke before its channels began`);
+    const { options: { memory, isAccepted }, ours } = this.#terms;
+    const commOf = (channel: ByteStream) =>
+      new StreamComm(channel, new FrameReader(ours.request, memory, !isAccepted), this.#terms, this);
+    const carrier = this.#channels = new Carrier(
+      this.#stream,
+      accept && ((channel) => accept(commOf(channel))),
+    );
+    return {
+      ended: carrier.ended,
+      open() {
+        const channel = carrier.open();
+        return channel && commOf(channel);
+      },
+      retire: () => carrier.retire(),
+    };
+  }
+
   get closed(): boolean {
     return this.#ended !== undefined;
   }
@@ -258,8 +293,12 @@ class StreamComm implements Comm {
     return this.#stream.sentBytes;
   }
 
+  get receivedBytes(): number {
+    return this.#receivedBytes + (this.#channels?.readBytes ?? 0);
+  }
+
   get queuedBytes(): number {
-    return this.#givenBytes - this.#stream.sentBytes;
+    return this.#givenBytes + (this.#channels?.writtenBytes ?? 0) - this.#stream.sentBytes;
   }
 
   async read(): Promise<unknown> {
@@ -343,7 +382,7 @@ class StreamComm implements Comm {
     }
     try {
       if (chunk !== undefined) {
-        this.receivedBytes += chunk.byteLength;
+        this.#receivedBytes += chunk.byteLength;
         this.#reader.push(chunk);
       }
       return this.#reader.next();

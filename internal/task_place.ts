@@ -35,12 +35,15 @@ export interface TaskPlace {
   /** Address of the worker's scheduler. */
   readonly scheduler: string;
   /** Returns an object that stands for the calling task; undefined if there is none. */
-  task(): object | undefined;
+  task(): { readonly key: string } | undefined;
   /** Has the worker open a link. */
   open(address: string, expect: ExpectedPeer): Promise<ByteLink>;
   /** Makes the task's client, where links of bytes are not the way: in a simulated cluster. */
   client?(options: object): Promise<object>;
-  /** Gives the thread's slot to other tasks, as this one waits for them. Resolves when the task has ended. */
+  /**
+   * Gives the thread's slot to other tasks, as this one waits for them. Resolves when its clients are to be
+   * closed: it has ended, or is to end at once.
+   */
   secede(): Promise<void>;
 }
 

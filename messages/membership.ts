@@ -24,6 +24,7 @@ import {
   MessageError,
   NAME_MAX,
   optional,
+  optionalKey,
   optionalNumber,
   type RawMessage,
   refuse,
@@ -61,6 +62,8 @@ export interface RegisterClient {
    * its registration up again.
    */
   readonly session?: string;
+  /** Not in Dask: key of the task whose client this is. Dask's clients name it in each graph. */
+  readonly task?: Key;
 }
 
 /** First message on a client's stream. */
@@ -241,6 +244,7 @@ export function parseRegisterClient(message: RawMessage): RegisterClient {
   }
   const reconnect = optional(message, "reconnect", isSeconds);
   const session = optional(message, "session", isName);
+  const task = optionalKey(message, "task");
   return {
     op: "register-client",
     client: checkName(message, "client") as ClientId,
@@ -248,6 +252,7 @@ export function parseRegisterClient(message: RawMessage): RegisterClient {
     reply: false,
     ...reconnect !== undefined && { reconnect },
     ...session !== undefined && { session },
+    ...task !== null && { task },
   };
 }
 

@@ -51,9 +51,8 @@ const VERSIONS = kind([
   ...same({ host: { os: "linux" }, packages: { python: "3.12" } }),
   ...[ABSENT, 5, { host: 5 }].map((odd) => [odd, { host: {}, packages: {} }] as const),
 ]);
-const METRICS = kind(same({ bandwidth: { total: 1, workers: {}, types: {} } }), [ABSENT, 1, {}, {
-  bandwidth: 5,
-}]);
+const BANDWIDTH = { total: 1, workers: {}, types: {} };
+const METRICS = kind(same({ bandwidth: BANDWIDTH }), [ABSENT, 1, {}, { bandwidth: 5 }]);
 const TOKEN = kind([["u", "u"], [Uint8Array.of(1, 255), "01ff"], [new Uint8Array(64), "00".repeat(64)]], [
   ABSENT,
   1,
@@ -133,6 +132,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
       reply: always(false),
       reconnect: or(ABSENT, kind(same(0, 1.5, Infinity), ["1", -1, NaN])),
       session: or(ABSENT, NAME),
+      task: or(ABSENT, KEY),
     },
     kind(same([{ op: "stream-start" }], [{ op: "stream-start", warning: "w", error: "e", pulse: "p" }]), [
       null,

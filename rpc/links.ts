@@ -7,7 +7,7 @@
 import type { LinkFacts } from "../messages/facts.ts";
 import type { Comm } from "../comm/comm.ts";
 
-/** Returns facts about accepted and dialled comms. */
+/** Returns facts about accepted and dialled comms. Channels are left out: their link is among them. */
 export function linksOf(accepted: Iterable<Comm>, dialled: Iterable<Comm>): LinkFacts[] {
   const facts = (comm: Comm, isDialled: boolean): LinkFacts => ({
     peer: comm.peerAddress,
@@ -15,7 +15,7 @@ export function linksOf(accepted: Iterable<Comm>, dialled: Iterable<Comm>): Link
     ...comm.tls !== undefined && { tls: comm.tls },
   });
   return [
-    ...Array.from(accepted, (comm) => facts(comm, false)),
+    ...Array.from(accepted).filter(({ carrier }) => carrier === undefined).map((comm) => facts(comm, false)),
     ...Array.from(dialled, (comm) => facts(comm, true)),
   ];
 }

@@ -100,7 +100,7 @@ export class ConnectionPool implements AsyncDisposable {
     this.liveness = new LivenessMonitor({
       silenceTimeout: options.silenceTimeout,
       platform: this.#platform,
-      connect: (address, signal) => this.#connect(address, signal),
+      connect: (address, signal) => this.#connect(address, signal, { isProbe: true }),
     });
   }
 
@@ -366,10 +366,10 @@ export class ConnectionPool implements AsyncDisposable {
     }
   }
 
-  #connect(address: Address, signal: AbortSignal, limits?: DialLimits): Promise<Comm> {
+  #connect(address: Address, signal: AbortSignal, more?: ConnectOptions): Promise<Comm> {
     const expect = address === this.#options.scheduler ? "scheduler" : this.#options.expect;
     const { network, clock, ids } = this.#platform;
-    const options = { clock, random: () => ids.random(), ...this.#options, expect, signal, ...limits };
+    const options = { clock, random: () => ids.random(), ...this.#options, expect, signal, ...more };
     return network.connect(address, options);
   }
 

@@ -10,7 +10,8 @@
 
 import { getLogger, type Logger } from "../config/logging.ts";
 import { Scope } from "../internal/scope.ts";
-import { isRecord, type RawMessage } from "../messages/common.ts";
+import { CHANNEL_OPERATIONS, type ChannelsStart } from "../messages/channels.ts";
+import { isRecord, MessageError, type RawMessage } from "../messages/common.ts";
 import { encodeFrames } from "../protocol/frames.ts";
 import { encodeMessage } from "../protocol/message.ts";
 import { errorReply } from "../protocol/remote_error.ts";
@@ -18,9 +19,7 @@ import { Entries, isLong, writeInSlices } from "../protocol/slices.ts";
 import { ADMINISTER, type LackingOperation, type Operation } from "../messages/operations.ts";
 import { faultOf } from "./breaks.ts";
 import type { AccessGuard } from "./guard.ts";
-import { DONT_REPLY, ReadAhead, type ServedOperation, type UnservedOperation } from "./handlers.ts";
-import { addressHost } from "../comm/address.ts";
-import { hostGroup } from "../comm/limits/admission.ts";
+import { DONT_REPLY, ReadAhead, serve, type ServedOperation, type UnservedOperation } from "./handlers.ts";
 import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "../comm/limits/limits.ts";
 import type { Comm, Listener } from "../comm/comm.ts";
 import { CommClosed } from "../comm/errors.ts";
@@ -28,6 +27,7 @@ import { isPython } from "../comm/handshake.ts";
 import { messageOf } from "../internal/errors.ts";
 import { Lanes } from "./fairness/lanes.ts";
 import { charged, payerOf, turnOf } from "./fairness/payer.ts";
+import { Quotas } from "./fairness/quotas.ts";
 import { KeepAlive } from "./keep_alive.ts";
 import { beatMs } from "./liveness.ts";
 import type { ListenOptions } from "../comm/listen.ts";
@@ -35,11 +35,6 @@ import { type Platform, systemPlatform } from "../comm/platform.ts";
 import { PeerLog } from "../comm/peer_log.ts";
 import { StallWatch } from "./fairness/stalled.ts";
 
-/**
- * Maximum number of links of clients of one host that may only observe. Each can hold most of a megabyte with
- * a message that it does not finish.
- */
-const OBSERVERS_PER_HOST = 256;
 /** Smaller answers are not counted: the number of links limits their total size. */
 const LARGE_BYTES = 2 ** 20;
 
@@ -72,14 +67,16 @@ export interface ServerOptions {
   readonly operations: readonly (ServedOperation | UnservedOperation)[];
   /** Operations that are refused although they have a handler (`distributed.scheduler.blocked-handlers`). */
   readonly blockedHandlers?: readonly string[] | undefined;
+  /** Whether peers may open channels on their links, each of which is served like a link. Default: no. */
+  readonly takesChannels?: boolean | undefined;
   /** Checks which peers may use an operation. Default: all peers may. */
   readonly access?: AccessGuard | undefined;
   /**
-   * Maximum number of comms in total and per host, of large answers at once to one peer, and of milliseconds
-   * for which a peer may read nothing.
+   * Maximum number of links in total and per host, of channels, of large answers at once to one peer, and of
+   * milliseconds for which a peer may read nothing.
    */
   readonly limits?:
-    | Partial<Pick<FullLinkLimits, "links" | "linksPerHost" | "answersPerPeer" | "stallTimeout">>
+    | Partial<Pick<FullLinkLimits, "links" | "linksPerHost" | "channels" | "answersPerPeer" | "stallTimeout">>
     | undefined;
   /** As in the options of links: callers are told of requests that take long. Default: they are not. */
   readonly silenceTimeout?: number | undefined;
@@ -93,12 +90,10 @@ export class Server implements AsyncDisposable {
   readonly #operations: ReadonlyMap<unknown, ServedOperation | UnservedOperation>;
   readonly #blocked: ReadonlySet<string>;
   readonly #access: AccessGuard | undefined;
-  readonly #maxComms: number;
-  readonly #maxCommsPerHost: number;
+  readonly #quotas: Quotas;
   readonly #stalls: StallWatch;
   readonly #lanes: Lanes;
   readonly #keepAlive: KeepAlive;
-  readonly #commsOfHost = new Map<string, number>();
   readonly #platform: Platform;
   readonly #logger: Logger;
   readonly #peers: PeerLog;
@@ -113,13 +108,14 @@ export class Server implements AsyncDisposable {
   constructor(options: ServerOptions) {
     this.#name = options.name;
     this.#platform = options.platform ?? systemPlatform;
-    this.#operations = new Map(options.operations.map((served) => [served.operation.op, served]));
+    const own = serve(CHANNEL_OPERATIONS, { open_channels: (_, comm) => this.#carry(comm) });
+    const rows = [...options.operations, ...options.takesChannels === true ? own : []];
+    this.#operations = new Map(rows.map((served) => [served.operation.op, served]));
     this.#blocked = new Set(options.blockedHandlers);
     this.#access = options.access;
     const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
     this.#lanes = new Lanes(limits.answersPerPeer);
-    this.#maxComms = limits.links;
-    this.#maxCommsPerHost = limits.linksPerHost;
+    this.#quotas = new Quotas(limits);
     this.#stalls = new StallWatch(limits.stallTimeout, (comm, bytes) => {
       this.#peers.about(
         comm.peerAddress,
@@ -156,15 +152,10 @@ export class Server implements AsyncDisposable {
 
   /** Takes over a comm, and answers its requests until it ends. */
   serve(comm: Comm): void {
-    const isObserver = comm.tls?.peer.grant?.access === "observe";
-    const most = isObserver ? Math.min(this.#maxCommsPerHost, OBSERVERS_PER_HOST) : this.#maxCommsPerHost;
-    const ofHost = this.#commsOfHost.get(quotaNameOf(comm)) ?? 0;
-    if (this.#comms.size >= this.#maxComms || ofHost >= most) {
-      this.#peers.about(
-        comm.peerAddress,
-        `${this.#name} dropped a connection from ${comm.peerAddress}: ${this.#comms.size} are open, ` +
-          `${ofHost} of them from its host`,
-      );
+    const refusal = this.#quotas.refusalOf(comm);
+    if (refusal !== undefined) {
+      const { peerAddress } = comm;
+      this.#peers.about(peerAddress, `${this.#name} dropped a connection from ${peerAddress}: ${refusal}`);
       comm.abort();
       return;
     }
@@ -172,10 +163,9 @@ export class Server implements AsyncDisposable {
   }
 
   async #handleComm(comm: Comm): Promise<void> {
-    const host = quotaNameOf(comm);
+    using _counted = this.#quotas.count(comm);
     this.#comms.add(comm);
     this.#stalls.add(comm);
-    this.#commsOfHost.set(host, (this.#commsOfHost.get(host) ?? 0) + 1);
     try {
       while (await this.#handleOne(comm)) this.#keepAlive.delete(comm);
       await comm.close();
@@ -186,10 +176,18 @@ export class Server implements AsyncDisposable {
       this.#comms.delete(comm);
       this.#stalls.delete(comm);
       this.#keepAlive.delete(comm);
-      const left = (this.#commsOfHost.get(host) ?? 1) - 1;
-      if (left > 0) this.#commsOfHost.set(host, left);
-      else this.#commsOfHost.delete(host);
     }
+  }
+
+  /** Serves the channels of a link until it ends. */
+  async #carry(comm: Comm): Promise<void> {
+    if (comm.becomeCarrier === undefined || comm.carrier !== undefined) {
+      throw new MessageError("Only a link between processes carries channels");
+    }
+    await comm.write({} satisfies ChannelsStart);
+    const reason = await comm.becomeCarrier((channel) => this.serve(channel)).ended;
+    const fault = faultOf(reason);
+    if (fault !== undefined) this.#tellDropped(comm, fault.message);
   }
 
   /** Reads and answers one request. Returns false if the comm has to be closed. */
@@ -505,10 +503,4 @@ function isLarge(answer: unknown): boolean {
 /** Error in Dask's words. */
 function blockedText(op: string, name: string): string {
   return `The '${op}' handler has been explicitly disallowed in ${name}, possibly due to security concerns.`;
-}
-
-/** Returns the name under which the links of a host are counted; those of observers are apart. */
-function quotaNameOf(comm: Comm): string {
-  const host = hostGroup(addressHost(comm.peerAddress));
-  return comm.tls?.peer.grant?.access === "observe" ? `${host} (observers)` : host;
 }

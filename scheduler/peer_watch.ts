@@ -33,6 +33,8 @@ export class PeerWatch {
   readonly #lost = new Set<Address>();
   /** Workers that were removed, and whose nannies are being asked to restart them. */
   readonly #replaced = new Set<Address>();
+  /** Links that are watched for the clients on their channels. */
+  readonly #carriers = new WeakSet<Comm>();
 
   constructor(liveness: LivenessMonitor, peers: Peers) {
     this.#liveness = liveness;
@@ -87,6 +89,10 @@ export class PeerWatch {
   /** Watches a client that has registered. Returns what it has to be told. */
   addClient(client: ClientId, peer: ClientPeer): Pick<StreamStart, "pulse"> {
     const { comm } = peer;
+    if (comm.carrier !== undefined) {
+      this.#watchCarrier(comm.carrier);
+      return {};
+    }
     this.#liveness.watch({
       comm,
       isRegular: () => true,
@@ -95,6 +101,21 @@ export class PeerWatch {
       onGone: (reason) => this.#giveUp(client, peer, reason),
     });
     return isPython(comm.peerInfo) ? {} : { pulse: peer.secret };
+  }
+
+  /** The clients on one link vanish together. They are those of tasks, and may be busy for any time. */
+  #watchCarrier(comm: Comm): void {
+    if (this.#carriers.has(comm)) return;
+    this.#carriers.add(comm);
+    this.#liveness.watch({
+      comm,
+      isRegular: () => true,
+      patience: () => Infinity,
+      onGone: (reason) => {
+        logger.warning(`${reason.message}. The clients of its tasks are removed`);
+        comm.abort(reason);
+      },
+    });
   }
 
   /** Takes a sign of life from a client's own thread for it. Throws {@linkcode MessageError}. */

@@ -9,7 +9,7 @@ import type { LivenessMonitor, WatchedLink } from "../rpc/liveness.ts";
 import { LinkPair } from "../testing/links.ts";
 import { LogWatch } from "../testing/logs.ts";
 import { PeerWatch } from "./peer_watch.ts";
-import { Peers } from "./peers.ts";
+import { type ClientPeer, Peers } from "./peers.ts";
 import { Scheduler } from "./scheduler.ts";
 
 Deno.test("PeerWatch takes signs of life of a client only from who has its secret", async () => {
@@ -43,4 +43,21 @@ Deno.test("PeerWatch tells a worker that comes back that it was given up, until 
   assertEquals(watch.heartbeat(address, { status: "missing" }, 0), { status: "missing", lost: true });
   watch.addWorker(address, peer, true);
   assertEquals(watch.heartbeat(address, { status: "OK" }, 0), { status: "OK" });
+});
+
+Deno.test("PeerWatch watches one link for all clients on its channels, which end with it", async () => {
+  using log = new LogWatch();
+  await using pair = await LinkPair.make("tcp");
+  const links: WatchedLink[] = [];
+  const liveness = { watch: (link: WatchedLink) => void links.push(link) };
+  const watch = new PeerWatch(liveness as unknown as LivenessMonitor, new Peers());
+  const channels = pair.client.becomeCarrier?.();
+  const comms = [channels?.open(), channels?.open()];
+  for (const [i, comm] of comms.entries()) {
+    assertEquals(watch.addClient(`Client-${i}` as ClientId, { comm } as ClientPeer), {}, "it gets no pulse");
+  }
+  assertEquals(links.map(({ comm, patience }) => [comm === pair.client, patience()]), [[true, Infinity]]);
+  links[0]?.onGone?.(new CommClosed(pair.client.peerAddress, "silent"), true);
+  for (const comm of comms) await assertRejects(async () => await comm?.read(), CommClosed);
+  await log.line(/silent\. The clients of its tasks are removed/);
 });

@@ -215,6 +215,7 @@ export class SchedulerShell {
       blockedHandlers: settings.blockedHandlers,
       access: accessGuard({ role: "scheduler", context: links.context }),
       operations: serve(SCHEDULER_OPERATIONS, operations),
+      takesChannels: true,
     });
   }
 

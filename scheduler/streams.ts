@@ -103,7 +103,11 @@ export class Streams {
   }
 
   /** Returns why a client was refused; undefined if it was registered, and told so. */
-  #addClient({ client, versions }: RegisterClient, peer: ClientPeer, seconds: number): string | undefined {
+  #addClient(
+    { client, versions, task }: RegisterClient,
+    peer: ClientPeer,
+    seconds: number,
+  ): string | undefined {
     const { performer, platform: { ids } } = this.#host;
     const secret = ids.uuid();
     const session = {
@@ -112,7 +116,12 @@ export class Streams {
       host: hostGroupOf(peer.comm),
       seconds,
     };
-    const question = { op: "add-client", client, ...peer.mayReturn && { session } } as const;
+    const question = {
+      op: "add-client",
+      client,
+      ...peer.mayReturn && { session },
+      ...task !== undefined && { task },
+    } as const;
     return performer.ask<"add-client">(question, ({ refusal }) => {
       if (refusal === undefined) {
         this.#welcomeClient(client, versions, peer, { heard: 0, ...peer.mayReturn && { session: secret } });

@@ -132,7 +132,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
       this.hasSeceded = true;
       this.#place.onSecede(this.seconds);
     }
-    const own = { ...options, config: new Config(), hasPulse: false, reconnect: 0 };
+    const own = { ...options, config: new Config(), task: this.key, hasPulse: false, reconnect: 0 };
     this.#connecting++;
     try {
       const session = await Session.open(scheduler, own, this.#role.platform);

@@ -101,8 +101,14 @@ export class SchedulerDriver extends SchedulerState {
   }
 
   /** Registers a client. Returns `"OK"`, or why it was refused. */
-  addClient(client: ClientId, now: number): string {
-    return this.#ask({ op: "add-client", ask: this.nextAsk(), client }, now).refusal ?? "OK";
+  addClient(client: ClientId, now: number, task?: Key): string {
+    const question = {
+      op: "add-client",
+      ask: this.nextAsk(),
+      client,
+      ...task !== undefined && { task },
+    } as const;
+    return this.#ask(question, now).refusal ?? "OK";
   }
 
   /** A client is gone. */

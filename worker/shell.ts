@@ -262,6 +262,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
         platform,
         silenceTimeout: links.silenceTimeout,
         limits: settings.limits,
+        takesChannels: true,
         operations: serve(
           WORKER_OPERATIONS,
           workerOperations(

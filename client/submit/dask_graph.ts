@@ -6,7 +6,13 @@
  */
 
 import type { ClientStreamMessage, GraphAnnotations, UpdateGraph } from "../../messages/client_scheduler.ts";
-import { type FunctionHash, isRecord, MessageError, type RawMessage } from "../../messages/common.ts";
+import {
+  type FunctionHash,
+  isRecord,
+  type Key,
+  MessageError,
+  type RawMessage,
+} from "../../messages/common.ts";
 import { LOOSE_ANNOTATION, packTask, RUNTIME_ANNOTATION } from "../../messages/packed_task.ts";
 import type { Reference, TaskArguments } from "../../messages/run_spec.ts";
 import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
@@ -31,6 +37,12 @@ function pickled(value: unknown): Pickled {
 export class DaskMessages {
   /** Functions of the client's tasks; each task takes its own along. */
   readonly #bodies = new Map<FunctionHash, Uint8Array>();
+  readonly #task: Key | undefined;
+
+  /** @param task Key of the task whose client it is, if any. */
+  constructor(task?: Key) {
+    this.#task = task;
+  }
 
   /** Returns what Dask's scheduler takes in place of a message: other messages, or none. */
   translate(message: ClientStreamMessage): readonly RawMessage[] {
@@ -55,8 +67,11 @@ export class DaskMessages {
     const graphs: RawMessage[] = [];
     let tasks = new Map<unknown, PyObject>();
     let isNative = false;
+    const submitting_task = this.#task === undefined ? null : pythonKey(this.#task);
     const end = () => {
-      if (tasks.size > 0) graphs.push(graphOf(tasks, annotations, fifo_timeout, isNative));
+      if (tasks.size > 0) {
+        graphs.push({ ...graphOf(tasks, annotations, fifo_timeout, isNative), submitting_task });
+      }
       tasks = new Map();
     };
     for (const { function: hash, tasks: rows } of groups) {
@@ -116,7 +131,6 @@ function graphOf(
     expr_ser: new Serialized({ "serializer": "pickle", "writeable": [], "num-sub-frames": 1 }, [expression]),
     keys: new Set(tasks.keys()),
     internal_priority: null,
-    submitting_task: null,
     fifo_timeout,
     actors: actor,
     code: pickled(new PyTuple([])),

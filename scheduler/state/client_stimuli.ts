@@ -18,12 +18,15 @@ import type { AddClient, Retry } from "./stimulus.ts";
 const UNKNOWN_KEY = "unknown key";
 
 /** Registers a client, unless its name is taken. */
-export function registerClient(m: SchedulerMachine, { ask, client, session }: AddClient): void {
+export function registerClient(m: SchedulerMachine, { ask, client, session, task }: AddClient): void {
   if (m.clients.has(client)) {
     const refusal = `Cannot register client "${client}": it is connected`;
     return m.answer(ask, { op: "add-client", refusal });
   }
-  m.clients.set(client, new ClientState(client, m.now, session));
+  const cs = new ClientState(client, m.now, session);
+  const parent = task === undefined ? undefined : m.tasks.get(task);
+  if (parent !== undefined) m.turns.giveLead(cs, parent);
+  m.clients.set(client, cs);
   m.answer(ask, { op: "add-client" });
   m.tell({ event: "client-added", client });
   m.extensions.logEvent(m, ["all", client], { action: "add-client", client });

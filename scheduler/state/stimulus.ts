@@ -29,6 +29,8 @@ export interface AddClient {
   readonly client: ClientId;
   /** With what it can come back if its link breaks. Default: it can't. */
   readonly session?: ClientSession;
+  /** Key of the task whose client it is. Default: it is that of a program. */
+  readonly task?: Key;
 }
 
 /** The link of a client broke, without a goodbye. */

@@ -11,6 +11,9 @@
  * numbers stay Dask's, (priority, generation, place), and a worker needs no others to run the tasks of
  * clients in turn.
  *
+ * The first tasks that a task submits come before all of its generation, at places below zero. So a recursion
+ * goes into depth, and few tasks wait at a time (`docs/decisions/0122-subtasks-come-first.md`).
+ *
  * @module
  */
 
@@ -20,6 +23,16 @@ import type { Rank, TaskState } from "./task_state.ts";
 
 /** Number of generations, and of lines, that are remembered. What lies before them counts as their begin. */
 const REMEMBERED = 1000;
+
+/** Number of tasks that the client of a task has out of turn. More would keep other clients waiting. */
+export const LEAD = 64;
+
+/** The places before its turn that a client has left. */
+interface Lead {
+  readonly generation: number;
+  next: number;
+  readonly end: number;
+}
 
 /** Where a graph begins. */
 export interface Place {
@@ -35,6 +48,13 @@ export class Turns {
   readonly #lines = new Map<number, PriorityLine>();
   /** The line that was used last. */
   #line: PriorityLine | undefined;
+  readonly #leads = new WeakMap<ClientState, Lead>();
+
+  /** Lets the first tasks of a client come before `parent`, the task that it belongs to. */
+  giveLead(cs: ClientState, { generation, order }: TaskState): void {
+    const end = Math.min(order, 0);
+    this.#leads.set(cs, { generation, next: end - LEAD, end });
+  }
 
   /**
    * Finds a place for a graph.
@@ -51,15 +71,23 @@ export class Turns {
   ): Place {
     const line = this.#lineOf(urgency);
     const start = line.begin(cs, generation, isJoined);
+    const lead = this.#leads.get(cs);
+    const ahead = lead === undefined ? 0 : lead.end - lead.next;
     return {
-      priority: (order) => line.priority(start + order),
-      occupy: (count) => line.occupy(cs, start + count),
+      priority: (order) =>
+        lead !== undefined && order < ahead
+          ? [urgency, lead.generation, lead.next + order]
+          : line.priority(start + order - ahead),
+      occupy: (count) => {
+        if (lead !== undefined) lead.next += Math.min(count, ahead);
+        line.occupy(cs, start + Math.max(count - ahead, 0));
+      },
     };
   }
 
   /** A task ended: those behind it come next. */
   ended({ urgency, generation, order }: TaskState): void { // hot: per task
-    if (!Number.isInteger(generation)) return; // a task submitted it: it is on no line
+    if (order < 0 || !Number.isInteger(generation)) return; // a task submitted it: it is on no line
     const line = this.#lineOf(urgency);
     line.latestGeneration = generation;
     line.latestOrder = order;

@@ -1,7 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Key } from "../../messages/common.ts";
+import type { ClientId, Key } from "../../messages/common.ts";
 import { A, ALICE, B, BOB, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { type GraphRowSpec, updateGraph } from "../../testing/scheduler_simulation.ts";
+import { LEAD } from "./turns.ts";
 
 /** A scheduler with two workers that run what is most urgent, as real ones do. */
 class Fixture extends SchedulerFixture {
@@ -124,4 +125,34 @@ Deno.test("Turns put single tasks of one generation behind each other", () => {
   const names = ["x", "y", "z"];
   for (const key of names) fixture.client(ALICE, { ...updateGraph([[key]]), fifo_timeout: 60 });
   assertEquals(names.map((key) => fixture.priority(key)), [[0, 1, 0], [0, 1, 1], [0, 1, 2]]);
+});
+
+/** Has the client of the task `parent` submit independent tasks. */
+function submitFrom(fixture: Fixture, parent: string, ...graphs: (readonly string[])[]): void {
+  const client = `of-${parent}` as ClientId;
+  fixture.state.addClient(client, fixture.now, parent as Key);
+  for (const keys of graphs) fixture.client(client, updateGraph(keys.map((key) => [key, [], "many"])));
+}
+
+Deno.test("Turns let what a task submits come before its siblings, the deepest first", () => {
+  const fixture = new Fixture();
+  fixture.client(ALICE, updateGraph(sumOf("many", 50)));
+  submitFrom(fixture, "many-1", ["a"], ["b"]);
+  submitFrom(fixture, "b", ["c", "d"]);
+  submitFrom(fixture, "unknown", ["e"]);
+  const orders = ["c", "d", "a", "b", "many-0", "e"].map((key) => fixture.priority(key)?.[2]);
+  assertEquals(orders, [1 - 2 * LEAD, 2 - 2 * LEAD, -LEAD, 1 - LEAD, 0, 0]);
+  assertEquals(fixture.priority("c")?.[1], fixture.priority("many-0")?.[1]);
+});
+
+Deno.test("Turns let a task that submits very much take turns with other clients", () => {
+  const fixture = new Fixture();
+  fixture.client(ALICE, updateGraph(sumOf("many", 1)));
+  const keys = Array.from({ length: 400 }, (_, i) => `many-sub-${i}`);
+  submitFrom(fixture, "many-0", keys.slice(0, 10), keys.slice(10, 100), keys.slice(100));
+  const orders = keys.slice(0, 100).map((key) => fixture.priority(key)?.[2]);
+  assertEquals(orders, orders.map((_, i) => i - LEAD), "without a gap, and none twice");
+  fixture.client(BOB, updateGraph(sumOf("few", 10)));
+  fixture.run(250);
+  assert(fixture.placeOf("few-sum") < LEAD + 40);
 });

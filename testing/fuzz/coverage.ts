@@ -23,7 +23,7 @@ const PARTS: readonly (readonly [part: string, places: readonly string[]])[] = [
     "transport/tls/node_stream.ts",
     "transport/tls/node_tls.ts",
     "security/policy.ts",
-    "transport/tls/slices.ts",
+    "transport/slices.ts",
   ]],
   ["handshake, framing", ["comm/handshake.ts", "comm/stream_comm.ts", "protocol/frames.ts"]],
   ["protocol", ["protocol/"]],

@@ -123,3 +123,13 @@ Deno.test("Client.consoleLines gives what tasks print, also on workers that come
   await client.submit(() => console.log("nobody listens")).result(PATIENCE);
   assertEquals((await client.topic("console").events()).length, 2);
 });
+
+Deno.test("A task's time-out counts in a process, though an earlier task still waits beside it", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const { client } = cluster;
+  await cluster.addWorker({ executor: "processes", tasksPerThread: 2 });
+  const wait = (_: number) => new Promise(() => {});
+  using _first = client.submit(wait, 1);
+  const second = client.with({ timeout: 200 }).submit(wait, 2);
+  assertEquals((await second.exception())?.name, "TaskTimeoutError");
+});

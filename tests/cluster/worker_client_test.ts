@@ -1,9 +1,20 @@
 /** Tasks that submit tasks. */
 
-import { assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
-import { Client, DistributedError, Scheduler, Worker, workerClient } from "../../mod.ts";
+import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+import {
+  Client,
+  Config,
+  currentTask,
+  DistributedError,
+  Scheduler,
+  TaskTimeoutError,
+  Worker,
+  workerClient,
+} from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
+import { LogWatch } from "../../testing/logs.ts";
 import { RuledPki } from "../../testing/pki/rules.ts";
+import { SLOTS } from "../../worker/executor/inside/packing.ts";
 
 /** Adds up a tree of tasks, each of which waits for its children. */
 const sumTree = async (depth: number, self: string): Promise<number> => {
@@ -146,3 +157,114 @@ Deno.test("workerClient works in processes that may import this package; others 
   assertMatch(message, /can't have a client.*--task-permissions import,net,read=\//);
   assertEquals(message.split("\n").length, 1);
 });
+
+/** Says that it has begun, and waits for an event. */
+const waiter = async (x: number) => {
+  await using own = await workerClient();
+  await own.topic<number>("begun").log(x);
+  await own.event("go").wait();
+  return x;
+};
+
+/** Submits tasks that wait for the event `go`. Returns when they do. */
+async function beginWaiting(client: Client, count: number) {
+  const begun = await client.topic<number>("begun").subscribe();
+  const futures = client.map(waiter, Array(count).keys());
+  let seen = 0;
+  for await (const _ of begun) if (++seen === count) break;
+  return futures;
+}
+
+Deno.test("workerClient: the tasks of a thread share a link, so far more can wait than there may be links", async () => {
+  const config = new Config().with({ "distributed.comm.limits.links": 20 }, "a test");
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp", config });
+  await using _worker = await Worker.start(scheduler.address, { nthreads: 1, config });
+  await using client = await Client.connect(scheduler.address);
+  const futures = await beginWaiting(client, 100);
+  await client.event("go").set();
+  assertEquals(await client.gather(futures), [...futures.keys()]);
+  const lengths = client.map(async (x: number) => {
+    await using own = await workerClient();
+    const twice = own.submit(
+      (xs: Float64Array) => [xs, xs],
+      await own.scatter(new Float64Array(5000).fill(x)),
+    );
+    return (await twice.result()).map((xs) => xs[4999]);
+  }, futures.keys());
+  assertEquals(await client.gather(lengths), futures.map((_, x) => [x, x]));
+});
+
+Deno.test("workerClient: a recursion goes into depth, so that few of its tasks wait at a time", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  const descend = async function descend(depth: number): Promise<number> {
+    if (depth === 0) return 0;
+    const seen = globalThis as { waiting?: number };
+    const waiting = seen.waiting = (seen.waiting ?? 0) + 1;
+    await using own = await workerClient();
+    const most = await own.gather(own.with({ pure: false }).map(descend, [depth - 1, depth - 1]));
+    seen.waiting--;
+    return Math.max(waiting, ...most);
+  };
+  const most = await client.submit(descend, 10).result();
+  assert(most < 700, `${most} of 1,023 tasks waited at a time`);
+});
+
+for (const executor of ["threads", "processes"] as const) {
+  Deno.test(`workerClient: a task that is stopped while it waits ends alone, in ${executor}`, async () => {
+    await using cluster = await startCluster({ nWorkers: 0 });
+    const { client } = cluster;
+    // With so long a grace, nothing but the end of its client can end it.
+    const config = new Config().with({ "distributed.worker.cancel-grace": "1h" }, "a test");
+    await cluster.addWorker({ executor, config });
+    const [first, ...others] = await beginWaiting(client, 3);
+    const holder = client.submit(async () => {
+      const own = await workerClient();
+      await own.lock("held").acquire();
+      await own.event("holds").set();
+      await own.submit(async () => await (await workerClient()).event("go").wait()).result();
+    });
+    await client.event("holds").wait();
+    await client.cancel([holder, ...others]);
+    await using _lease = await client.lock("held").acquire();
+    assert(await client.with({ timeout: 500 }).submit(waiter, -1).exception() instanceof TaskTimeoutError);
+    await client.event("go").set();
+    assertEquals(await first?.result(), 0);
+  });
+}
+
+Deno.test("workerClient: a task that has its signal keeps its client for the grace", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const { client } = cluster;
+  await cluster.addWorker({
+    config: new Config().with({ "distributed.worker.cancel-grace": "1h" }, "a test"),
+  });
+  const tidy = client.submit(async () => {
+    const { signal } = currentTask();
+    await using own = await workerClient();
+    await own.event("begun").set();
+    await own.event("never").wait({ signal }).catch(() => own.event("tidied").set());
+  });
+  await client.event("begun").wait();
+  await tidy.cancel();
+  await client.event("tidied").wait();
+});
+
+for (const executor of ["threads", "processes"] as const) {
+  Deno.test(`A worker says so if waiting tasks take all room, and goes on when they end, in ${executor}`, async () => {
+    using log = new LogWatch();
+    await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
+    await using _worker = await Worker.start(scheduler.address, { nthreads: 1, executor });
+    await using client = await Client.connect(scheduler.address);
+    const futures = client.map(async (x: number) => {
+      // As `workerClient` does, without the cost of thousands of clients.
+      void Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")).secede();
+      const shared = globalThis as { go?: Promise<unknown> };
+      await (shared.go ??= workerClient().then((own) => own.event("go").wait()));
+      return x;
+    }, Array(SLOTS + 5).keys());
+    await log.line(/WARNING - (Thread|Process) 1 has 4096 tasks that wait with a client/);
+    await client.event("go").set();
+    assertEquals(await client.gather(futures), [...futures.keys()]);
+  });
+}

@@ -18,6 +18,7 @@ import {
   span,
   TaskError,
   Worker,
+  workerClient,
 } from "../../mod.ts";
 import { fetchExplanation } from "../../cli/explain.ts";
 import { linkOptions } from "../../comm/secure.ts";
@@ -243,6 +244,21 @@ Deno.test("Client cancels, retries and places tasks, and ends waits, on Dask's o
   await keepsItems(client, address);
   await keepsNoLock(client);
   await keepsLanguages(client);
+});
+
+Deno.test("Tasks submit tasks of both languages on Dask's own scheduler, which has no channels", async () => {
+  const [cluster, address] = await DaskCluster.start();
+  await using _ = cluster;
+  await using client = await Client.connect(address);
+  const outer = client.map(async (x: number) => {
+    await using own = await workerClient();
+    const [twice, text] = [
+      own.submit((y: number) => 2 * y, x),
+      own.python<string>("lambda y: 'a' * y")(5000),
+    ];
+    return await twice.result() + (await text.result()).length;
+  }, [1, 2, 3]);
+  assertEquals(await client.gather(outer, LONG), [5002, 5004, 5006]);
 });
 
 Deno.test("Worker shares, moves and gives back tasks under Dask's own scheduler, and comes back", async () => {

@@ -14,6 +14,12 @@ import { Credentials } from "../../security/live/credentials.ts";
 import { pem } from "../../security/x509/pem.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
+import { connect as dial } from "../../comm/connect.ts";
+import { CommClosed } from "../../comm/errors.ts";
+import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
+import { call } from "../../rpc/call.ts";
+import { SharedLinks } from "../../rpc/shared_links.ts";
+import { ManualClock } from "../../testing/manual_clock.ts";
 import { TestCa, type TestPair } from "../../testing/pki/pki.ts";
 
 const DAY_MS = 86_400_000;
@@ -270,4 +276,18 @@ Deno.test("Client.reloadSecurity ends its links if the scheduler is not trusted 
   const error = await assertRejects(() => client.submit((x: number) => x, 1).result());
   assert(error instanceof SchedulerClosed || error instanceof Error);
   assertMatch(error.message, /revoked|Lost the scheduler/);
+});
+
+Deno.test("A revocation ends all channels of a link, and no new one is opened", async () => {
+  await using cluster = await revocable();
+  const bad = await cluster.ca.issue("bad");
+  const options = await linkOptions(cluster.clientSecurity(bad), "client", await loadConfig());
+  const shared = new SharedLinks({ connect: dial }, new ManualClock());
+  const open = () => shared.connect(cluster.scheduler.address, options);
+  const channels = [await open(), await open()];
+  for (const channel of channels) await call(channel, SCHEDULER_OPERATIONS.ncores, { workers: null });
+  await Deno.writeTextFile(cluster.crlFile, pem("X509 CRL", await cluster.ca.crl([bad.cert])));
+  await cluster.scheduler.reloadSecurity();
+  for (const channel of channels) await assertRejects(() => channel.read(), CommClosed);
+  await assertRejects(open, CommAuthError);
 });

@@ -9,7 +9,7 @@ import type { ByteStream, SocketAddress } from "../byte_stream.ts";
 import type { TlsInfo } from "../../security/peer.ts";
 import { directWrite, type Write } from "./direct_write.ts";
 import type { Inbox } from "./inbox.ts";
-import { Slices } from "./slices.ts";
+import { Slices } from "../slices.ts";
 import { asRefusal, type TlsPeer } from "../../security/verdict.ts";
 
 /**

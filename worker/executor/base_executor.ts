@@ -27,6 +27,7 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   protected readonly entries: KeyTable<Key, Entry> = new KeyTable();
   readonly #onOutcomes: ExecutorOptions["onOutcomes"];
   readonly #bodies = new Map<FunctionHash, Uint8Array>();
+  #wasFull = false;
   /** Functions that ended the place where they ran. */
   readonly #blamed = new Set<FunctionHash>();
   /** Outcomes that are told at the end of the turn. */
@@ -112,6 +113,16 @@ export abstract class BaseExecutor<Entry extends Requested> implements AsyncDisp
   protected failure({ request }: Entry, error: Error, thread: number, seconds: number): ExecutionOutcome {
     this.entries.delete(request.key);
     return failureOf(request, error, thread, seconds);
+  }
+
+  /** Logs, once, that a place such as `Thread 1` has no room for a task, as `count` others wait in it. */
+  protected logFull(place: string, count: number): void {
+    if (this.#wasFull) return;
+    this.#wasFull = true;
+    logger.warning(
+      `${place} has ${count} tasks that wait with a client, and begins no other until one ends. If they wait ` +
+        "for a task that has not begun, give that one a higher priority, or add threads or workers",
+    );
   }
 
   /** Logs that a place has ended, such as `Process 1`; once for each function that is to blame. */

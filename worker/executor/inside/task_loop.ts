@@ -168,11 +168,20 @@ export class TaskLoop<Large> {
   /** Aborts the signal of a task that is to end. One that is not waited for finds out by itself. */
   interrupt(slot: number): void {
     for (const jobs of [this.#awaited, this.#seceded]) {
-      for (const job of jobs) if (job.slot === slot) this.#inContext(job, () => job.facts?.heed());
+      for (const job of jobs) {
+        if (job.slot !== slot) continue;
+        this.#inContext(job, () => job.facts?.heed());
+        this.#closeClientsIfDue(job);
+      }
     }
   }
 
-  /** The calling task gives its place to others, as it waits for them. Resolves when it has ended. */
+  /** Then what it waits for fails, and it can end without its thread, in which many others may wait. */
+  #closeClientsIfDue(job: Job): void {
+    if (this.#slots.isDue(job.slot)) job.seceded?.resolve();
+  }
+
+  /** The calling task gives its place to others, as it waits for them. See `TaskPlace.secede`. */
   secede(): Promise<void> {
     const job = this.caller();
     if (job === undefined) {
@@ -186,6 +195,7 @@ export class TaskLoop<Large> {
       this.#parts.post({ op: "secede", slot: job.slot });
       this.#context.exit(() => this.#runSoon()); // what runs next is not this task's
     }
+    this.#closeClientsIfDue(job);
     return job.seceded.promise;
   }
 
@@ -477,7 +487,9 @@ export class TaskLoop<Large> {
     if (order === StopOrder.none) return this.#end(job);
     if (this.#inspect(job)?.isRepaired === false) return;
     const reason = job.stopError(order);
-    if (error !== undefined && error !== reason) reason.cause ??= error;
+    // Nobody sees the error of a cancelled task, and thousands may have to end within their grace.
+    const isSeen = (order & StopOrder.timeout) !== 0;
+    if (isSeen && error !== undefined && error !== reason) reason.cause ??= error;
     this.#outcomes.failure(job.slot, job.start, now(), reason);
     this.#end(job, reason);
   }

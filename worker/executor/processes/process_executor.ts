@@ -17,6 +17,7 @@ import type {
   ProcessUsage,
   StopReason,
 } from "../executor.ts";
+import { SLOTS } from "../inside/packing.ts";
 import { heapMibOf, rulesOf } from "../inside/task_rules.ts";
 import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
@@ -102,8 +103,9 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       onTakenBack: (_, entries) => this.#onTakenBack(entries),
       onStray: ({ number }, text) => logger.warning(`In process ${number}, nobody caught ${text}`),
       onLog: (level, text, request) => logFromTask(level, text, request, options.onConsole),
-      onSecede: (_, { key }, seconds) => {
+      onSecede: (process, { key }, seconds) => {
         options.onSecede?.(key, seconds);
+        if (process.secededCount === SLOTS) this.logFull(`Process ${process.number}`, SLOTS);
         this.#feed();
       },
       onEnd: (process, end) => this.#onEnd(process, end),
@@ -256,7 +258,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       );
       for (let left = free.length; left > 0 && waiting.length > 0; left--) {
         const process = free[left - 1] as TaskProcess;
-        const most = process.isIdle ? process.room : tasksPerThread - process.load;
+        const most = process.isIdle ? process.room : Math.min(tasksPerThread - process.load, process.room);
         const share = Math.min(
           Math.ceil(waiting.length / left),
           most,

@@ -53,6 +53,10 @@ export class Entry {
   process: TaskProcess | undefined = undefined;
   /** Slot in that process. */
   slot = -1;
+  /** When that process got it; once `hasBegun`, when it began at the latest. By `performance.now()`. */
+  since = 0;
+  /** Whether it was found to run there. */
+  hasBegun = false;
   /** Seconds that it ran in a process that has ended. */
   seconds = 0;
   /** Whether it is to be taken back for good, unless it has begun. */
@@ -142,6 +146,7 @@ export class TaskProcess {
   /** What each take-back without an answer asked for. By the answer, a slot may have another request. */
   readonly #asked: ReadonlySet<Entry>[] = [];
   readonly #keepsState: boolean;
+  readonly #tasksPerThread: number;
   #isReady = false;
   #isEnded = false;
   #timeOrigin = 0;
@@ -186,6 +191,7 @@ export class TaskProcess {
     this.#listener = listener;
     this.#serveLinks = options.serveLinks;
     this.#keepsState = options.rules.keepsState;
+    this.#tasksPerThread = options.rules.tasksPerThread;
     this.#mostMemory = mostMemory(options.memoryBytes);
     this.#child = launch(options, sandbox.permissions, sandbox.byClient);
     this.#stdin = this.#child.stdin.getWriter();
@@ -201,6 +207,11 @@ export class TaskProcess {
   /** Number of requests that it has, without those that gave their place to others. */
   get load(): number {
     return this.#entries.size - this.#seceded.size;
+  }
+
+  /** Number of requests that gave their place to others. */
+  get secededCount(): number {
+    return this.#seceded.size;
   }
 
   /** Whether it has begun to take requests. */
@@ -228,13 +239,16 @@ export class TaskProcess {
   run(entries: readonly Entry[]): void {
     if (entries.length === 0) return;
     this.taskCount += entries.length;
-    if (this.#entries.size === 0) this.#progressAt = performance.now();
+    const now = performance.now();
+    if (this.#entries.size === 0) this.#progressAt = now;
     // A task that has seceded may be computing; then the next look takes these back.
     if (this.#seceded.size > 0) this.#silentLooks = 0;
     const slots: number[] = [];
     for (let i = 0; i < entries.length; i++) { // hot: per task
       const entry = entries[i] as Entry;
       entry.process = this;
+      entry.since = now;
+      entry.hasBegun = false;
       entry.slot = this.#freeSlots.pop() as number;
       this.#entries.set(entry.slot, entry);
       slots.push(entry.slot);
@@ -243,12 +257,17 @@ export class TaskProcess {
   }
 
   /**
-   * Seconds since a request began to run, as far as it can be seen from here: they run one after the other.
-   * Undefined if it has not begun.
+   * Seconds since a request began to run, as far as it can be seen from here: they begin in their order, each
+   * when another one has ended or seceded. Undefined if it has not begun.
    */
   runningFor(entry: Entry): number | undefined {
-    const [first] = this.#entries.values();
-    return entry === first ? (performance.now() - this.#progressAt) / 1000 : undefined;
+    if (!entry.hasBegun) {
+      const running = this.#entries.values().filter((one) => !this.#seceded.has(one));
+      if (!running.take(this.#tasksPerThread).some((one) => one === entry)) return undefined;
+      entry.hasBegun = true;
+      entry.since = Math.max(entry.since, this.#progressAt);
+    }
+    return (performance.now() - entry.since) / 1000;
   }
 
   /** Tells a request to end, if it has begun. */
@@ -451,6 +470,7 @@ export class TaskProcess {
         if (entry === undefined || this.#seceded.has(entry)) return () => {};
         const seconds = this.runningFor(entry) ?? 0;
         this.#seceded.add(entry);
+        this.#progressAt = performance.now();
         return () => listener.onSecede(this, entry.request, seconds);
       }
       case "link":

@@ -163,6 +163,11 @@ export class ExecutorThread {
     return this.#entries.size - this.#seceded.size + (this.#isHeld ? 1 : 0);
   }
 
+  /** Requests that gave their place to others. */
+  get secededCount(): number {
+    return this.#seceded.size;
+  }
+
   /** Whether another request can be added. */
   get hasRoom(): boolean {
     return this.#freeCount > 0;

@@ -16,6 +16,7 @@ import type {
   StopReason,
   Threads,
 } from "../executor.ts";
+import { SLOTS } from "../inside/packing.ts";
 import { heapMibOf, rulesOf } from "../inside/task_rules.ts";
 import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
@@ -96,6 +97,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       onLog: (level, text, request) => logFromTask(level, text, request, options.onConsole),
       onSecede: (thread, { key }, seconds) => {
         options.onSecede?.(key, seconds);
+        if (thread.secededCount === SLOTS) this.logFull(`Thread ${thread.number}`, SLOTS);
         if (thread.load === 0 && this.#threads.includes(thread)) this.#fill(thread);
       },
       onEnd: (thread, end) => this.#onEnd(thread, end),

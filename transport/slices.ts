@@ -5,7 +5,7 @@
  * @module
  */
 
-import { Fifo } from "../../internal/fifo.ts";
+import { Fifo } from "../internal/fifo.ts";
 
 /**
  * Bytes of a slice. One write of 64 MiB would be encrypted whole before the peer gets anything, into memory
@@ -33,6 +33,11 @@ export class Slices<Waiter> {
   #at = 0;
   /** Those whose writes end with the slice that was taken last. */
   #ending: Waiter[] = [];
+
+  /** Whether no bytes wait. */
+  get isEmpty(): boolean {
+    return this.#chunks.size === 0;
+  }
 
   /** Adds a write. Returns false if it has no bytes; then there is nothing to wait for. */
   push(chunks: readonly Uint8Array[], waiter: Waiter): boolean { // hot: per batch
