@@ -115,7 +115,7 @@ export class Session implements FutureOwner {
   #reading: Promise<void>;
   /** While the link is broken: settles when there is another one, or none any more. Never rejects. */
   #return: Promise<void> | undefined;
-  /** Why the scheduler is lost, if it is. */
+  /** Why the scheduler is lost, or the session halted, if it is. */
   #lost: Error | undefined;
   /** Number of the last message about tasks that are to run on without this client. */
   #lastFired = 0;
@@ -536,17 +536,31 @@ export class Session implements FutureOwner {
     if (this.#needsLink) {
       const reason = cause === undefined ? "it said goodbye" : messageOf(cause);
       const why = failure === undefined ? "" : `. ${messageOf(failure)}`;
-      this.#lost = new SchedulerClosed(
-        this.schedulerAddress,
-        `Lost the scheduler at "${this.schedulerAddress}": ${reason}${why}`,
-        { cause: failure ?? cause },
-      );
-      logger.error(this.#lost.message);
-      this.#performer.handle([{ op: "disconnect", reason: this.#lost.message }]);
-      this.pool.remove(this.schedulerAddress); // requests that still look for it
-      this.pool.retire(); // results may be under way from workers
-      void this.credentials.close();
+      const text = `Lost the scheduler at "${this.schedulerAddress}": ${reason}${why}`;
+      logger.error(text);
+      this.#giveUp(text, { cause: failure ?? cause });
     }
+    this.#disposeOwned();
+  }
+
+  /** Fails all waits and later calls. The client stays registered, with its leases, until it is closed. */
+  halt(reason: string): void {
+    if (!this.#needsLink) return;
+    this.#performer.handle([{ op: "flush" }]);
+    this.#giveUp(reason);
+    void this.pool.close();
+    this.#disposeOwned();
+  }
+
+  #giveUp(reason: string, options?: ErrorOptions): void {
+    this.#lost = new SchedulerClosed(this.schedulerAddress, reason, options);
+    this.#performer.handle([{ op: "disconnect", reason }]);
+    this.pool.remove(this.schedulerAddress); // requests that still look for it
+    this.pool.retire(); // results may be under way from workers
+    void this.credentials.close();
+  }
+
+  #disposeOwned(): void {
     for (const resource of this.#owned ?? []) resource[Symbol.dispose]();
     this.#owned = undefined;
   }
@@ -559,10 +573,8 @@ export class Session implements FutureOwner {
     this.#closed.abort(new SchedulerClosed(this.schedulerAddress, "This client is closed"));
     await this.#return;
     tellLastUnseen(this, this.#performer.failures());
-    if (this.#lost === undefined) {
-      this.#performer.handle([{ op: "flush" }, { op: "disconnect", reason }]);
-      await this.#link.leave();
-    }
+    if (this.#lost === undefined) this.#performer.handle([{ op: "flush" }, { op: "disconnect", reason }]);
+    await this.#link.leave();
     this.#link.abort();
     await this.#reading;
     await Promise.all([this.pool.close(), this.credentials.close()]);

@@ -53,7 +53,7 @@ export async function workerClient(options: WaitOptions = {}): Promise<Client> {
     throw new DistributedError("NO_TASK", "workerClient is for tasks: a program calls Client.connect");
   }
   if (place.client !== undefined) return await place.client(options) as Client;
-  const ended = place.secede();
+  const { stopped, ended } = place.secede();
   const { platform, config } = shared ??= {
     platform: { ...systemPlatform, network: new WorkerNetwork(place) },
     config: new Config(), // the worker's own would name its keys
@@ -66,6 +66,8 @@ export async function workerClient(options: WaitOptions = {}): Promise<Client> {
     reconnect: 0, // the worker restarts its tasks if it loses the scheduler
   }, platform);
   const client = clientOf(session);
+  // So it can end without its thread, in which many others may wait. Its locks are its own until then.
+  void stopped.then(() => session.halt("This client is closed, as its task was stopped"));
   void ended.then(() => client.close());
   return client;
 }

@@ -135,8 +135,12 @@ export interface Channels {
   readonly ended: Promise<Error | undefined>;
   /** Returns a new channel; undefined if the link has ended, or is to. */
   open(): Comm | undefined;
+  /** Whether somebody still has a channel. */
+  isInUse(): boolean;
   /** Opens no more channels, and closes the link when the last one has ended. */
   retire(): void;
+  /** Ends the link at once. */
+  abort(): void;
 }
 
 /** Accepts comms. */

@@ -281,7 +281,9 @@ class StreamComm implements Comm {
         const channel = carrier.open();
         return channel && commOf(channel);
       },
+      isInUse: () => carrier.isInUse(),
       retire: () => carrier.retire(),
+      abort: () => this.abort(),
     };
   }
 

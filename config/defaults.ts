@@ -129,7 +129,7 @@ export const DEFAULTS: ConfigSection = {
         "accepts-per-second": 500,
         links: 8192,
         "links-per-host": 4096,
-        channels: 65_536,
+        channels: 131_072,
         "message-bytes": "1TiB",
         "message-frames": 500_000,
         "message-depth": 511,

@@ -41,10 +41,19 @@ export interface TaskPlace {
   /** Makes the task's client, where links of bytes are not the way: in a simulated cluster. */
   client?(options: object): Promise<object>;
   /**
-   * Gives the thread's slot to other tasks, as this one waits for them. Resolves when its clients are to be
-   * closed: it has ended, or is to end at once.
+   * Gives the thread's slot to other tasks, as this one waits for them.
+   *
+   * @throws {DistributedError} With code `"NO_TASK"`, if the task has ended.
    */
-  secede(): Promise<void>;
+  secede(): TaskEnd;
+}
+
+/** How a task that has seceded comes to its end. */
+export interface TaskEnd {
+  /** Resolves if it is to end at once, as it was cancelled or its time is over. It may still be at work. */
+  readonly stopped: Promise<void>;
+  /** Resolves when it has ended. */
+  readonly ended: Promise<void>;
 }
 
 /**

@@ -81,7 +81,6 @@ export async function scatterToWorkers(
   }
 }
 
-/** Returns the values of some keys. */
-export function pick(values: Values, keys: readonly Key[]): Values {
+function pick(values: Values, keys: readonly Key[]): Values {
   return Object.fromEntries(keys.map((key) => [key, values[key] as Serialized]));
 }

@@ -55,11 +55,17 @@ export class SharedLinks {
     };
     this.#current.set(name, opening);
     opening.then((channels) => {
-      const cancel = this.#clock.timer(SHARED_MS, () => {
+      // A link can't be closed while its peer takes nothing.
+      const dropIfUnused = () => {
+        if (channels?.isInUse() === true) cancel = this.#clock.timer(SHARED_MS, dropIfUnused);
+        else channels?.abort();
+      };
+      let cancel = this.#clock.timer(SHARED_MS, () => {
         forget();
         channels?.retire();
+        cancel = this.#clock.timer(SHARED_MS, dropIfUnused);
       });
-      void channels?.ended.then(forget).then(cancel);
+      void channels?.ended.then(forget).then(() => cancel());
     }, forget); // those who wait get the error
     return opening;
   }

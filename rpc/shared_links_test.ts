@@ -9,6 +9,7 @@ import { SCHEMES, sidesOf } from "../testing/links.ts";
 import { LogWatch } from "../testing/logs.ts";
 import { ManualClock } from "../testing/manual_clock.ts";
 import { served } from "../testing/served.ts";
+import { SilentProxy } from "../testing/silent_proxy.ts";
 import { call } from "./call.ts";
 import { Server, type ServerOptions } from "./server.ts";
 import { SharedLinks } from "./shared_links.ts";
@@ -30,9 +31,14 @@ async function start(options: Partial<ServerOptions> = {}, scheme: keyof typeof 
   return {
     server,
     clock,
+    /** Ends the timers that are set now. */
+    passTime() {
+      for (const callback of [...clock.timers.keys()]) if (clock.timers.delete(callback)) callback();
+    },
     links,
+    address,
     dial: () => dial(address),
-    open: (given?: ConnectOptions) => shared.connect(address, given),
+    open: (given?: ConnectOptions, to = address) => shared.connect(to, given),
     async [Symbol.asyncDispose]() {
       for (const link of links) link.abort();
       await server.close();
@@ -60,12 +66,26 @@ for (const scheme of ["tcp", "tls"] as const) {
 Deno.test("SharedLinks dials anew after a while, and closes the old link with its last channel", async () => {
   await using peer = await start();
   const old = await peer.open();
-  peer.clock.expire();
+  peer.passTime();
   await echo(await peer.open(), 1);
   assertEquals([peer.links.length, await echo(old, 2), peer.server.comms().size], [2, 2, 4]);
   await old.close();
   const asking = await peer.open();
   while (peer.server.comms().size > 3) await echo(asking, 0);
+});
+
+Deno.test("SharedLinks drops a link that takes nothing, when all its channels were given up", async () => {
+  await using peer = await start({}, "tcp");
+  await using proxy = new SilentProxy(peer.address);
+  const comms = await Promise.all(Array.from({ length: 40 }, () => peer.open({}, proxy.address as Address)));
+  proxy.fallSilent();
+  const writes = Promise.allSettled(comms.map((comm) => comm.write(new Uint8Array(2e6))));
+  for (let i = 0; i < 3; i++) peer.passTime();
+  assertEquals(peer.links.map(({ closed }) => closed), [false]);
+  for (const comm of comms) comm.abort();
+  peer.passTime();
+  assertEquals(peer.links.map(({ closed }) => closed), [true]);
+  await writes;
 });
 
 Deno.test("SharedLinks dials anew when the link has ended, and for a probe", async () => {
@@ -105,12 +125,12 @@ Deno.test("SharedLinks gives links of their own where the peer refuses channels,
   }
 });
 
-Deno.test("Server limits channels apart from links, and says which setting does", async () => {
+Deno.test("Server limits channels apart from links, to half for a host, and says which setting does", async () => {
   using log = new LogWatch();
-  await using peer = await start({ limits: { channels: 2 } });
+  await using peer = await start({ limits: { channels: 4 } });
   const [first, second, third] = [await peer.open(), await peer.open(), await peer.open()];
   await assertRejects(() => echo(third, 1), CommClosed, "closed by the peer");
-  await log.line(/2 channels are open \(distributed\.comm\.limits\.channels\)/);
+  await log.line(/of channels, 2 are open, 2 of them from its host \(distributed\.comm\.limits\.channels\)/);
   assertEquals([await echo(second, 1), await echo(await peer.dial(), 2)], [1, 2]);
   await first.close();
   await echo(second, 0);

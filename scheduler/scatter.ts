@@ -13,7 +13,6 @@ import { keyText } from "../protocol/keys.ts";
 import type { ConnectionPool } from "../rpc/pool.ts";
 import {
   copiesOf,
-  pick,
   SCATTER_DIAL,
   scatterToWorkers,
   timeToTake,
@@ -86,28 +85,24 @@ export class ScatterRelay {
     this.#checkClient(client);
     const frees: Record<Address, number> = Object.create(null);
     let failure: unknown;
-    const give = async (worker: Address, values: Values, isAgain = false) => {
+    const give = async (worker: Address, values: Values) => {
       if (signal.aborted || (failure !== undefined && !typescript)) return false;
       try {
-        frees[worker] = await this.#give(worker, values, typescript === true, isAgain);
-        return true;
+        return await this.#give(worker, values, frees, typescript === true);
       } catch (error) {
         failure ??= error;
         return false;
       }
     };
-    const holders = await scatterToWorkers(data, running, copiesOf(broadcast, running.length), turn, give);
-    // Meanwhile a worker may have been told to free one of its values: an equal one was released.
-    const keeps = (worker: Address, key: Key) => !state.willFree(worker, key, frees[worker] ?? 0);
-    for (let tries = 1; tries < TRIES; tries++) {
-      const shares = sharesToRepeat(holders, keeps);
-      if (shares.size === 0) break;
-      await Promise.all(Array.from(shares, async ([worker, share]) => {
-        const isTaken = await give(worker, pick(data, share), true);
-        if (!isTaken) keepOnly(holders, (other, key) => other !== worker || keeps(worker, key));
-      }));
+    const store = () => scatterToWorkers(data, running, copiesOf(broadcast, running.length), turn, give);
+    const holders = await store();
+    // While one worker took its values, another may have been told to free one: an equal value was released.
+    // `#give` can't see that. Its own tries come first, so that a worker that fails in them is passed over.
+    for (let tries = 1; tries < TRIES && failure === undefined && this.#dropFreed(holders, frees); tries++) {
+      for (const [key, more] of await store()) {
+        holders.set(key, [...new Set(more.concat(holders.get(key) ?? []))]);
+      }
     }
-    keepOnly(holders, keeps);
     const whoHas: Record<Key, Address[]> = Object.fromEntries(holders);
     const nbytes = Object.fromEntries(Object.entries(data).map(([key, value]) => [key, value.nbytes]));
     const stored = { who_has: whoHas, nbytes, frees };
@@ -124,23 +119,43 @@ export class ScatterRelay {
     return keys;
   }
 
+  /** Takes out the workers that were told to free a value since. Returns whether one has no holder left. */
+  #dropFreed(holders: Map<Key, Address[]>, frees: Record<Address, number>): boolean {
+    let isAnyLost = false;
+    for (const [key, workers] of holders) {
+      const left = workers.filter((worker) => !this.#host.state.willFree(worker, key, frees[worker] ?? 0));
+      isAnyLost ||= workers.length > 0 && left.length === 0;
+      holders.set(key, left);
+    }
+    return isAnyLost;
+  }
+
   #checkClient(client: ClientId): void {
     if (this.#host.state.hasClient(client)) return;
     throw new MessageError(`Cannot take values for client "${client}": it is not connected`);
   }
 
   /**
-   * Stores values on a worker. Returns after how many orders to free a key it took them. It goes on when the
-   * client has given up: else nobody would know whether the worker has the values.
+   * Stores values on a worker. Returns false if it frees them at once. `frees`: see {@linkcode UpdateData}.
+   * It goes on when the client has given up: else nobody would know whether the worker has the values.
    */
-  async #give(worker: Address, values: Values, isImpatient: boolean, isAgain: boolean): Promise<number> {
+  async #give(
+    worker: Address,
+    values: Values,
+    frees: Record<Address, number>,
+    isImpatient: boolean,
+  ): Promise<boolean> {
     const { pool, state, clock, closing } = this.#host;
     using limit = isImpatient ? timeToTake(worker, values, closing, clock) : undefined;
     const [signal, dial] = limit === undefined ? [closing] : [limit.signal ?? closing, SCATTER_DIAL];
-    await this.#settle(worker, values, isAgain, signal);
-    const before = state.freesOf(worker);
-    const taken = await pool.call(worker, WORKER_OPERATIONS.update_data, { data: values }, signal, dial);
-    return taken.frees ?? before;
+    for (let tries = 1; tries <= TRIES; tries++) {
+      await this.#settle(worker, values, tries > 1, signal);
+      const before = state.freesOf(worker);
+      const taken = await pool.call(worker, WORKER_OPERATIONS.update_data, { data: values }, signal, dial);
+      const number = frees[worker] = taken.frees ?? before;
+      if (!Object.keys(values).some((key) => state.willFree(worker, key as Key, number))) return true;
+    }
+    return false;
   }
 
   /**
@@ -155,21 +170,4 @@ export class ScatterRelay {
     const isPython = peers.hurry(worker);
     if (isPython || isAgain) await performer.waitUntilFreed(worker, keys, signal);
   }
-}
-
-function keepOnly(holders: Map<Key, Address[]>, keeps: (worker: Address, key: Key) => boolean): void {
-  for (const [key, workers] of holders) holders.set(key, workers.filter((worker) => keeps(worker, key)));
-}
-
-/** Returns all keys of each worker that does not keep one: one number of orders stands for them all. */
-function sharesToRepeat(
-  holders: ReadonlyMap<Key, readonly Address[]>,
-  keeps: (worker: Address, key: Key) => boolean,
-): Map<Address, Key[]> {
-  const shares = new Map<Address, Key[]>();
-  for (const [key, workers] of holders) {
-    for (const worker of workers) if (!keeps(worker, key)) shares.set(worker, []);
-  }
-  for (const [key, workers] of holders) for (const worker of workers) shares.get(worker)?.push(key);
-  return shares;
 }

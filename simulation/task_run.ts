@@ -162,7 +162,9 @@ export function announceRuns(): void {
     scheduler: "",
     task: currentRun,
     open: () => Promise.reject(noTask()),
-    secede: () => Promise.reject(noTask()),
+    secede: () => {
+      throw noTask();
+    },
     client: async (options) => {
       const run = currentRun();
       if (run === undefined) throw noTask();

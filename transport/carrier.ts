@@ -78,6 +78,11 @@ export class Carrier {
     return channel;
   }
 
+  /** Whether somebody still has a channel. */
+  isInUse(): boolean {
+    return this.#channels.values().some(({ isAborted }) => !isAborted);
+  }
+
   /** Opens no more channels, and closes the link when the last one has ended. */
   retire(): void {
     this.#isRetired = true;

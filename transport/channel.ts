@@ -40,6 +40,8 @@ export class Channel implements ByteStream {
   readonly remoteAddr: SocketAddress;
   readonly tls?: TlsInfo;
   sentBytes = 0;
+  /** Whether this side has aborted it. Its end may still have to be sent. */
+  isAborted = false;
   readonly #host: ChannelHost;
   readonly #writes = new Slices<PromiseWithResolvers<void>>();
   /** Bytes that may still be sent. */
@@ -111,6 +113,7 @@ export class Channel implements ByteStream {
   }
 
   abort(reason: Error = new Error("Link was aborted by this side")): void {
+    this.isAborted = true;
     this.#stop(reason);
     for (const { reject } of this.#writes.clear()) reject(reason);
     this.#closed.resolve();

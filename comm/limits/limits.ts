@@ -38,7 +38,10 @@ export interface LinkLimits {
   readonly links?: number;
   /** Links that are open at once from one host. @default {4096} */
   readonly linksPerHost?: number;
-  /** Channels that are open at once, over all links; each client of a task has a few. @default {65_536} */
+  /**
+   * Channels that are open at once, over all links; one host may have half of them. The client of a task has
+   * a few. @default {131_072}
+   */
   readonly channels?: number;
   /** Bytes of one message after the handshake; the memory is taken as they come. @default {2^40} */
   readonly messageBytes?: number;
@@ -96,7 +99,7 @@ const KINDS: Readonly<Record<keyof LinkLimits, Kind>> = {
   acceptsPerSecond: ["wholeNumber", 1, MOST],
   links: ["wholeNumber", 1, MOST],
   linksPerHost: ["wholeNumber", 1, MOST],
-  channels: ["wholeNumber", 1, MOST],
+  channels: ["wholeNumber", 2, MOST],
   messageBytes: ["bytes", 65_536, MOST],
   messageFrames: ["wholeNumber", 16, MOST],
   messageDepth: ["wholeNumber", 16, 511],

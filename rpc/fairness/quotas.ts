@@ -20,9 +20,8 @@ type Limits = Pick<FullLinkLimits, "links" | "linksPerHost" | "channels">;
 /** Counts comms. Channels take no sockets, and are counted apart: however many, they keep no link out. */
 export class Quotas {
   readonly #limits: Limits;
-  readonly #linksOfHost = new Map<string, number>();
-  #links = 0;
-  #channels = 0;
+  readonly #links = new Tally();
+  readonly #channels = new Tally();
 
   /** Has counted none yet. */
   constructor(limits: Limits) {
@@ -32,34 +31,39 @@ export class Quotas {
   /** Returns why there is no room for a comm; undefined if there is. */
   refusalOf(comm: Comm): string | undefined {
     const { links, linksPerHost, channels } = this.#limits;
+    const host = quotaNameOf(comm);
     if (comm.carrier !== undefined) {
-      return this.#channels < channels
-        ? undefined
-        : `${channels} channels are open (${settingOf("channels")})`;
+      const refusal = this.#channels.refusal(host, channels, Math.floor(channels / 2));
+      return refusal && `of channels, ${refusal} (${settingOf("channels")})`;
     }
     const most = isObserver(comm) ? Math.min(linksPerHost, OBSERVERS_PER_HOST) : linksPerHost;
-    const ofHost = this.#linksOfHost.get(quotaNameOf(comm)) ?? 0;
-    if (this.#links < links && ofHost < most) return undefined;
-    return `${this.#links} are open, ${ofHost} of them from its host`;
+    return this.#links.refusal(host, links, most);
   }
 
   /** Counts a comm, until the result is disposed of. */
   count(comm: Comm): Disposable {
-    const host = comm.carrier === undefined ? quotaNameOf(comm) : undefined;
-    this.#add(host, 1);
-    return { [Symbol.dispose]: () => this.#add(host, -1) };
+    const [tally, host] = [comm.carrier === undefined ? this.#links : this.#channels, quotaNameOf(comm)];
+    tally.add(host, 1);
+    return { [Symbol.dispose]: () => tally.add(host, -1) };
+  }
+}
+
+/** Comms of one kind, in all and by host. */
+class Tally {
+  #all = 0;
+  readonly #byHost = new Map<string, number>();
+
+  refusal(host: string, most: number, mostOfHost: number): string | undefined {
+    const ofHost = this.#byHost.get(host) ?? 0;
+    if (this.#all < most && ofHost < mostOfHost) return undefined;
+    return `${this.#all} are open, ${ofHost} of them from its host`;
   }
 
-  /** `host` is undefined for a channel. */
-  #add(host: string | undefined, step: number): void {
-    if (host === undefined) {
-      this.#channels += step;
-      return;
-    }
-    this.#links += step;
-    const ofHost = (this.#linksOfHost.get(host) ?? 0) + step;
-    if (ofHost > 0) this.#linksOfHost.set(host, ofHost);
-    else this.#linksOfHost.delete(host);
+  add(host: string, step: number): void {
+    this.#all += step;
+    const ofHost = (this.#byHost.get(host) ?? 0) + step;
+    if (ofHost > 0) this.#byHost.set(host, ofHost);
+    else this.#byHost.delete(host);
   }
 }
 
@@ -67,7 +71,7 @@ function isObserver(comm: Comm): boolean {
   return comm.tls?.peer.grant?.access === "observe";
 }
 
-/** Returns the name under which the links of a host are counted; those of observers are apart. */
+/** Returns the name under which the comms of a host are counted; those of observers are apart. */
 function quotaNameOf(comm: Comm): string {
   const host = hostGroup(addressHost(comm.peerAddress));
   return isObserver(comm) ? `${host} (observers)` : host;

@@ -24,10 +24,10 @@ import type { Rank, TaskState } from "./task_state.ts";
 /** Number of generations, and of lines, that are remembered. What lies before them counts as their begin. */
 const REMEMBERED = 1000;
 
-/** Number of tasks that the client of a task has out of turn. More would keep other clients waiting. */
+/** Number of tasks that a task may submit out of turn. More would keep other clients waiting. */
 export const LEAD = 64;
 
-/** The places before its turn that a client has left. */
+/** The places out of turn that a task has left. */
 interface Lead {
   readonly generation: number;
   next: number;
@@ -48,12 +48,14 @@ export class Turns {
   readonly #lines = new Map<number, PriorityLine>();
   /** The line that was used last. */
   #line: PriorityLine | undefined;
-  readonly #leads = new WeakMap<ClientState, Lead>();
+  /** Of tasks, and of their clients: all clients of a task share one. */
+  readonly #leads = new WeakMap<TaskState | ClientState, Lead>();
 
   /** Lets the first tasks of a client come before `parent`, the task that it belongs to. */
-  giveLead(cs: ClientState, { generation, order }: TaskState): void {
-    const end = Math.min(order, 0);
-    this.#leads.set(cs, { generation, next: end - LEAD, end });
+  giveLead(cs: ClientState, parent: TaskState): void {
+    const end = Math.min(parent.order, 0);
+    const lead = this.#leads.get(parent) ?? { generation: parent.generation, next: end - LEAD, end };
+    this.#leads.set(parent, lead).set(cs, lead);
   }
 
   /**

@@ -129,7 +129,7 @@ Deno.test("Turns put single tasks of one generation behind each other", () => {
 
 /** Has the client of the task `parent` submit independent tasks. */
 function submitFrom(fixture: Fixture, parent: string, ...graphs: (readonly string[])[]): void {
-  const client = `of-${parent}` as ClientId;
+  const client = `of-${parent}-${graphs[0]?.[0]}` as ClientId;
   fixture.state.addClient(client, fixture.now, parent as Key);
   for (const keys of graphs) fixture.client(client, updateGraph(keys.map((key) => [key, [], "many"])));
 }
@@ -137,7 +137,8 @@ function submitFrom(fixture: Fixture, parent: string, ...graphs: (readonly strin
 Deno.test("Turns let what a task submits come before its siblings, the deepest first", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, updateGraph(sumOf("many", 50)));
-  submitFrom(fixture, "many-1", ["a"], ["b"]);
+  submitFrom(fixture, "many-1", ["a"]);
+  submitFrom(fixture, "many-1", ["b"]); // another client of it
   submitFrom(fixture, "b", ["c", "d"]);
   submitFrom(fixture, "unknown", ["e"]);
   const orders = ["c", "d", "a", "b", "many-0", "e"].map((key) => fixture.priority(key)?.[2]);

@@ -8,6 +8,7 @@ import {
   DistributedError,
   Scheduler,
   TaskTimeoutError,
+  TimeoutError,
   Worker,
   workerClient,
 } from "../../mod.ts";
@@ -158,6 +159,9 @@ Deno.test("workerClient works in processes that may import this package; others 
   assertEquals(message.split("\n").length, 1);
 });
 
+/** With it, no thread or process is replaced for a task that is stopped. */
+const LONG_GRACE = new Config().with({ "distributed.worker.cancel-grace": "1h" }, "a test");
+
 /** Says that it has begun, and waits for an event. */
 const waiter = async (x: number) => {
   await using own = await workerClient();
@@ -214,9 +218,7 @@ for (const executor of ["threads", "processes"] as const) {
   Deno.test(`workerClient: a task that is stopped while it waits ends alone, in ${executor}`, async () => {
     await using cluster = await startCluster({ nWorkers: 0 });
     const { client } = cluster;
-    // With so long a grace, nothing but the end of its client can end it.
-    const config = new Config().with({ "distributed.worker.cancel-grace": "1h" }, "a test");
-    await cluster.addWorker({ executor, config });
+    await cluster.addWorker({ executor, config: LONG_GRACE });
     const [first, ...others] = await beginWaiting(client, 3);
     const holder = client.submit(async () => {
       const own = await workerClient();
@@ -233,12 +235,46 @@ for (const executor of ["threads", "processes"] as const) {
   });
 }
 
+Deno.test("workerClient: a task that is stopped keeps its locks until it has ended", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const { client } = cluster;
+  await cluster.addWorker({ config: LONG_GRACE });
+  const holder = client.submit(async () => {
+    await using own = await workerClient();
+    await using _lease = await own.lock("held").acquire();
+    const { promise, resolve } = Promise.withResolvers();
+    Object.assign(globalThis, { goOn: resolve });
+    await own.event("holds").set();
+    await own.event("never").wait().catch(() => Object.assign(globalThis, { isTidying: true }));
+    await promise;
+  });
+  await client.event("holds").wait();
+  await holder.cancel();
+  const anew = client.with({ pure: false });
+  while (!await anew.submit(() => "isTidying" in globalThis).result());
+  await assertRejects(() => client.lock("held").acquire({ timeout: 200 }), TimeoutError);
+  await anew.submit(() => void Reflect.get(globalThis, "goOn")()).result();
+  await using _lease = await client.lock("held").acquire();
+});
+
+Deno.test("workerClient: time-outs count in a process, though short tasks are not reported yet", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const { client } = cluster;
+  await cluster.addWorker({ executor: "processes", config: LONG_GRACE });
+  using _log = new LogWatch();
+  const sometimes = async (x: number) => {
+    if (x >= 1000 && x % 20 === 19) await (await workerClient()).event("never").wait();
+  };
+  await client.gather(client.map(sometimes, Array(1000).keys()));
+  const futures = client.with({ timeout: 300 }).map(sometimes, Array(100).keys().map((x) => 1000 + x));
+  const errors = await Promise.all(futures.map((future) => future.exception()));
+  assert(errors.every((error, x) => x % 20 !== 19 || error instanceof TaskTimeoutError));
+});
+
 Deno.test("workerClient: a task that has its signal keeps its client for the grace", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
-  await cluster.addWorker({
-    config: new Config().with({ "distributed.worker.cancel-grace": "1h" }, "a test"),
-  });
+  await cluster.addWorker({ config: LONG_GRACE });
   const tidy = client.submit(async () => {
     const { signal } = currentTask();
     await using own = await workerClient();

@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { TaskEnd } from "../../../internal/task_place.ts";
 import type { Address, FunctionHash, Key } from "../../../messages/common.ts";
 import { keyText } from "../../../protocol/keys.ts";
 import type { CurrentTask } from "../current_task.ts";
@@ -116,7 +117,7 @@ export class Job {
   /** Results in shared memory that it reads. */
   readonly lent: LentValue[] = [];
   /** Resolved at its end, if it gave its place to others. */
-  seceded: PromiseWithResolvers<void> | undefined = undefined;
+  seceded: Readonly<Record<keyof TaskEnd, PromiseWithResolvers<void>>> | undefined = undefined;
   /** What it was told about itself, if it asked. */
   facts: JobFacts | undefined = undefined;
   #stopError: Error | undefined = undefined;
@@ -135,7 +136,7 @@ export class Job {
   end(): void { // hot: per task
     this.isEnded = true;
     this.batch = NO_BATCH;
-    this.seceded?.resolve();
+    this.seceded?.ended.resolve();
   }
 
   /** Whether no other task may run beside it. */

@@ -9,6 +9,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { DistributedError } from "../../../internal/errors.ts";
 import { sum } from "../../../internal/sum.ts";
+import type { TaskEnd } from "../../../internal/task_place.ts";
 import type { FunctionHash } from "../../../messages/common.ts";
 import { serializeValue, typenameOf } from "../../../protocol/values.ts";
 import type { Builtins, Change } from "./builtins.ts";
@@ -171,32 +172,29 @@ export class TaskLoop<Large> {
       for (const job of jobs) {
         if (job.slot !== slot) continue;
         this.#inContext(job, () => job.facts?.heed());
-        this.#closeClientsIfDue(job);
+        this.#tellIfDue(job);
       }
     }
   }
 
-  /** Then what it waits for fails, and it can end without its thread, in which many others may wait. */
-  #closeClientsIfDue(job: Job): void {
-    if (this.#slots.isDue(job.slot)) job.seceded?.resolve();
+  #tellIfDue(job: Job): void {
+    if (this.#slots.isDue(job.slot)) job.seceded?.stopped.resolve();
   }
 
   /** The calling task gives its place to others, as it waits for them. See `TaskPlace.secede`. */
-  secede(): Promise<void> {
+  secede(): TaskEnd {
     const job = this.caller();
-    if (job === undefined) {
-      return Promise.reject(new DistributedError("NO_TASK", "The task that asks for a client has ended"));
-    }
+    if (job === undefined) throw new DistributedError("NO_TASK", "The task that asks for a client has ended");
     if (job.seceded === undefined) {
-      job.seceded = Promise.withResolvers();
+      job.seceded = { stopped: Promise.withResolvers(), ended: Promise.withResolvers() };
       if (this.#rules.tasksPerThread === 1) this.#slots.spareLoops();
       if (this.#awaited.delete(job)) this.#seceded.add(job);
       if (job.isAlone) this.#isAlone = false;
       this.#parts.post({ op: "secede", slot: job.slot });
       this.#context.exit(() => this.#runSoon()); // what runs next is not this task's
     }
-    this.#closeClientsIfDue(job);
-    return job.seceded.promise;
+    this.#tellIfDue(job);
+    return { stopped: job.seceded.stopped.promise, ended: job.seceded.ended.promise };
   }
 
   /** Returns the task that the calling code belongs to. */

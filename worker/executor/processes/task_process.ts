@@ -264,10 +264,14 @@ export class TaskProcess {
     if (!entry.hasBegun) {
       const running = this.#entries.values().filter((one) => !this.#seceded.has(one));
       if (!running.take(this.#tasksPerThread).some((one) => one === entry)) return undefined;
-      entry.hasBegun = true;
-      entry.since = Math.max(entry.since, this.#progressAt);
+      this.#noteBegun(entry, this.#progressAt);
     }
     return (performance.now() - entry.since) / 1000;
+  }
+
+  #noteBegun(entry: Entry, time: number): void {
+    entry.hasBegun = true;
+    entry.since = Math.max(entry.since, time);
   }
 
   /** Tells a request to end, if it has begun. */
@@ -471,6 +475,7 @@ export class TaskProcess {
         const seconds = this.runningFor(entry) ?? 0;
         this.#seceded.add(entry);
         this.#progressAt = performance.now();
+        if (!entry.hasBegun) this.#noteBegun(entry, this.#progressAt); // outcomes before it are on their way
         return () => listener.onSecede(this, entry.request, seconds);
       }
       case "link":
