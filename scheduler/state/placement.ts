@@ -95,7 +95,8 @@ export function totalOccupancy(m: SchedulerMachine, pool: Pool): number {
  */
 export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: TaskState): boolean {
   if (m.workerSaturation === Infinity) return false;
-  const { busy, nthreads } = ws;
+  const { nthreads } = ws;
+  const busy = ws.claims === null ? ws.busy : ws.busy - behindSeceded(ws);
   assert(busy >= 0, "A worker has more tasks that left their threads than tasks");
   if (nthreads === 0) return true;
   if (busy < Math.max(Math.ceil(m.workerSaturation * nthreads), 1)) return false;
@@ -106,6 +107,16 @@ export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: T
     : MAX_SHORT_TASKS_PER_THREAD;
   if (busy >= nthreads * most) return true;
   return secondsOf(ws.prefixCounts, m.workerQueueTime) >= nthreads * m.workerQueueTime;
+}
+
+/**
+ * Returns the number of tasks that may wait for the resources of one that has seceded. They must not keep
+ * queued tasks out: that one may be waiting for these.
+ */
+function behindSeceded(ws: WorkerState): number {
+  const { claims, pool } = ws;
+  if (claims === null || claims.seceded.size === 0 || !pool.overclaimed.has(ws)) return 0;
+  return claims.tasks.size - claims.seceded.size;
 }
 
 /**

@@ -153,6 +153,7 @@ export function addToLongRunning(m: SchedulerMachine, ts: TaskState, ws: WorkerS
   if (ws.longRunning.has(ts)) return;
   assert(ws.processing.has(ts), "A task goes on running where it does not run");
   ws.addLongRunning(ts);
+  if (ws.claims?.tasks.has(ts) === true) ws.claims.seceded.add(ts);
   discountTask(ts, ws);
   checkIdleSaturated(m, ws);
 }

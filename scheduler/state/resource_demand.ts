@@ -51,6 +51,8 @@ export class Claims<Task> {
   readonly tasks: Map<Task, Amounts> = new Map();
   /** Their sum. */
   readonly demand: Demand = new Demand();
+  /** Those of them that have left their threads, and hold their resources while they wait for other tasks. */
+  readonly seceded: Set<Task> = new Set();
   /** By resource: when a task last ended that needed it, or the first of the present ones came. */
   readonly #progressAt = new Map<string, number>();
 
@@ -66,6 +68,7 @@ export class Claims<Task> {
     const needs = this.tasks.get(task);
     if (needs === undefined) return;
     this.tasks.delete(task);
+    this.seceded.delete(task);
     this.demand.remove(needs);
     if (endedAt !== undefined) { for (const name in needs) this.#progressAt.set(name, endedAt); }
   }

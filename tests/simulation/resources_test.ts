@@ -74,6 +74,17 @@ Deno.test("Short tasks do not stay behind one that holds a GPU, and waits for th
   assertEquals(await parent.result({ timeout: "3s" }), 12);
 });
 
+Deno.test("Tasks that hold a GPU get their subtasks, though a backlog for it fills all workers", async () => {
+  await using cluster = await start([1, 1]);
+  const parents = cluster.client.with({ resources: { GPU: 1 } }).map(async (x: number) => {
+    await new Promise((done) => setTimeout(done, 200)); // so the backlog counts as long
+    await using inner = await workerClient();
+    const children = inner.map((y: number) => y, Array.from({ length: 100 }, (_, i) => x + i / 100));
+    return (await inner.gather(children)).length;
+  }, Array(60).keys());
+  assertEquals(await cluster.client.gather(parents, { timeout: "60s" }), Array(60).fill(100));
+});
+
 Deno.test("Random graphs with resources end well while workers come and go, and tasks move", async () => {
   const sum = (ms: number, ...xs: number[]) =>
     new Promise<number>((done) => setTimeout(done, ms, xs.reduce((a, b) => a + b, 1)));
