@@ -198,20 +198,20 @@ Deno.test("workerClient: the tasks of a thread share a link, so far more can wai
   assertEquals(await client.gather(lengths), futures.map((_, x) => [x, x]));
 });
 
-Deno.test("workerClient: a recursion goes into depth, so that few of its tasks wait at a time", async () => {
+Deno.test("workerClient: the deeper a task is in a recursion, the earlier is its place", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
-  const { client } = cluster;
-  const descend = async function descend(depth: number): Promise<number> {
-    if (depth === 0) return 0;
-    const seen = globalThis as { waiting?: number };
-    const waiting = seen.waiting = (seen.waiting ?? 0) + 1;
+  const descend = async function descend(depth: number): Promise<unknown> {
     await using own = await workerClient();
-    const most = await own.gather(own.with({ pure: false }).map(descend, [depth - 1, depth - 1]));
-    seen.waiting--;
-    return Math.max(waiting, ...most);
+    if (depth === 2) return await own.dumpClusterState();
+    return await own.with({ key: `depth-${depth + 1}` }).submit(descend, depth + 1).result();
   };
-  const most = await client.submit(descend, 10).result();
-  assert(most < 700, `${most} of 1,023 tasks waited at a time`);
+  const dump = await cluster.client.with({ key: "depth-0" }).submit(descend, 0).result();
+  const { tasks } = (dump as { scheduler: { tasks: Record<string, { priority: number[] }> } }).scheduler;
+  assertEquals([0, 1, 2].map((depth) => tasks[`depth-${depth}`]?.priority), [[0, 1, 0], [0, 1, -64], [
+    0,
+    1,
+    -128,
+  ]]);
 });
 
 for (const executor of ["threads", "processes"] as const) {
