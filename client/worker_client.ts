@@ -9,7 +9,7 @@ import type { Comm } from "../comm/comm.ts";
 import type { ConnectOptions } from "../comm/connect.ts";
 import { CommClosed } from "../comm/errors.ts";
 import { type Platform, systemPlatform } from "../comm/platform.ts";
-import { openStreamComm } from "../comm/stream_comm.ts";
+import { greetingOf, openStreamComm } from "../comm/stream_comm.ts";
 import { Config } from "../config/config.ts";
 import { orAborted } from "../internal/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
@@ -44,6 +44,7 @@ let shared: { readonly platform: Platform; readonly config: Config } | undefined
  * console.log(await total.result()); // 30
  * ```
  *
+ * @param options Limits the wait for the scheduler. Default: no limit, as other tasks may hold the thread.
  * @throws {DistributedError} With code `"NO_TASK"`, if no task calls it.
  */
 export async function workerClient(options: WaitOptions = {}): Promise<Client> {
@@ -60,6 +61,7 @@ export async function workerClient(options: WaitOptions = {}): Promise<Client> {
   };
   const session = await Session.open(place.scheduler, {
     ...options,
+    timeout: options.timeout ?? Infinity, // other tasks may hold the thread for any time
     config,
     task: place.task()?.key as Key | undefined,
     hasPulse: false,
@@ -90,19 +92,15 @@ class WorkerNetwork {
 
   async #dial(address: string, options: ConnectOptions = {}): Promise<Comm> {
     const peerAddress = normalizeAddress(address);
-    const { signal, compression = null, silenceTimeout, limits, expect = "worker" } = options;
+    const { signal, silenceTimeout, limits, expect = "worker" } = options;
+    const terms = { peerAddress, compression: null, silenceTimeout, limits, isAccepted: false, signal };
     try {
-      const stream = await this.#place.open(peerAddress, expect);
+      // The peer waits only seconds for it, and this thread may be busy with another task by then.
+      const greeting = greetingOf({ ...terms, localAddress: peerAddress });
+      const stream = await this.#place.open(peerAddress, expect, greeting);
       const { hostname, port } = stream.localAddr;
-      return await openStreamComm(stream, {
-        localAddress: formatAddress(parseAddress(address).scheme, hostname, port),
-        peerAddress,
-        compression,
-        silenceTimeout,
-        limits,
-        isAccepted: false,
-        signal,
-      });
+      const localAddress = formatAddress(parseAddress(address).scheme, hostname, port);
+      return await openStreamComm(stream, { ...terms, localAddress, hasGreeted: true });
     } catch (cause) {
       signal?.throwIfAborted();
       const text = `Cannot connect to "${peerAddress}" by way of the worker: ${messageOf(cause)}`;

@@ -12,6 +12,7 @@ import { FairTurns } from "../internal/fair_turns.ts";
 import { runtime } from "../internal/runtime.ts";
 import { pauseIfBusy } from "../internal/turns.ts";
 import type { Address } from "../messages/common.ts";
+import type { Grant } from "../messages/grant.ts";
 import { encodeFrames, type FrameMemory, FrameReader } from "../protocol/frames.ts";
 import type { DecodeLimits } from "../protocol/msgpack_decode.ts";
 import { decodeLimits, decodeMessage, encodeMessage, type EncodeOptions } from "../protocol/message.ts";
@@ -71,8 +72,35 @@ export interface StreamCommOptions {
   readonly zeroFill?: ZeroFill | undefined;
   /** Replaces fields of this side's first message. */
   readonly handshake?: Partial<HandshakeInfo> | undefined;
+  /** Whether this side's first message, that of {@linkcode greetingOf}, was sent already. Default: no. */
+  readonly hasGreeted?: boolean | undefined;
   /** Aborted when it takes too long; the link is dropped then. */
   readonly signal?: AbortSignal | undefined;
+}
+
+/** Returns this side's first message, and the limits that it tells of. */
+function ownTerms(options: StreamCommOptions, grant?: Grant) {
+  const { localAddress, peerAddress, compression, silenceTimeout: silence } = options;
+  const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
+  const ours = messageLimitsFor(limits, grant, options.isAccepted);
+  const more = {
+    limits: ours,
+    ...silence !== undefined && { silence },
+    ...options.isAlone === true && { alone: true as const },
+  };
+  const local = { ...handshakeInfo(localAddress, peerAddress, compression, more), ...options.handshake };
+  return { limits, ours, local };
+}
+
+function bytesOf(local: HandshakeInfo): readonly Uint8Array[] {
+  return encodeFrames(encodeMessage(local, { compression: null }));
+}
+
+/** Returns the first message of a side that dials, for those who must have it before there is a link. */
+export function greetingOf(
+  options: StreamCommOptions & { readonly compression: null },
+): readonly Uint8Array[] {
+  return bytesOf(ownTerms(options).local);
 }
 
 /**
@@ -82,15 +110,8 @@ export interface StreamCommOptions {
  * @throws {HandshakeError} If the peer says something else.
  */
 export async function openStreamComm(stream: ByteStream, options: StreamCommOptions): Promise<Comm> {
-  const { localAddress, peerAddress, compression, silenceTimeout: silence, signal } = options;
-  const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
-  const ours = messageLimitsFor(limits, stream.tls?.peer.grant, options.isAccepted);
-  const more = {
-    limits: ours,
-    ...silence !== undefined && { silence },
-    ...options.isAlone === true && { alone: true as const },
-  };
-  const local = { ...handshakeInfo(localAddress, peerAddress, compression, more), ...options.handshake };
+  const { signal } = options;
+  const { limits, ours, local } = ownTerms(options, stream.tls?.peer.grant);
   const onAbort = () => stream.abort();
   signal?.addEventListener("abort", onAbort, { once: true });
   try {
@@ -99,7 +120,7 @@ export async function openStreamComm(stream: ByteStream, options: StreamCommOpti
     const reader = new FrameReader(handshakeLimits, options.memory, !options.isAccepted);
     const [first, written] = await Promise.allSettled([
       readFirst(stream, reader),
-      stream.write(encodeFrames(encodeMessage(local, { compression: null }))),
+      options.hasGreeted === true ? undefined : stream.write(bytesOf(local)),
     ]);
     signal?.throwIfAborted();
     // The peer's message explains more than the failed write.

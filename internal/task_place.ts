@@ -36,8 +36,8 @@ export interface TaskPlace {
   readonly scheduler: string;
   /** Returns an object that stands for the calling task; undefined if there is none. */
   task(): { readonly key: string } | undefined;
-  /** Has the worker open a link. */
-  open(address: string, expect: ExpectedPeer): Promise<ByteLink>;
+  /** Has the worker open a link, and send `first` on it at once. */
+  open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ByteLink>;
   /** Makes the task's client, where links of bytes are not the way: in a simulated cluster. */
   client?(options: object): Promise<object>;
   /**

@@ -10,8 +10,7 @@ import type { ConnectOptions } from "../comm/connect.ts";
 import { isPython } from "../comm/handshake.ts";
 import type { Network } from "../comm/platform.ts";
 import type { Clock } from "../internal/clock.ts";
-import { Deadline, orAborted } from "../internal/deadline.ts";
-import { CommTimeoutError } from "../comm/errors.ts";
+import { orAborted } from "../internal/deadline.ts";
 import { CHANNEL_OPERATIONS } from "../messages/channels.ts";
 import type { Address } from "../messages/common.ts";
 import { call } from "./call.ts";
@@ -22,15 +21,12 @@ import { call } from "./call.ts";
  */
 export const SHARED_MS = 10_000;
 
-/** Milliseconds in which a peer has to take a link, and agree to channels. */
-const OPEN_MS = 30_000;
-
 /** Opens comms on links that are shared. All callers must have the same credentials and limits. */
 export class SharedLinks {
   readonly #network: Pick<Network, "connect">;
   readonly #clock: Clock;
-  /** By role and address: the link that gets new channels; undefined if the peer has none. */
-  readonly #current = new Map<string, Promise<Channels | undefined>>();
+  /** By role and address: the link that gets new channels. */
+  readonly #current = new Map<string, SharedLink>();
 
   /** @param network Opens the links. */
   constructor(network: Pick<Network, "connect">, clock: Clock) {
@@ -40,49 +36,85 @@ export class SharedLinks {
 
   /** As {@linkcode Network.connect}. */
   async connect(address: Address, options: ConnectOptions = {}): Promise<Comm> {
-    if (options.isProbe === true) return await this.#network.connect(address, options);
     options.signal?.throwIfAborted();
-    const name = `${options.expect} ${address}`;
-    const current = this.#current.get(name) ?? this.#begin(name, address, options);
-    const channel = (await orAborted(current, options.signal))?.open();
+    const channel = options.isProbe === true
+      ? undefined
+      : await this.#linkTo(address, options).open(options.signal);
     return channel ?? await this.#network.connect(address, options);
   }
 
-  #begin(name: string, address: Address, options: ConnectOptions): Promise<Channels | undefined> {
-    const opening = this.#open(address, options);
-    const forget = () => {
-      if (this.#current.get(name) === opening) this.#current.delete(name);
+  #linkTo(address: Address, options: ConnectOptions): SharedLink {
+    const name = `${options.expect} ${address}`;
+    const known = this.#current.get(name);
+    if (known !== undefined) return known;
+    const dial = (signal: AbortSignal) => this.#network.connect(address, { ...options, signal });
+    const link = new SharedLink(dial, this.#clock, () => {
+      if (this.#current.get(name) === link) this.#current.delete(name);
+    });
+    this.#current.set(name, link);
+    return link;
+  }
+}
+
+/** One link, from its dial on. That has no time limit: the thread may be busy with other tasks for long. */
+class SharedLink {
+  readonly #clock: Clock;
+  readonly #onOld: () => void;
+  /** Resolves to undefined if the peer has no channels. */
+  readonly #opening: Promise<Channels | undefined>;
+  readonly #givenUp = new AbortController();
+  #channels: Channels | undefined = undefined;
+  /** Number of callers that wait for the dial. */
+  #waiting = 0;
+  #isRetired = false;
+  #cancelLook: () => void;
+
+  /** @param onOld Called, perhaps more than once, when it is to get no more callers. */
+  constructor(dial: (signal: AbortSignal) => Promise<Comm>, clock: Clock, onOld: () => void) {
+    this.#clock = clock;
+    this.#onOld = onOld;
+    this.#cancelLook = clock.timer(SHARED_MS, () => this.#look());
+    this.#opening = this.#open(dial);
+    const end = () => {
+      onOld();
+      this.#cancelLook();
     };
-    this.#current.set(name, opening);
-    opening.then((channels) => {
-      // A link can't be closed while its peer takes nothing.
-      const dropIfUnused = () => {
-        if (channels?.isInUse() === true) cancel = this.#clock.timer(SHARED_MS, dropIfUnused);
-        else channels?.abort();
-      };
-      let cancel = this.#clock.timer(SHARED_MS, () => {
-        forget();
-        channels?.retire();
-        cancel = this.#clock.timer(SHARED_MS, dropIfUnused);
-      });
-      void channels?.ended.then(forget).then(() => cancel());
-    }, forget); // those who wait get the error
-    return opening;
+    this.#opening.then((channels) => channels?.ended.then(end), end); // those who wait get the error
   }
 
-  /** It goes on if its first caller gives up: others may wait for it. */
-  async #open(address: Address, options: ConnectOptions): Promise<Channels | undefined> {
-    const late = (ms: number) => new CommTimeoutError(address, `"${address}" did not answer within ${ms} ms`);
-    using deadline = new Deadline({ timeout: OPEN_MS }, late, this.#clock);
-    const { signal } = deadline;
-    const comm = await this.#network.connect(address, { ...options, signal });
-    let channels: Channels | undefined;
+  /** Returns a new channel; undefined if there is none to be had. */
+  async open(signal: AbortSignal | undefined): Promise<Comm | undefined> {
+    this.#waiting++;
+    try {
+      return (await orAborted(this.#opening, signal))?.open();
+    } finally {
+      this.#waiting--;
+    }
+  }
+
+  async #open(dial: (signal: AbortSignal) => Promise<Comm>): Promise<Channels | undefined> {
+    const { signal } = this.#givenUp;
+    const comm = await dial(signal);
     try {
       if (isPython(comm.peerInfo) || comm.becomeCarrier === undefined) return undefined;
       const { error } = await call(comm, CHANNEL_OPERATIONS.open_channels, {}, signal);
-      return channels = error === undefined ? comm.becomeCarrier() : undefined;
+      return this.#channels = error === undefined ? comm.becomeCarrier() : undefined;
     } finally {
-      if (channels === undefined) comm.abort();
+      if (this.#channels === undefined) comm.abort();
     }
+  }
+
+  /** Called at intervals, until the link has ended. */
+  #look(): void {
+    this.#onOld();
+    const channels = this.#channels;
+    if (this.#waiting === 0) {
+      if (channels === undefined) return this.#givenUp.abort();
+      // A link can't be closed while its peer takes nothing.
+      if (this.#isRetired && !channels.isInUse()) return channels.abort();
+      this.#isRetired = true;
+      channels.retire();
+    }
+    this.#cancelLook = this.#clock.timer(SHARED_MS, () => this.#look());
   }
 }

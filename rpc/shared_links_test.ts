@@ -2,6 +2,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { Comm } from "../comm/comm.ts";
 import { connect, type ConnectOptions } from "../comm/connect.ts";
 import { CommClosed } from "../comm/errors.ts";
+import { orAborted } from "../internal/deadline.ts";
 import { CHANNEL_OPERATIONS } from "../messages/channels.ts";
 import type { Address } from "../messages/common.ts";
 import { untyped } from "../messages/operations.ts";
@@ -13,6 +14,11 @@ import { SilentProxy } from "../testing/silent_proxy.ts";
 import { call } from "./call.ts";
 import { Server, type ServerOptions } from "./server.ts";
 import { SharedLinks } from "./shared_links.ts";
+
+/** Ends the timers that are set now. */
+function passTime({ timers }: ManualClock): void {
+  for (const callback of [...timers.keys()]) if (timers.delete(callback)) callback();
+}
 
 /** A server that echoes, and shared links to it, of which it notes each. */
 async function start(options: Partial<ServerOptions> = {}, scheme: keyof typeof SCHEMES = "tls") {
@@ -31,10 +37,7 @@ async function start(options: Partial<ServerOptions> = {}, scheme: keyof typeof 
   return {
     server,
     clock,
-    /** Ends the timers that are set now. */
-    passTime() {
-      for (const callback of [...clock.timers.keys()]) if (clock.timers.delete(callback)) callback();
-    },
+    passTime: () => passTime(clock),
     links,
     address,
     dial: () => dial(address),
@@ -113,6 +116,24 @@ Deno.test("SharedLinks goes on for the others if the first caller gives up, and 
   for (const text of ["dial 1", "dial 2"]) {
     await assertRejects(() => failing.connect("tcp://127.0.0.1:1" as Address), Error, text);
   }
+});
+
+Deno.test("SharedLinks waits for a dial as long as a caller does, and no longer", async () => {
+  const clock = new ManualClock();
+  const dials: AbortSignal[] = [];
+  const hang = (_: string, { signal }: ConnectOptions = {}) => {
+    dials.push(signal as AbortSignal);
+    return orAborted(new Promise<never>(() => {}), signal);
+  };
+  const shared = new SharedLinks({ connect: hang }, clock);
+  const caller = new AbortController();
+  const waiting = shared.connect("tcp://127.0.0.1:1" as Address, { signal: caller.signal });
+  for (let i = 0; i < 5; i++) passTime(clock);
+  assertEquals(dials.map(({ aborted }) => aborted), [false]);
+  caller.abort();
+  await assertRejects(() => waiting);
+  passTime(clock);
+  assertEquals([dials.map(({ aborted }) => aborted), clock.timers.size], [[true], 0]);
 });
 
 Deno.test("SharedLinks gives links of their own where the peer refuses channels, or has none", async () => {

@@ -30,6 +30,8 @@ const NOWHERE = { hostname: "", port: 0 };
 interface Passage {
   readonly gone: AbortController;
   stream?: ByteStream;
+  /** Resolved when the link is up. */
+  readonly dialled: PromiseWithResolvers<void>;
   /** Resolved when the task has taken the last bytes. */
   taken: PromiseWithResolvers<void>;
 }
@@ -63,7 +65,11 @@ export class TaskLinkServer implements LinkServer {
     if (message.kind === "open") {
       const before = this.#passages.get(id); // tasks can write such messages themselves
       if (before !== undefined) this.#end(id, before, false);
-      const passage = { gone: new AbortController(), taken: Promise.withResolvers<void>() };
+      const passage: Passage = {
+        gone: new AbortController(),
+        dialled: Promise.withResolvers(),
+        taken: Promise.withResolvers(),
+      };
       this.#passages.set(id, passage);
       void this.#open(message, passage);
       return;
@@ -92,6 +98,7 @@ export class TaskLinkServer implements LinkServer {
       }
       const stream = passage.stream = await dialBytes(address, { ...await this.#links(), expect }, signal);
       if (passage.gone.signal.aborted) return stream.abort();
+      passage.dialled.resolve();
       this.#answer({ kind: "opened", id, local: stream.localAddr, remote: stream.remoteAddr });
       await this.#read(id, passage, stream);
       this.#answer({ kind: "end", id, error: null });
@@ -125,9 +132,10 @@ export class TaskLinkServer implements LinkServer {
     }
   }
 
-  async #write(id: number, { stream }: Passage, bytes: Uint8Array): Promise<void> {
+  async #write(id: number, passage: Passage, bytes: Uint8Array): Promise<void> {
     try {
-      await stream?.write([bytes]);
+      await passage.dialled.promise;
+      await passage.stream?.write([bytes]);
       this.#answer({ kind: "taken", id });
     } catch {
       // The reading half tells why.

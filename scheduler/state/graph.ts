@@ -172,8 +172,9 @@ class TaskMaker {
   #count = 0;
 
   constructor(m: SchedulerMachine, cs: ClientState, { annotations, fifo_timeout: timeout }: UpdateGraph) {
-    const { priority = 0 } = annotations;
-    const urgency = priority === 0 ? 0 : -priority; // no negative zero, which takes more memory
+    const { priority } = annotations;
+    // No negative zero, which takes more memory.
+    const urgency = priority === undefined ? m.turns.urgencyOf(cs) : priority === 0 ? 0 : -priority;
     const generation = beginGeneration(m, timeout);
     this.#m = m;
     this.#place = m.turns.place(cs, urgency, { generation, isJoined: false });

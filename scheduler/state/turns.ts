@@ -29,6 +29,7 @@ export const LEAD = 64;
 
 /** The places out of turn that a task has left. */
 interface Lead {
+  readonly urgency: number;
   readonly generation: number;
   next: number;
   readonly end: number;
@@ -53,9 +54,15 @@ export class Turns {
 
   /** Lets the first tasks of a client come before `parent`, the task that it belongs to. */
   giveLead(cs: ClientState, parent: TaskState): void {
-    const end = Math.min(parent.order, 0);
-    const lead = this.#leads.get(parent) ?? { generation: parent.generation, next: end - LEAD, end };
+    const { urgency, generation, order } = parent;
+    const end = Math.min(order, 0);
+    const lead = this.#leads.get(parent) ?? { urgency, generation, next: end - LEAD, end };
     this.#leads.set(parent, lead).set(cs, lead);
+  }
+
+  /** Returns the first number of the priority of a client's tasks that were given none: that of its task. */
+  urgencyOf(cs: ClientState): number {
+    return this.#leads.get(cs)?.urgency ?? 0;
   }
 
   /**

@@ -157,3 +157,12 @@ Deno.test("Turns let a task that submits very much take turns with other clients
   fixture.run(250);
   assert(fixture.placeOf("few-sum") < LEAD + 40);
 });
+
+Deno.test("Turns give a subtask the priority of its task, unless it has one", () => {
+  const fixture = new Fixture();
+  fixture.client(ALICE, { ...updateGraph([["parent"]]), annotations: { priority: 5 } });
+  submitFrom(fixture, "parent", ["plain"]);
+  const client = "of-parent-plain" as ClientId;
+  fixture.client(client, { ...updateGraph([["own"]]), annotations: { priority: 0 } });
+  assertEquals(["plain", "own"].map((key) => fixture.priority(key)?.[0]), [-5, 0]);
+});

@@ -304,3 +304,35 @@ for (const executor of ["threads", "processes"] as const) {
     assertEquals(await client.gather(futures), [...futures.keys()]);
   });
 }
+
+Deno.test("workerClient connects though its thread is busy for longer than the scheduler waits for a greeting", async () => {
+  const config = new Config().with({ "distributed.comm.limits.handshake-timeout": "2s" }, "a test");
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp", config });
+  await using _worker = await Worker.start(scheduler.address, { nthreads: 1 });
+  await using client = await Client.connect(scheduler.address);
+  const answer = client.submit(async () => {
+    const place = Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace"));
+    const open = place.open;
+    place.open = (...args: unknown[]) => {
+      place.open = open;
+      const opening = open(...args);
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 3000);
+      return opening;
+    };
+    await using own = await workerClient();
+    return await own.submit(() => 42).result();
+  });
+  assertEquals(await answer.result(), 42);
+});
+
+Deno.test("workerClient: a task that ends its thread fails alone, and those that wait there run again", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  using log = new LogWatch();
+  const futures = await beginWaiting(client, 3);
+  const culprit = client.with({ key: "culprit" }).submit(() => Deno.exit(1));
+  assertMatch(String(await culprit.exception()), /must not call Deno\.exit/);
+  await client.event("go").set();
+  assertEquals(await client.gather(futures), [0, 1, 2]);
+  assertEquals(log.lines.filter((line) => line.includes("and is replaced")).length, 1);
+});

@@ -17,6 +17,7 @@ import { captureConsole } from "./console.ts";
 import { announceTasks } from "../current_task.ts";
 import type { ThreadCommand, ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
+import { LinkPauses } from "./link_pauses.ts";
 import { rehearse } from "./rehearsal.ts";
 import type { Slots } from "./slots.ts";
 import { hideChecks, withoutChecks } from "./stop_checks.ts";
@@ -48,12 +49,10 @@ export interface RunningTasks {
   readonly handle: (command: ThreadCommand) => void;
   /** Ends this thread. Idempotent. */
   readonly end: () => void;
-  /** Returns the slot of the task that the calling code belongs to; -1 if there is none. */
-  readonly slot: () => number;
 }
 
 /** Calls `act` before this thread or process ends by itself: Node and Deno tell that in different ways. */
-export function onExit(act: () => void): void {
+function onExit(act: () => void): void {
   process.on("exit", act);
   addEventListener("unload", act);
 }
@@ -79,13 +78,14 @@ export function beginTasks<Large>(
   if (rules.loopChecks) hideChecks();
   const builtins = new Builtins();
   rehearse(rules, builtins); // before the loop, which announces itself to tasks
-  const loop = new TaskLoop({ slots, rules, post, large, onAwait, builtins, takeWithin });
+  const pauses = new LinkPauses();
+  const loop = new TaskLoop({ slots, rules, post, large, onAwait, pauses, builtins, takeWithin });
   announceTasks(() => loop.currentTask());
-  const links = new TaskLinks((message) => post({ op: "link", message }));
+  const links = new TaskLinks((message) => post({ op: "link", message }), pauses);
   announcePlace({
     scheduler: rules.scheduler,
     task: () => loop.caller(),
-    open: (address, expect) => links.open(address, expect),
+    open: (address, expect, first) => links.open(address, expect, first),
     secede: () => loop.secede(),
   });
   captureConsole((level, text) => post({ op: "log", level, text, slot: loop.slot }));
@@ -108,7 +108,10 @@ export function beginTasks<Large>(
   process.on("uncaughtException", (error) => onStray(error, throwerOf(error)));
   process.on("unhandledRejection", (error) => onStray(error, loop.origin()));
   // A task that ends its thread must not take the results of others with it.
-  onExit(() => loop.flush());
+  onExit(() => {
+    loop.flush();
+    post({ op: "exit", slot: loop.slot });
+  });
 
   const handle = (command: ThreadCommand): void => {
     if (command.op === "close") end();
@@ -117,5 +120,5 @@ export function beginTasks<Large>(
     else if (command.op === "link") links.handle(command.message);
     else loop.handle(command);
   };
-  return { handle, end, slot: () => loop.slot };
+  return { handle, end };
 }

@@ -185,6 +185,12 @@ export type ThreadReport<Large = ArrayBufferLike> =
     readonly op: "out-of-memory";
   }
   | {
+    /** It is about to end by itself. */
+    readonly op: "exit";
+    /** Slot of the task that has it end; -1 if none does. */
+    readonly slot: number;
+  }
+  | {
     /** What the thread did since the last time. */
     readonly op: "stacks";
     /** Calls of tasks. */

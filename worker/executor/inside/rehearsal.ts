@@ -10,6 +10,7 @@ import { encodeMsgpack } from "../../../protocol/msgpack.ts";
 import { serializeArguments } from "../../../protocol/values.ts";
 import type { Builtins } from "./builtins.ts";
 import { type PackedTasks, Packer } from "./packing.ts";
+import { LinkPauses } from "./link_pauses.ts";
 import { Slots } from "./slots.ts";
 import { TaskLoop } from "./task_loop.ts";
 import type { TaskRules } from "./task_rules.ts";
@@ -23,6 +24,7 @@ export function rehearse(rules: TaskRules, builtins: Builtins): void {
     slots: new Slots(),
     rules,
     builtins,
+    pauses: new LinkPauses(),
     post: () => {},
     large: ({ buffer }) => buffer,
     onAwait: () => {},

@@ -14,24 +14,33 @@ type Post = (message: LinkMessage) => void;
 export class TaskLinks {
   readonly #post: Post;
   readonly #links = new Map<number, TaskLink>();
+  readonly #counter: { messages: number };
   #count = 0;
 
-  /** @param post Sends a message to the worker; it moves the bytes. */
-  constructor(post: Post) {
-    this.#post = post;
+  /**
+   * @param post Sends a message to the worker; it moves the bytes.
+   * @param counter Counts the messages of both directions.
+   */
+  constructor(post: Post, counter: { messages: number } = { messages: 0 }) {
+    this.#counter = counter;
+    this.#post = (message) => {
+      counter.messages++;
+      post(message);
+    };
   }
 
-  /** Has the worker dial an address. */
-  async open(address: string, expect: ExpectedPeer): Promise<ByteLink> {
+  /** As {@linkcode TaskPlace.open}. */
+  async open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ByteLink> {
     const link = new TaskLink(++this.#count, this.#post, () => void this.#links.delete(link.id));
     this.#links.set(link.id, link);
     this.#post({ kind: "open", id: link.id, address, expect });
-    await link.opened;
+    await Promise.all([link.opened, first && link.write(first)]);
     return link;
   }
 
   /** Takes a message of the worker. */
   handle(message: LinkMessage): void {
+    this.#counter.messages++;
     this.#links.get(message.id)?.handle(message);
   }
 }

@@ -20,6 +20,7 @@ import { type Batch, Job, JobFacts, LoadedFunction } from "./job.ts";
 import { callImportedBy, type TaskFunction } from "./load_function.ts";
 import { nameCure } from "./missing_import.ts";
 import { nameWorkerFlag } from "./missing_permission.ts";
+import { type LinkPauses, LONG_MS } from "./link_pauses.ts";
 import { OutcomeBatch } from "./outcome_batch.ts";
 import {
   frameView,
@@ -74,6 +75,8 @@ export interface TaskLoopParts<Large> {
   readonly large: (frame: Uint8Array) => Large;
   /** Called when it begins or stops waiting for a promise. */
   readonly onAwait: (isAwaiting: boolean) => void;
+  /** Pauses for the clients of tasks. */
+  readonly pauses: LinkPauses;
   /** Checks the built-ins. */
   readonly builtins: Builtins;
   /** Stops the thread until tasks were given to {@linkcode TaskLoop.handle}, at most for so long. */
@@ -126,6 +129,8 @@ export class TaskLoop<Large> {
   #previous: Pick<Job, "key" | "hash"> | undefined = undefined;
   /** {@linkcode TaskLoop.#run} runs, or is about to. */
   #isDue = false;
+  /** Milliseconds for which the last task held up seceded ones, if that was long; else 0. */
+  #heldMs = 0;
   #isUnusable = false;
   /** When the built-ins were looked at. */
   #inspectedAt = 0;
@@ -289,9 +294,25 @@ export class TaskLoop<Large> {
   #run(): void {
     const until = now() + TURN_MS;
     do this.#runQueue(); while (this.#waitForMore(until));
+    if (this.#heldMs > 0) return this.#pause();
     this.#isDue = false;
     if (this.#awaited.size > 0) this.#flushLater();
     else this.#rest();
+  }
+
+  #noteHeld({ start }: Job): void {
+    const ms = now() - start;
+    if (ms >= LONG_MS) this.#heldMs = ms;
+  }
+
+  #pause(): void {
+    if (this.#awaited.size > 0) this.#flushLater();
+    else this.flush();
+    this.#parts.pauses.take(this.#heldMs, () => {
+      this.#heldMs = 0;
+      this.#isDue = false;
+      this.#runSoon();
+    });
   }
 
   /** Waits for tasks in this turn, if nothing else needs the thread. Returns whether some came. */
@@ -309,7 +330,7 @@ export class TaskLoop<Large> {
       if (this.#isDoubtful && now() - this.#inspectedAt > IDLE_INSPECTION_MS) this.#inspect(this.#previous);
       this.#readLetters();
     }
-    while (this.#next < this.#queue.length && !this.#isUnusable) { // hot: per task
+    while (this.#next < this.#queue.length && !this.#isUnusable && this.#heldMs === 0) { // hot: per task
       const job = this.#queue[this.#next] as Job;
       if (this.#awaited.size > 0 && !this.#canOverlap(job)) break;
       if (job.fn?.longest === Infinity && this.#isDoubtful && this.#inspect(this.#previous)) break;
@@ -326,6 +347,7 @@ export class TaskLoop<Large> {
       }
       if (this.#outcomes.size > 0 && (job.fn === undefined || job.fn.longest > BATCH_MS)) this.flush();
       this.#begin(job);
+      if (this.#seceded.size > 0) this.#noteHeld(job);
       if (job.fn?.isImmediate !== true) this.#needsLoop = true;
       if (this.#outcomes.age(now()) > BATCH_MS) this.flush();
     }
@@ -421,8 +443,11 @@ export class TaskLoop<Large> {
   }
 
   #forgetAwaited(job: Job): void {
-    if (this.#awaited.delete(job)) this.#isAlone = false;
-    else this.#seceded.delete(job);
+    if (this.#awaited.delete(job)) {
+      this.#isAlone = false;
+      // It may have computed after an `await`. Where tasks overlap, they mostly wait.
+      if (this.#seceded.size > 0 && this.#rules.tasksPerThread === 1) this.#noteHeld(job);
+    } else this.#seceded.delete(job);
     if (this.#awaited.size + this.#seceded.size === 0) this.#parts.onAwait(false);
     // Nothing else is about to report it, or it can't run again and a timer may block the thread first.
     if (this.#next === this.#queue.length || this.#rules.keepsState) this.flush();

@@ -9,7 +9,7 @@
  */
 
 import process from "node:process";
-import { beginTasks, onExit } from "../inside/begin.ts";
+import { beginTasks } from "../inside/begin.ts";
 import { Slots } from "../inside/slots.ts";
 import type { EntryArguments } from "./launch.ts";
 import { commandFrom, reportParcel } from "./messages.ts";
@@ -42,8 +42,7 @@ const post = (report: Parameters<typeof reportParcel>[0]): void =>
   writeParcel(writeSync, lock, reportParcel(report));
 
 const exit = process.exit.bind(process, 0);
-const { handle, slot } = beginTasks({ slots, rules, post, large: (frame) => frame, exit });
-onExit(() => post({ op: "exit", slot: slot() }));
+const { handle } = beginTasks({ slots, rules, post, large: (frame) => frame, exit });
 startRelay({ states: slots.states, stops: slots.stops, lock, memoryBytes }).addEventListener(
   "message",
   ({ data }: MessageEvent<Parcel>) => {

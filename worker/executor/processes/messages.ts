@@ -42,12 +42,6 @@ export type ProcessReport =
     readonly op: "usage";
     /** That. */
     readonly usage: ProcessUsage;
-  }
-  | {
-    /** The task has ended the process. */
-    readonly op: "exit";
-    /** Its slot; -1 if none ran. */
-    readonly slot: number;
   };
 
 /** A command that runs tasks, for a process. */
@@ -101,7 +95,7 @@ export function commandFrom(given: Parcel): ThreadCommand {
 
 /** A report, for the worker. */
 export function reportParcel(
-  report: ThreadReport<Frame> | Extract<ProcessReport, { op: "exit" }>,
+  report: ThreadReport<Frame>,
 ): Uint8Array[] {
   if (report.op === "link") {
     const { record, buffers } = linkParts(report.message);

@@ -41,6 +41,8 @@ export interface ThreadEnd {
   readonly reason: string | undefined;
   /** Function that caused it, if known. */
   readonly functionHash: FunctionHash | undefined;
+  /** Request that had it exit, if known. */
+  readonly culprit: Entry | undefined;
   /** Whether its JavaScript heap was full. */
   readonly isOutOfMemory: boolean;
   /** Whether it had begun to take commands. */
@@ -94,6 +96,7 @@ export class ExecutorThread {
   readonly #packer = new TaskPacker(shared);
   /** Entries that gave their place to others. */
   readonly #seceded = new Set<Entry>();
+  #culprit: Entry | undefined = undefined;
   /** Whether one of those seems to compute: a request waits, and nothing else runs. */
   #isHeld = false;
   readonly #serveLinks: ServeLinks | undefined;
@@ -383,6 +386,9 @@ export class ExecutorThread {
       case "out-of-memory":
         this.#isOutOfMemory = true;
         return;
+      case "exit":
+        this.#culprit ??= this.#entries.inSlot(report.slot);
+        return;
       case "stacks":
         return this.#listener.onStacks(report.stacks);
       case "stray":
@@ -482,6 +488,7 @@ export class ExecutorThread {
       error: this.#error,
       reason: this.#reason,
       functionHash: this.#functionHash,
+      culprit: this.#culprit,
       isOutOfMemory,
       wasReady: this.#isReady,
     });

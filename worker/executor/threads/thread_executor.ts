@@ -335,7 +335,9 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     }
     const at = this.#threads.indexOf(thread);
     const { begun, others } = thread.takeEntries();
-    if (this.#isDoubtful(begun, end)) {
+    if (end.culprit !== undefined && begun.includes(end.culprit) && !this.#threadOptions.rules.keepsState) {
+      others.unshift(...begun.splice(0, Infinity, end.culprit).filter((entry) => entry !== end.culprit));
+    } else if (this.#isDoubtful(begun, end)) {
       for (const entry of begun.splice(0)) {
         entry.isAlone = true;
         others.push(entry);
