@@ -325,14 +325,33 @@ Deno.test("workerClient connects though its thread is busy for longer than the s
   assertEquals(await answer.result(), 42);
 });
 
-Deno.test("workerClient: a task that ends its thread fails alone, and those that wait there run again", async () => {
-  await using cluster = await startCluster({ nWorkers: 1 });
-  const { client } = cluster;
-  using log = new LogWatch();
-  const futures = await beginWaiting(client, 3);
-  const culprit = client.with({ key: "culprit" }).submit(() => Deno.exit(1));
-  assertMatch(String(await culprit.exception()), /must not call Deno\.exit/);
-  await client.event("go").set();
-  assertEquals(await client.gather(futures), [0, 1, 2]);
-  assertEquals(log.lines.filter((line) => line.includes("and is replaced")).length, 1);
-});
+for (const executor of ["threads", "processes"] as const) {
+  Deno.test(`workerClient: those that wait outlive tasks that end their place, in ${executor}`, async () => {
+    await using cluster = await startCluster({ nWorkers: 0 });
+    const { client } = cluster;
+    await cluster.addWorker({
+      executor,
+      config: new Config().with({ "distributed.worker.thread-heap": "128MiB" }),
+    });
+    using log = new LogWatch();
+    const futures = await beginWaiting(client, 3);
+    const begun = await client.topic<number>("begun").subscribe();
+    const again = async () => {
+      for (const _ of futures) await begun.next();
+    };
+    assertMatch(String(await client.submit(() => Deno.exit(1)).exception()), /must not call Deno\.exit/);
+    assertEquals(log.lines.filter((line) => line.includes("and is replaced")).length, 1);
+    for (const x of [1, 2, 3]) {
+      await again();
+      await client.submit((_: number) => void Object.freeze(Object.assign(Object.prototype, { odd: 1 })), x)
+        .exception();
+    }
+    await again();
+    const hog = () => {
+      for (const kept = [];;) kept.push(new Array(1e5).fill(0.5));
+    };
+    assertMatch(String(await client.submit(hog).exception()), /out of memory/);
+    await client.event("go").set();
+    assertEquals(await client.gather(futures), [0, 1, 2]);
+  });
+}

@@ -9,6 +9,7 @@ import { bytesText } from "../../../internal/units.ts";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import { areSame, excessOf, type Permissions, permissionsText } from "../../../messages/permissions.ts";
 import { BaseExecutor } from "../base_executor.ts";
+import { spareBystanders } from "../bystanders.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -363,6 +364,11 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     const isBlameKnown = end.culprit !== undefined || entries.some((entry) => entry.stopReason !== undefined);
     // One that was just handed over may have found its process dead.
     const isOnly = entries.length === 1 && !end.isLeftOver && (entries[0]?.seconds ?? 0) > DOUBT_SECONDS;
+    const spared = isBlameKnown ? undefined : spareBystanders(entries, end);
+    const isGuilty = (entry: Entry) => {
+      if (spared === undefined) return entry === end.culprit;
+      return entry.hasSeceded ? !spared.has(entry) : isOnly || entry.isAlone;
+    };
     const failures: ExecutionOutcome[] = [];
     for (const entry of entries.toReversed()) {
       const { request: { key, timeout = Infinity }, stopReason } = entry;
@@ -370,13 +376,13 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
         this.giveBack(entry);
       } else if (stopReason === "timeout") {
         failures.push(this.#failure(entry, process.number, timeoutError(key, timeout)));
-      } else if (entry === end.culprit || (!isBlameKnown && (isOnly || entry.isAlone))) {
+      } else if (isGuilty(entry)) {
         failures.push(this.#failure(entry, process.number, reason));
       } else if (entry.isWithdrawn) {
         this.giveBack(entry);
       } else {
         // Any of them may be to blame; the one that is ends its next process alone.
-        entry.isAlone ||= !isBlameKnown;
+        entry.isAlone ||= !isBlameKnown && !entry.hasSeceded;
         this.#enqueue(entry, true);
       }
     }

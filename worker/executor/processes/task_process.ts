@@ -65,6 +65,10 @@ export class Entry {
   stopReason: StopReason | undefined = undefined;
   /** Whether it runs without others beside it, because a process ended that had all of them. */
   isAlone = false;
+  /** Whether it has seceded in its present run. */
+  hasSeceded = false;
+  /** Written by `spareBystanders`. */
+  doubts = 0;
 
   /** Keeps a request, the body of its function, and what it may do. */
   constructor(request: ExecutionRequest, body: Uint8Array | undefined, sandbox: Sandbox) {
@@ -248,7 +252,7 @@ export class TaskProcess {
       const entry = entries[i] as Entry;
       entry.process = this;
       entry.since = now;
-      entry.hasBegun = false;
+      entry.hasBegun = entry.hasSeceded = false;
       entry.slot = this.#freeSlots.pop() as number;
       this.#entries.set(entry.slot, entry);
       slots.push(entry.slot);
@@ -474,6 +478,7 @@ export class TaskProcess {
         if (entry === undefined || this.#seceded.has(entry)) return () => {};
         const seconds = this.runningFor(entry) ?? 0;
         this.#seceded.add(entry);
+        entry.hasSeceded = true;
         this.#progressAt = performance.now();
         if (!entry.hasBegun) this.#noteBegun(entry, this.#progressAt); // outcomes before it are on their way
         return () => listener.onSecede(this, entry.request, seconds);

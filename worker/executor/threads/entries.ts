@@ -30,6 +30,10 @@ export class Entry {
   stopReason: StopReason | undefined = undefined;
   /** Whether it runs without others beside it, because a thread ended under all of them. */
   isAlone = false;
+  /** Whether it has seceded in its present run. */
+  hasSeceded = false;
+  /** Written by `spareBystanders`. */
+  doubts = 0;
 
   /** Keeps a request and the body of its function. */
   constructor(request: ExecutionRequest, body: Uint8Array | undefined) {

@@ -188,6 +188,7 @@ export class ExecutorThread {
     this.#slots.clearOrder(slot);
     entry.thread = this;
     entry.slot = slot;
+    entry.hasSeceded = false;
     this.#entries.add(entry);
     this.#outbox.push(entry);
   }
@@ -415,6 +416,7 @@ export class ExecutorThread {
     if (entry === undefined || this.#seceded.has(entry)) return;
     const seconds = this.runningFor(entry) ?? 0;
     this.#seceded.add(entry);
+    entry.hasSeceded = true;
     this.#isHeld = false;
     if (this.#stopped.size > 0) this.#flagStops();
     this.#listener.onSecede(this, entry.request, seconds);

@@ -8,6 +8,7 @@ import { getLogger } from "../../../config/logging.ts";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import type { Profile, Profiled } from "../../../messages/profile.ts";
 import { BaseExecutor } from "../base_executor.ts";
+import { spareBystanders } from "../bystanders.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -334,15 +335,9 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       return;
     }
     const at = this.#threads.indexOf(thread);
-    const { begun, others } = thread.takeEntries();
-    if (end.culprit !== undefined && begun.includes(end.culprit) && !this.#threadOptions.rules.keepsState) {
-      others.unshift(...begun.splice(0, Infinity, end.culprit).filter((entry) => entry !== end.culprit));
-    } else if (this.#isDoubtful(begun, end)) {
-      for (const entry of begun.splice(0)) {
-        entry.isAlone = true;
-        others.push(entry);
-      }
-    }
+    const { begun, others: unbegun } = thread.takeEntries();
+    const guilty = this.#blame(begun, end);
+    const others = [...begun.filter((entry) => !guilty.includes(entry)), ...unbegun];
     this.#lastEnd = end;
     if (end.wasReady) this.#readyCount--;
     else this.#startFailures++;
@@ -353,8 +348,8 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       this.#started.reject(threadError("Cannot start an executor thread", end));
     }
     const reason = describeEnd(end, this.#threadOptions.heapMib);
-    this.logEnd(`Executor thread ${thread.number}`, begun[0]?.request.key, reason, end.functionHash);
-    const failures = begun.map((entry) => this.#ended(entry, thread, reason, end));
+    this.logEnd(`Executor thread ${thread.number}`, guilty[0]?.request.key, reason, end.functionHash);
+    const failures = guilty.map((entry) => this.#ended(entry, thread, reason, end));
     if (this.#threads.length === 0) {
       const left = [...others, ...this.#backlog];
       this.#backlog = [];
@@ -368,13 +363,22 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   /**
-   * Whether it is unknown which of the tasks that ran in a thread is to blame for its end. It shows when they
-   * run one by one.
+   * Returns the tasks that fail for the end of their thread. If it is unknown which one is to blame, none
+   * does: it shows when they run one by one.
    */
-  #isDoubtful([first, ...more]: readonly Entry[], { reason }: ThreadEnd): boolean {
-    if (first === undefined || first.isAlone || this.#threadOptions.rules.keepsState) return false;
+  #blame(begun: readonly Entry[], end: ThreadEnd): readonly Entry[] {
+    const { keepsState, tasksPerThread } = this.#threadOptions.rules;
+    if (keepsState) return begun;
+    const spared = spareBystanders(begun, end);
+    if (end.culprit !== undefined && begun.includes(end.culprit)) return [end.culprit];
+    const suspects = begun.filter((entry) => !spared.has(entry));
+    const bystanders = suspects.filter(({ hasSeceded }) => hasSeceded);
+    if (bystanders.length > 0) return bystanders;
     // One that has just ended can have left the thread unusable for the others.
-    return more.length > 0 || (reason !== undefined && this.#threadOptions.rules.tasksPerThread > 1);
+    const isDoubtful = begun.length > 1 || (end.reason !== undefined && tasksPerThread > 1);
+    if (!isDoubtful || suspects[0]?.isAlone === true) return suspects;
+    for (const entry of suspects) entry.isAlone = true;
+    return [];
   }
 
   #ended(entry: Entry, thread: ExecutorThread, reason: string, { error }: ThreadEnd): ExecutionOutcome {
