@@ -19,7 +19,11 @@ import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
 import type { Address, Key } from "../messages/common.ts";
 import { SharedLinks } from "../rpc/shared_links.ts";
 import { type Client, clientOf } from "./client.ts";
+import { SchedulerClosed } from "./futures/errors.ts";
 import { Session } from "./session.ts";
+
+/** Why the client of a task fails that is to end. */
+export const STOPPED = "This client is closed, as its task was stopped";
 
 /** What all clients in this thread share; the network has their links. */
 let shared: { readonly platform: Platform; readonly config: Config } | undefined;
@@ -59,9 +63,14 @@ export async function workerClient(options: WaitOptions = {}): Promise<Client> {
     platform: { ...systemPlatform, network: new WorkerNetwork(place) },
     config: new Config(), // the worker's own would name its keys
   };
+  const over = new AbortController();
+  void Promise.race([stopped, ended]).then(() =>
+    over.abort(new SchedulerClosed(place.scheduler as Address, STOPPED))
+  );
   const session = await Session.open(place.scheduler, {
     ...options,
     timeout: options.timeout ?? Infinity, // other tasks may hold the thread for any time
+    signal: options.signal === undefined ? over.signal : AbortSignal.any([over.signal, options.signal]),
     config,
     task: place.task()?.key as Key | undefined,
     hasPulse: false,
@@ -69,7 +78,7 @@ export async function workerClient(options: WaitOptions = {}): Promise<Client> {
   }, platform);
   const client = clientOf(session);
   // So it can end without its thread, in which many others may wait. Its locks are its own until then.
-  void stopped.then(() => session.halt("This client is closed, as its task was stopped"));
+  void stopped.then(() => session.halt(STOPPED));
   void ended.then(() => client.close());
   return client;
 }

@@ -182,7 +182,9 @@ export class Server implements AsyncDisposable {
   /** Serves the channels of a link until it ends. */
   async #carry(comm: Comm): Promise<void> {
     if (comm.becomeCarrier === undefined || comm.carrier !== undefined) {
-      throw new MessageError("Only a link between processes carries channels");
+      throw new MessageError(
+        "This comm can't carry channels: it is one itself, or no link between processes",
+      );
     }
     await comm.write({} satisfies ChannelsStart);
     const reason = await comm.becomeCarrier((channel) => this.serve(channel)).ended;

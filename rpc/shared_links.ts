@@ -67,17 +67,17 @@ class SharedLink {
   /** Number of callers that wait for the dial. */
   #waiting = 0;
   #isRetired = false;
-  #cancelLook: () => void;
+  #cancelTimer: () => void;
 
   /** @param onOld Called, perhaps more than once, when it is to get no more callers. */
   constructor(dial: (signal: AbortSignal) => Promise<Comm>, clock: Clock, onOld: () => void) {
     this.#clock = clock;
     this.#onOld = onOld;
-    this.#cancelLook = clock.timer(SHARED_MS, () => this.#look());
+    this.#cancelTimer = clock.timer(SHARED_MS, () => this.#age());
     this.#opening = this.#open(dial);
     const end = () => {
       onOld();
-      this.#cancelLook();
+      this.#cancelTimer();
     };
     this.#opening.then((channels) => channels?.ended.then(end), end); // those who wait get the error
   }
@@ -104,8 +104,11 @@ class SharedLink {
     }
   }
 
-  /** Called at intervals, until the link has ended. */
-  #look(): void {
+  /**
+   * Called at intervals. If no caller waits, it gives up a dial, retires the link, or drops a retired
+   * one whose channels were all given up.
+   */
+  #age(): void {
     this.#onOld();
     const channels = this.#channels;
     if (this.#waiting === 0) {
@@ -115,6 +118,6 @@ class SharedLink {
       this.#isRetired = true;
       channels.retire();
     }
-    this.#cancelLook = this.#clock.timer(SHARED_MS, () => this.#look());
+    this.#cancelTimer = this.#clock.timer(SHARED_MS, () => this.#age());
   }
 }

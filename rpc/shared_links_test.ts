@@ -164,7 +164,7 @@ Deno.test("Server checks each request on a channel, and opens no channels within
   const comm = await peer.open();
   await assertRejects(() => echo(comm, 1), Error, "not for you");
   const { error = "" } = await call(comm, CHANNEL_OPERATIONS.open_channels, {});
-  assertMatch(error, /Only a link between processes/);
+  assertMatch(error, /can't carry channels/);
 });
 
 Deno.test("Server drops a link whose peer sends messages in place of records, and says so", async () => {

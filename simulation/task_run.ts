@@ -6,6 +6,7 @@
 
 import { type Client, clientOf } from "../client/client.ts";
 import { Session } from "../client/session.ts";
+import { STOPPED } from "../client/worker_client.ts";
 import { Config } from "../config/config.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Random } from "../internal/random.ts";
@@ -58,6 +59,8 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   readonly #place: RunPlace;
   readonly #controller = new AbortController();
   readonly #clients: { readonly session: Session; readonly client: Client }[] = [];
+  /** Whether it has asked for its signal. */
+  #hasSignal = false;
   /** Clients that connect. */
   #connecting = 0;
 
@@ -84,6 +87,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   }
 
   get signal(): AbortSignal {
+    this.#hasSignal = true;
     return this.#controller.signal;
   }
 
@@ -117,6 +121,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   /** Tells it that it is to end. */
   stop(reason: Error): void {
     this.#controller.abort(reason);
+    if (!this.#hasSignal) { for (const { session } of this.#clients) session.halt(STOPPED); }
   }
 
   /** Nothing more happens for it. */

@@ -3,6 +3,7 @@
 import {
   assert,
   assertEquals,
+  assertMatch,
   assertNotEquals,
   assertRejects,
   assertStringIncludes,
@@ -180,6 +181,17 @@ Deno.test("TestCluster gives tasks its time, their facts, clients and actors", a
   using first = await client.actor((start: number) => ({ add: (by: number) => start += by }), 1);
   using second = await client.actor((start: number) => ({ add: (by: number) => start += by }), 100);
   assertEquals([await first.add(1), await second.add(1), await first.add(1)], [2, 101, 3]);
+});
+
+Deno.test("TestCluster fails what a stopped task waits for with its client, as a real worker does", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const stopped = cluster.client.with({ timeout: "1s" }).submit(async () => {
+    await (await workerClient()).event("never").wait().catch((why) => Object.assign(globalThis, { why }));
+  });
+  await stopped.exception();
+  const why = String(Reflect.get(globalThis, "why"));
+  Reflect.deleteProperty(globalThis, "why");
+  assertMatch(why, /as its task was stopped/);
 });
 
 Deno.test("TestCluster gives tasks values of their own, though they run in the program", async () => {

@@ -96,7 +96,7 @@ export function totalOccupancy(m: SchedulerMachine, pool: Pool): number {
 export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: TaskState): boolean {
   if (m.workerSaturation === Infinity) return false;
   const { nthreads } = ws;
-  const busy = ws.claims === null ? ws.busy : ws.busy - behindSeceded(ws);
+  const busy = ws.claims === null ? ws.busy : ws.busy - countBehindSeceded(ws);
   assert(busy >= 0, "A worker has more tasks that left their threads than tasks");
   if (nthreads === 0) return true;
   if (busy < Math.max(Math.ceil(m.workerSaturation * nthreads), 1)) return false;
@@ -113,7 +113,7 @@ export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: T
  * Returns the number of tasks that may wait for the resources of one that has seceded. They must not keep
  * queued tasks out: that one may be waiting for these.
  */
-function behindSeceded(ws: WorkerState): number {
+function countBehindSeceded(ws: WorkerState): number {
   const { claims, pool } = ws;
   if (claims === null || claims.seceded.size === 0 || !pool.overclaimed.has(ws)) return 0;
   return claims.tasks.size - claims.seceded.size;

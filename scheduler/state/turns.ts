@@ -29,6 +29,8 @@ export const LEAD = 64;
 
 /** The places out of turn that a task has left. */
 interface Lead {
+  /** Each run of the task has its own. */
+  readonly runId: TaskState["runId"];
   readonly urgency: number;
   readonly generation: number;
   next: number;
@@ -54,9 +56,10 @@ export class Turns {
 
   /** Lets the first tasks of a client come before `parent`, the task that it belongs to. */
   giveLead(cs: ClientState, parent: TaskState): void {
-    const { urgency, generation, order } = parent;
+    const { runId, urgency, generation, order } = parent;
     const end = Math.min(order, 0);
-    const lead = this.#leads.get(parent) ?? { urgency, generation, next: end - LEAD, end };
+    const known = this.#leads.get(parent);
+    const lead = known?.runId === runId ? known : { runId, urgency, generation, next: end - LEAD, end };
     this.#leads.set(parent, lead).set(cs, lead);
   }
 

@@ -162,6 +162,8 @@ Deno.test("workerClient works in processes that may import this package; others 
 /** With it, no thread or process is replaced for a task that is stopped. */
 const LONG_GRACE = new Config().with({ "distributed.worker.cancel-grace": "1h" }, "a test");
 
+const SMALL_HEAP = new Config().with({ "distributed.worker.thread-heap": "128MiB" }, "a test");
+
 /** Says that it has begun, and waits for an event. */
 const waiter = async (x: number) => {
   await using own = await workerClient();
@@ -329,10 +331,7 @@ for (const executor of ["threads", "processes"] as const) {
   Deno.test(`workerClient: those that wait outlive tasks that end their place, in ${executor}`, async () => {
     await using cluster = await startCluster({ nWorkers: 0 });
     const { client } = cluster;
-    await cluster.addWorker({
-      executor,
-      config: new Config().with({ "distributed.worker.thread-heap": "128MiB" }),
-    });
+    await cluster.addWorker({ executor, config: SMALL_HEAP });
     using log = new LogWatch();
     const futures = await beginWaiting(client, 3);
     const begun = await client.topic<number>("begun").subscribe();
@@ -355,3 +354,39 @@ for (const executor of ["threads", "processes"] as const) {
     assertEquals(await client.gather(futures), [0, 1, 2]);
   });
 }
+
+for (const executor of ["threads", "processes"] as const) {
+  Deno.test(`workerClient: one that fills the heap after it has seceded fails alone, in ${executor}`, async () => {
+    await using cluster = await startCluster({ nWorkers: 0 });
+    const { client } = cluster;
+    await cluster.addWorker({ executor, config: SMALL_HEAP });
+    using _log = new LogWatch();
+    const hog = client.submit(async () => {
+      await workerClient();
+      await new Promise((resolve) => setTimeout(resolve, 50));
+      for (const kept = [];;) kept.push(new Array(1e5).fill(0.5));
+    });
+    const others = client.map((x: number) => new Promise((done) => setTimeout(done, 500, x)), [1, 2, 3]);
+    assertEquals(await client.gather(others), [1, 2, 3]);
+    assertMatch(String(await hog.exception()), /out of memory/);
+  });
+}
+
+Deno.test("workerClient gives up connecting when its task is stopped", async () => {
+  using log = new LogWatch();
+  const config = new Config().with({ "distributed.comm.limits.channels": 2 }, "a test");
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp", config });
+  await using _worker = await Worker.start(scheduler.address, { nthreads: 1, config: LONG_GRACE });
+  await using client = await Client.connect(scheduler.address);
+  const refused = client.submit(async () => {
+    await workerClient();
+    await workerClient().catch((error) => Object.assign(globalThis, { why: String(error) }));
+  });
+  await log.line(/of channels, 1 are open/);
+  await refused.cancel();
+  let why: unknown;
+  while (why === undefined) {
+    why = await client.with({ pure: false }).submit(() => Reflect.get(globalThis, "why")).result();
+  }
+  assertMatch(String(why), /as its task was stopped/);
+});

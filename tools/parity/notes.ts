@@ -224,7 +224,10 @@ export const NOTES: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     wait: ["same", "`wait(futures)`"],
     warn: ["different", "`console.warn`, as `print`"],
     widgets: ["needless", PYTHON],
-    worker_client: ["same", "`workerClient()`"],
+    worker_client: [
+      "different",
+      "`workerClient()`: a client for each task, whose subtasks have its priority",
+    ],
   },
 };
 

@@ -1,46 +1,51 @@
 /**
  * What becomes of tasks that had seceded when their thread or process ends. Other tasks are run alone, to see
- * whose fault it was. These can't be: they wait for others.
+ * whose fault it was. These can't be, as they wait for others. So they begin again after those, and fail
+ * only if such ends keep happening around them.
  *
  * @module
  */
 
 import type { ExecutionRequest } from "./executor.ts";
 
-/** Ends in a row that no other task explains, after which such a task is taken for the cause. */
+/** Doubts with which such a task is taken for the cause. An end that nothing explains adds one. */
 const DOUBTS_MAX = 3;
+/** What an end adds for which another function is named. That may only have run when the harm was found. */
+const SMALL_DOUBT = 0.25;
 
 /** A request inside an executor. */
 export interface Bystander {
   /** As it was given. */
   readonly request: ExecutionRequest;
-  /** Whether it has seceded in its present run. */
+  /** Whether it has seceded in its last run. */
   readonly hasSeceded: boolean;
-  /** Whether it is under suspicion from an earlier end. */
-  readonly isAlone: boolean;
-  /** Ends in a row that it saw, and that no other task explains. */
+  /** How much speaks against it. */
   doubts: number;
 }
 
-/** What is known of an end. */
-export interface Evidence {
-  /** The task that caused it. */
-  readonly culprit: Bystander | undefined;
-  /** The function that did. */
-  readonly functionHash: string | undefined;
+/**
+ * Notes an end whose culprit is not known. Returns the tasks that have seceded, and run again.
+ *
+ * @param functionHash The function that is named for it, if one is.
+ */
+export function spareBystanders<T extends Bystander>(
+  tasks: readonly T[],
+  functionHash: string | undefined,
+): T[] {
+  const seceded = tasks.filter(({ hasSeceded }) => hasSeceded);
+  for (const task of seceded) {
+    const isOtherFunction = functionHash !== undefined && functionHash !== task.request.functionHash;
+    task.doubts += isOtherFunction ? SMALL_DOUBT : 1;
+  }
+  return seceded.filter(({ doubts }) => doubts < DOUBTS_MAX);
 }
 
-/** Returns the tasks that have seceded, and run again. The executor judges the others as usual. */
-export function spareBystanders<T extends Bystander>(tasks: readonly T[], end: Evidence): Set<T> {
-  const running = tasks.filter(({ hasSeceded }) => !hasSeceded);
-  const isConvicted = running.some(({ isAlone }) => isAlone);
-  const spared = new Set<T>();
-  for (const task of tasks) {
-    if (!task.hasSeceded || task === end.culprit) continue;
-    const isOthers = end.functionHash !== undefined && end.functionHash !== task.request.functionHash;
-    const isExplained = isConvicted || isOthers || end.culprit !== undefined;
-    task.doubts = isExplained ? 0 : task.doubts + 1;
-    if (task.doubts < DOUBTS_MAX) spared.add(task);
-  }
-  return spared;
+/** A suspect that ran alone has ended its place again. That explains the end before. */
+export function clearBystanders(tasks: Iterable<Bystander>): void {
+  for (const task of tasks) task.doubts = Math.max(task.doubts - 1, 0);
+}
+
+/** Returns tasks in the order in which they begin again: beside one that has seceded, none is alone. */
+export function secededLast<T extends Bystander>(tasks: readonly T[]): T[] {
+  return tasks.toSorted((left, right) => Number(left.hasSeceded) - Number(right.hasSeceded));
 }

@@ -9,7 +9,7 @@ import { bytesText } from "../../../internal/units.ts";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import { areSame, excessOf, type Permissions, permissionsText } from "../../../messages/permissions.ts";
 import { BaseExecutor } from "../base_executor.ts";
-import { spareBystanders } from "../bystanders.ts";
+import { clearBystanders, secededLast, spareBystanders } from "../bystanders.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -364,13 +364,15 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     const isBlameKnown = end.culprit !== undefined || entries.some((entry) => entry.stopReason !== undefined);
     // One that was just handed over may have found its process dead.
     const isOnly = entries.length === 1 && !end.isLeftOver && (entries[0]?.seconds ?? 0) > DOUBT_SECONDS;
-    const spared = isBlameKnown ? undefined : spareBystanders(entries, end);
+    const spared = isBlameKnown ? undefined : new Set(spareBystanders(entries, end.functionHash));
     const isGuilty = (entry: Entry) => {
       if (spared === undefined) return entry === end.culprit;
       return entry.hasSeceded ? !spared.has(entry) : isOnly || entry.isAlone;
     };
+    const isConvicted = entries.some((entry) => entry.isAlone && !entry.hasSeceded && isGuilty(entry));
+    if (isConvicted) clearBystanders(this.entries.values());
     const failures: ExecutionOutcome[] = [];
-    for (const entry of entries.toReversed()) {
+    for (const entry of secededLast(entries).reverse()) {
       const { request: { key, timeout = Infinity }, stopReason } = entry;
       if (stopReason === "cancelled") {
         this.giveBack(entry);

@@ -65,9 +65,9 @@ export class Entry {
   stopReason: StopReason | undefined = undefined;
   /** Whether it runs without others beside it, because a process ended that had all of them. */
   isAlone = false;
-  /** Whether it has seceded in its present run. */
+  /** Whether it has seceded in its last run. It still tells when that has ended with its place. */
   hasSeceded = false;
-  /** Written by `spareBystanders`. */
+  /** Written by `bystanders.ts`. */
   doubts = 0;
 
   /** Keeps a request, the body of its function, and what it may do. */

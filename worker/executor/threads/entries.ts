@@ -30,9 +30,9 @@ export class Entry {
   stopReason: StopReason | undefined = undefined;
   /** Whether it runs without others beside it, because a thread ended under all of them. */
   isAlone = false;
-  /** Whether it has seceded in its present run. */
+  /** Whether it has seceded in its last run. It still tells when that has ended with its place. */
   hasSeceded = false;
-  /** Written by `spareBystanders`. */
+  /** Written by `bystanders.ts`. */
   doubts = 0;
 
   /** Keeps a request and the body of its function. */

@@ -8,7 +8,7 @@ import { getLogger } from "../../../config/logging.ts";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import type { Profile, Profiled } from "../../../messages/profile.ts";
 import { BaseExecutor } from "../base_executor.ts";
-import { spareBystanders } from "../bystanders.ts";
+import { clearBystanders, secededLast, spareBystanders } from "../bystanders.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -337,7 +337,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     const at = this.#threads.indexOf(thread);
     const { begun, others: unbegun } = thread.takeEntries();
     const guilty = this.#blame(begun, end);
-    const others = [...begun.filter((entry) => !guilty.includes(entry)), ...unbegun];
+    const others = [...secededLast(begun.filter((entry) => !guilty.includes(entry))), ...unbegun];
     this.#lastEnd = end;
     if (end.wasReady) this.#readyCount--;
     else this.#startFailures++;
@@ -369,14 +369,18 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   #blame(begun: readonly Entry[], end: ThreadEnd): readonly Entry[] {
     const { keepsState, tasksPerThread } = this.#threadOptions.rules;
     if (keepsState) return begun;
-    const spared = spareBystanders(begun, end);
     if (end.culprit !== undefined && begun.includes(end.culprit)) return [end.culprit];
+    const spared = new Set(spareBystanders(begun, end.functionHash));
     const suspects = begun.filter((entry) => !spared.has(entry));
-    const bystanders = suspects.filter(({ hasSeceded }) => hasSeceded);
-    if (bystanders.length > 0) return bystanders;
+    const convicted = suspects.filter(({ hasSeceded }) => hasSeceded);
+    if (convicted.length > 0) return convicted;
+    if (suspects[0]?.isAlone === true) {
+      clearBystanders(this.entries.values());
+      return suspects;
+    }
     // One that has just ended can have left the thread unusable for the others.
     const isDoubtful = begun.length > 1 || (end.reason !== undefined && tasksPerThread > 1);
-    if (!isDoubtful || suspects[0]?.isAlone === true) return suspects;
+    if (!isDoubtful) return suspects;
     for (const entry of suspects) entry.isAlone = true;
     return [];
   }
