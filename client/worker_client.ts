@@ -69,7 +69,7 @@ export async function workerClient(options: WaitOptions = {}): Promise<Client> {
   );
   const session = await Session.open(place.scheduler, {
     ...options,
-    timeout: options.timeout ?? Infinity, // other tasks may hold the thread for any time
+    timeout: options.timeout ?? Infinity,
     signal: options.signal === undefined ? over.signal : AbortSignal.any([over.signal, options.signal]),
     config,
     task: place.task()?.key as Key | undefined,

@@ -35,7 +35,7 @@ import { type Platform, systemPlatform } from "../comm/platform.ts";
 import { PeerLog } from "../comm/peer_log.ts";
 import { StallWatch } from "./fairness/stalled.ts";
 
-/** Smaller answers are not counted: the number of links limits their total size. */
+/** Smaller answers are not counted: the number of links and channels limits their total size. */
 const LARGE_BYTES = 2 ** 20;
 
 /**

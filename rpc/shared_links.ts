@@ -19,7 +19,7 @@ import { call } from "./call.ts";
  * Milliseconds for which a link gets new channels. Then the next one is dialled, so that a new certificate is
  * used, and a link that is idle or dead is let go.
  */
-export const SHARED_MS = 10_000;
+const SHARED_MS = 10_000;
 
 /** Opens comms on links that are shared. All callers must have the same credentials and limits. */
 export class SharedLinks {

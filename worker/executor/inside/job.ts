@@ -116,7 +116,7 @@ export class Job {
   isEnded = false;
   /** Results in shared memory that it reads. */
   readonly lent: LentValue[] = [];
-  /** Resolved at its end, if it gave its place to others. */
+  /** Tell its clients of its end, if it gave its place to others. */
   seceded: Readonly<Record<keyof TaskEnd, PromiseWithResolvers<void>>> | undefined = undefined;
   /** What it was told about itself, if it asked. */
   facts: JobFacts | undefined = undefined;
