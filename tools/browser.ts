@@ -9,7 +9,7 @@
 
 import { CHROMIUM, findChromium } from "./chromium.ts";
 import { root } from "./package.ts";
-import { run, say } from "./run.ts";
+import { run, say, TIME_LIMIT } from "./run.ts";
 import { closingLine, type Counts, denoCounts, none } from "./summary.ts";
 
 /** What they are: no other run takes them for tests. */
@@ -18,7 +18,7 @@ const TESTS = ["tests/browser/dashboard.ts", "tests/browser/pictures.ts"];
 async function main(args: readonly string[]): Promise<Counts> {
   const chromium = await findChromium();
   if (chromium === undefined) return { ...none, skipped: 1 };
-  const { code, output } = await run([Deno.execPath(), "test", "-A", ...args, ...TESTS], {
+  const { code, output } = await run([Deno.execPath(), "test", "-A", ...TIME_LIMIT, ...args, ...TESTS], {
     cwd: root,
     env: { [CHROMIUM]: chromium, NO_COLOR: "1" },
     limit: 15, // for what hangs: a busy machine takes several times as long as an idle one

@@ -8,7 +8,7 @@
 
 import { fileURLToPath } from "node:url";
 import { root } from "./package.ts";
-import { run, say } from "./run.ts";
+import { run, say, TIME_LIMIT } from "./run.ts";
 import { closingLine, denoCounts, none, sum } from "./summary.ts";
 
 const folder = new URL("tests/interop/", root);
@@ -73,7 +73,7 @@ async function main(args: readonly string[]): Promise<number> {
       "versions.ts",
       "libraries.ts",
     ].map((name) => new URL(name, folder).href);
-    const ran = await run([Deno.execPath(), "test", "-A", ...args, ...files], {
+    const ran = await run([Deno.execPath(), "test", "-A", ...TIME_LIMIT, ...args, ...files], {
       cwd: root,
       env: { DASK_PYTHON: python, DASK_PYTHON_OLDEST: oldest, NO_COLOR: "1" },
       limit: 30, // for what hangs: a busy machine takes several times as long as an idle one

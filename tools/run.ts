@@ -24,6 +24,9 @@ export interface RunOptions {
   readonly limit?: number;
 }
 
+/** Flags of `deno test` with which a test that hangs fails by its name, and the others go on. */
+export const TIME_LIMIT = ["--preload", "testing/time_limit.ts"] as const;
+
 /** Prints a line to stdout. */
 export function say(line: string): void {
   Deno.stdout.writeSync(new TextEncoder().encode(`${line}\n`));

@@ -9,7 +9,7 @@
 
 import { installAll, VARIABLE } from "../testing/runtimes/installed.ts";
 import { root } from "./package.ts";
-import { run, say } from "./run.ts";
+import { run, say, TIME_LIMIT } from "./run.ts";
 import { closingLine, type Counts, denoCounts, none } from "./summary.ts";
 
 const broke: Counts = { ...none, failed: 1 };
@@ -17,7 +17,15 @@ const broke: Counts = { ...none, failed: 1 };
 async function main(args: readonly string[]): Promise<Counts> {
   await using installed = await installAll();
   const files = ["clients.ts", "matrix.ts", "switches.ts"].map((name) => `tests/runtimes/${name}`);
-  const { code, output } = await run([Deno.execPath(), "test", "-A", "--parallel", ...args, ...files], {
+  const { code, output } = await run([
+    Deno.execPath(),
+    "test",
+    "-A",
+    ...TIME_LIMIT,
+    "--parallel",
+    ...args,
+    ...files,
+  ], {
     cwd: root,
     env: { [VARIABLE]: JSON.stringify(installed.all), NO_COLOR: "1" },
     limit: 15, // for what hangs: a busy machine takes several times as long as an idle one

@@ -12,7 +12,7 @@ import { wholeNumber } from "../cli/flags.ts";
 import { checkCheckout } from "./arch.ts";
 import { checkoutFiles, publishedFiles, readManifest, root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
-import { run, say } from "./run.ts";
+import { run, say, TIME_LIMIT } from "./run.ts";
 import { checkPublish } from "./stage.ts";
 import { closingLine, type Counts, denoCounts, type ModuleTime, moduleTimes, none, sum } from "./summary.ts";
 
@@ -136,13 +136,14 @@ async function testRun(...args: readonly string[]): Promise<Counts> {
       "-A",
       "--no-check",
       ...LEAKS,
+      ...TIME_LIMIT,
       `--junit-path=${report}`,
       ...args,
     ] as const;
     const { code, output } = await run(command, {
       cwd: root,
       env: { NO_COLOR: "1", DENO_JOBS: MODULES },
-      limit: 90, // for what hangs: a busy machine takes many times as long as an idle one
+      limit: 45, // for a test that never yields: a busy machine takes several times as long as an idle one
     });
     times.push(...moduleTimes(await Deno.readTextFile(report)));
     const counts = denoCounts(output) ?? none;

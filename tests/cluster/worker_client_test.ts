@@ -259,6 +259,27 @@ Deno.test("workerClient: a task that is stopped keeps its locks until it has end
   await using _lease = await client.lock("held").acquire();
 });
 
+Deno.test("workerClient: a task that is stopped tidies up, also when its heap is looked at", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const { client } = cluster;
+  await cluster.addWorker({ config: LONG_GRACE });
+  const holder = client.submit(async () => {
+    const own = await workerClient();
+    await own.lock("held").acquire();
+    await own.event("holds").set();
+    try {
+      await own.event("never").wait();
+    } finally {
+      Reflect.get(globalThis, "dask_stop_flag")[2] = 1; // as the worker does from time to time
+      ["tidied"].forEach((name) => Reflect.set(globalThis, name, true));
+    }
+  });
+  await client.event("holds").wait();
+  await holder.cancel();
+  await using _lease = await client.lock("held").acquire(); // so it has ended
+  assert(await client.submit(() => "tidied" in globalThis).result());
+});
+
 Deno.test("workerClient: time-outs count in a process, though short tasks are not reported yet", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;

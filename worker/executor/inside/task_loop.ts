@@ -225,7 +225,9 @@ export class TaskLoop<Large> {
   #look(): void {
     this.#slots.setPause(false);
     const job = this.caller();
-    const isMeant = this.#slots.isClosing || (job !== undefined && this.#slots.isDue(job.slot));
+    // The loops of a task that has seceded are spared. A pause must not end by chance what it tidies up with.
+    const isSpared = job?.seceded !== undefined && this.#rules.tasksPerThread === 1;
+    const isMeant = this.#slots.isClosing || (job !== undefined && !isSpared && this.#slots.isDue(job.slot));
     if (!isMeant) return;
     throw this.#stopError(this.#checks.look);
   }

@@ -1,0 +1,19 @@
+/**
+ * Fails the module of a test that hangs. Deno has a time limit for a single test, but no default for all.
+ *
+ * @module
+ */
+
+/** Minutes that a test may take. The longest takes about one on an idle machine. */
+const MINUTES = 10;
+
+let timer: ReturnType<typeof setTimeout> | undefined;
+
+Deno.test.beforeEach(() => {
+  timer = setTimeout(() => {
+    throw new Error(`The first test that is cancelled did not end within ${MINUTES} minutes`);
+  }, MINUTES * 60_000);
+  Deno.unrefTimer(timer); // Deno finds by itself a test that waits for nothing
+});
+
+Deno.test.afterEach(() => clearTimeout(timer));
