@@ -7,6 +7,7 @@ import { EndlessTasks } from "../../testing/endless_tasks.ts";
 import { Harness, success, waitForFile } from "../../testing/executor_harness.ts";
 import { LogWatch } from "../../testing/logs.ts";
 import type { Executor } from "./executor.ts";
+import { SLOTS } from "./inside/packing.ts";
 
 /** Secedes, writes a file, and computes until that is removed. */
 const computes = async (path: string) => {
@@ -79,3 +80,28 @@ for (const [name, start] of [["Thread", Harness.start], ["Process", Harness.star
     success(await harness.outcome("behind"));
   });
 }
+
+Deno.test("ProcessExecutor gives a process no more tasks than it has room for beside those that have seceded", async () => {
+  using _log = new LogWatch();
+  await using harness = await Harness.startProcesses({ nthreads: 1, tasksPerThread: 8 });
+  await using files = new EndlessTasks();
+  const [begun, go] = [files.path(), files.path()];
+  const waits = async (go: string, begun: string | null) => {
+    if (begun !== null) Deno.writeTextFileSync(begun, "begun");
+    else void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).secede();
+    const shared = globalThis as { going?: Promise<void> };
+    await (shared.going ??= (async () => {
+      while (!await Deno.stat(go).catch(() => false)) await new Promise((done) => setTimeout(done, 20));
+    })());
+  };
+  const run = (keys: readonly string[], begun: string | null) =>
+    harness.executor.execute(keys.map((key) => harness.request(waits, [go, begun], { key })));
+  const seceding = Array.from({ length: SLOTS - 2 }, (_, i) => `seceding-${i}`);
+  run(seceding, null);
+  run(["busy"], begun);
+  await waitForFile(begun);
+  const late = ["a", "b", "c", "d"];
+  run(late, begun);
+  await Deno.writeTextFile(go, "go");
+  for (const key of [...seceding, "busy", ...late]) success(await harness.outcome(key));
+});

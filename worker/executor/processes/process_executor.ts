@@ -9,7 +9,7 @@ import { bytesText } from "../../../internal/units.ts";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import { areSame, excessOf, type Permissions, permissionsText } from "../../../messages/permissions.ts";
 import { BaseExecutor } from "../base_executor.ts";
-import { clearBystanders, secededLast, spareBystanders } from "../bystanders.ts";
+import { blame, secededLast } from "../blame.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -361,16 +361,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   /** Ends the requests that a process had, or has them run elsewhere. Returns those that failed. */
   #endEntries(process: TaskProcess, reason: string, end: ProcessEnd): ExecutionOutcome[] {
     const entries = process.takeEntries();
-    const isBlameKnown = end.culprit !== undefined || entries.some((entry) => entry.stopReason !== undefined);
-    // One that was just handed over may have found its process dead.
-    const isOnly = entries.length === 1 && !end.isLeftOver && (entries[0]?.seconds ?? 0) > DOUBT_SECONDS;
-    const spared = isBlameKnown ? undefined : new Set(spareBystanders(entries, end.functionHash));
-    const isGuilty = (entry: Entry) => {
-      if (spared === undefined) return entry === end.culprit;
-      return entry.hasSeceded ? !spared.has(entry) : isOnly || entry.isAlone;
-    };
-    const isConvicted = entries.some((entry) => entry.isAlone && !entry.hasSeceded && isGuilty(entry));
-    if (isConvicted) clearBystanders(this.entries.values());
+    const guilty = new Set(this.#blame(entries, end));
     const failures: ExecutionOutcome[] = [];
     for (const entry of secededLast(entries).reverse()) {
       const { request: { key, timeout = Infinity }, stopReason } = entry;
@@ -378,13 +369,11 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
         this.giveBack(entry);
       } else if (stopReason === "timeout") {
         failures.push(this.#failure(entry, process.number, timeoutError(key, timeout)));
-      } else if (isGuilty(entry)) {
+      } else if (guilty.has(entry)) {
         failures.push(this.#failure(entry, process.number, reason));
       } else if (entry.isWithdrawn) {
         this.giveBack(entry);
       } else {
-        // Any of them may be to blame; the one that is ends its next process alone.
-        entry.isAlone ||= !isBlameKnown && !entry.hasSeceded;
         this.#enqueue(entry, true);
       }
     }
@@ -392,6 +381,15 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       this.logEnd(`Process ${process.number}`, failures[0]?.key, reason, end.functionHash);
     }
     return failures;
+  }
+
+  /** Returns the tasks that fail for the end of their process. */
+  #blame(entries: readonly Entry[], end: ProcessEnd): readonly Entry[] {
+    if (end.culprit !== undefined) return [end.culprit];
+    if (entries.some((entry) => entry.stopReason !== undefined)) return []; // it was ended for that one
+    // One that was just handed over may have found its process dead.
+    const mayBeOlder = end.isLeftOver || (entries[0]?.seconds ?? 0) <= DOUBT_SECONDS;
+    return blame(entries, { functionHash: end.functionHash, mayBeOlder }, this.entries.values());
   }
 
   /** Returns whether it makes no sense to start more. */

@@ -32,7 +32,7 @@ export class Entry {
   isAlone = false;
   /** Whether it has seceded in its last run. It still tells when that has ended with its place. */
   hasSeceded = false;
-  /** Written by `bystanders.ts`. */
+  /** Written by `blame.ts`. */
   doubts = 0;
 
   /** Keeps a request and the body of its function. */

@@ -8,7 +8,7 @@ import { getLogger } from "../../../config/logging.ts";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import type { Profile, Profiled } from "../../../messages/profile.ts";
 import { BaseExecutor } from "../base_executor.ts";
-import { clearBystanders, secededLast, spareBystanders } from "../bystanders.ts";
+import { blame, secededLast } from "../blame.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -362,27 +362,14 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     this.tell(failures);
   }
 
-  /**
-   * Returns the tasks that fail for the end of their thread. If it is unknown which one is to blame, none
-   * does: it shows when they run one by one.
-   */
+  /** Returns the tasks that fail for the end of their thread. */
   #blame(begun: readonly Entry[], end: ThreadEnd): readonly Entry[] {
     const { keepsState, tasksPerThread } = this.#threadOptions.rules;
     if (keepsState) return begun;
     if (end.culprit !== undefined && begun.includes(end.culprit)) return [end.culprit];
-    const spared = new Set(spareBystanders(begun, end.functionHash));
-    const suspects = begun.filter((entry) => !spared.has(entry));
-    const convicted = suspects.filter(({ hasSeceded }) => hasSeceded);
-    if (convicted.length > 0) return convicted;
-    if (suspects[0]?.isAlone === true) {
-      clearBystanders(this.entries.values());
-      return suspects;
-    }
     // One that has just ended can have left the thread unusable for the others.
-    const isDoubtful = begun.length > 1 || (end.reason !== undefined && tasksPerThread > 1);
-    if (!isDoubtful) return suspects;
-    for (const entry of suspects) entry.isAlone = true;
-    return [];
+    const mayBeOlder = end.reason !== undefined && tasksPerThread > 1;
+    return blame(begun, { functionHash: end.functionHash, mayBeOlder }, this.entries.values());
   }
 
   #ended(entry: Entry, thread: ExecutorThread, reason: string, { error }: ThreadEnd): ExecutionOutcome {

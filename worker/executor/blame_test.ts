@@ -1,0 +1,42 @@
+import { assertEquals } from "@std/assert";
+import { blame, type Suspect } from "./blame.ts";
+import type { ExecutionRequest } from "./executor.ts";
+
+function task(hasSeceded = false): Suspect {
+  return { request: { functionHash: "own" } as ExecutionRequest, hasSeceded, isAlone: false, doubts: 0 };
+}
+
+const UNEXPLAINED = { functionHash: undefined, mayBeOlder: false };
+
+Deno.test("blame fails the only task at once, unless one from before may be the cause", () => {
+  const only = [task()];
+  assertEquals(blame(only, UNEXPLAINED, only), only);
+  assertEquals(blame(only, { ...UNEXPLAINED, mayBeOlder: true }, only), []);
+  assertEquals(blame(only, { ...UNEXPLAINED, mayBeOlder: true }, only), only);
+});
+
+Deno.test("blame has suspects run alone, but not those that have seceded", () => {
+  const tasks = [task(), task(true), task()];
+  assertEquals(blame(tasks, UNEXPLAINED, tasks), []);
+  assertEquals(tasks.map(({ isAlone }) => isAlone), [true, false, true]);
+});
+
+Deno.test("blame fails a task that has seceded at the third end, or the twelfth that names another function", () => {
+  const endsOf = (functionHash: string | undefined) => {
+    const tasks = [task(true)];
+    let ends = 1;
+    while (blame(tasks, { ...UNEXPLAINED, functionHash }, tasks).length === 0) ends++;
+    return ends;
+  };
+  assertEquals([undefined, "own", "other"].map(endsOf), [3, 3, 12]);
+});
+
+Deno.test("blame lets a task that has seceded outlive any number of ends that others are convicted of", () => {
+  const waiting = task(true);
+  for (let i = 0; i < 20; i++) {
+    const culprit = task();
+    const all = [waiting, culprit];
+    assertEquals(blame(all, UNEXPLAINED, all), []);
+    assertEquals(blame([culprit], UNEXPLAINED, all), [culprit]);
+  }
+});
