@@ -158,6 +158,19 @@ Deno.test("Turns let a task that submits very much take turns with other clients
   assert(fixture.placeOf("few-sum") < LEAD + 40);
 });
 
+Deno.test("Turns give a task that runs again all its places out of turn anew", () => {
+  const fixture = new Fixture();
+  fixture.client(ALICE, updateGraph([["parent"]]));
+  submitFrom(fixture, "parent", Array.from({ length: LEAD }, (_, i) => `first-${i}`));
+  const worker = fixture.state.tasks.get("parent" as Key)?.processingOn?.address;
+  assert(worker !== undefined);
+  fixture.removeWorker(worker);
+  fixture.run(LEAD);
+  assertEquals(fixture.stateOf("parent"), "processing");
+  submitFrom(fixture, "parent", ["second"]);
+  assertEquals(fixture.priority("second")?.[2], -LEAD);
+});
+
 Deno.test("Turns give a subtask the priority of its task, unless it has one", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, { ...updateGraph([["parent"]]), annotations: { priority: 5 } });

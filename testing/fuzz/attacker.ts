@@ -7,6 +7,8 @@
  */
 
 import type { ByteStream } from "../../transport/byte_stream.ts";
+import { Carrier } from "../../transport/carrier.ts";
+import { Kind } from "../../transport/channel.ts";
 import { handshakeInfo } from "../../comm/handshake.ts";
 import { dialTcp } from "../../transport/tcp.ts";
 import { tlsTransport } from "../../transport/tls/transport.ts";
@@ -59,12 +61,16 @@ export interface AttackReport {
   readonly framed: number;
   /** Sessions. */
   readonly sessions: number;
+  /** Those of them that were on a channel. */
+  readonly channels: number;
 }
 
 /** Sessions at once. */
 const SESSIONS = 24;
 /** Inputs of a session, at most. */
 const SESSION_INPUTS = 40;
+/** Share of the sessions past the handshake that are on a channel. */
+const CHANNEL_SHARE = 0.25;
 /** Milliseconds after which a role that says nothing waits for the rest of a message. */
 const PATIENCE_MS = 200;
 /** The same for one that was sent nothing but the beginning of a link. */
@@ -132,6 +138,7 @@ class Attacker {
   readonly #ways: readonly Way[];
   readonly #sent: Record<string, number> = {};
   #framed = 0;
+  #channels = 0;
   #total = 0;
   #session: number;
 
@@ -149,7 +156,8 @@ class Attacker {
 
   async run(): Promise<AttackReport> {
     await Promise.all(Array.from({ length: SESSIONS }, () => this.#sessions()));
-    return { sent: this.#sent, framed: this.#framed, sessions: this.#session - this.#attack.firstSession };
+    const sessions = this.#session - this.#attack.firstSession;
+    return { sent: this.#sent, framed: this.#framed, sessions, channels: this.#channels };
   }
 
   async #sessions(): Promise<void> {
@@ -166,7 +174,10 @@ class Attacker {
     const mark = `mark-${session}`;
     let answered = Promise.withResolvers<void>();
     const stream = await this.#dial(way);
-    const link = new Link(stream, (message) => {
+    const isKnock = way === "TLS handshake" || way === "first message";
+    const channel = !isKnock && random.chance(CHANNEL_SHARE) ? await channelOn(stream) : undefined;
+    if (channel !== undefined) this.#channels++;
+    const link = new Link(channel ?? stream, (message) => {
       if (way === "worker's stream" && Array.isArray(message)) knowledge.told(commandsIn(message));
       if (isAnswer(message, way, role, mark)) answered.resolve();
     });
@@ -174,7 +185,7 @@ class Attacker {
     try {
       if (way === "TLS handshake") return await this.#knock(link, mutateBytes(this.#hello, random), way);
       if (way === "first message") return await this.#knock(link, this.#input(way, knowledge, random), way);
-      await link.send(HANDSHAKE);
+      if (channel === undefined) await link.send(HANDSHAKE);
       const registering = registrationFor(way, this.#context === undefined ? "tcp" : "tls", session);
       if (registering !== undefined) await link.send(encode(registering));
       for (let i = 0; i < SESSION_INPUTS && this.#total < this.#attack.inputs; i++) {
@@ -188,7 +199,9 @@ class Attacker {
         if (link.isOver) return;
       }
     } finally {
+      if (channel !== undefined) await stream.write([damagedRecords(random)]).catch(() => {});
       link.close();
+      stream.abort();
     }
   }
 
@@ -228,6 +241,25 @@ class Attacker {
       return fitted(messages[0], knowledge, random) ?? input;
     }
   }
+}
+
+/** Turns a new link into a carrier. Returns its first channel. */
+async function channelOn(stream: ByteStream): Promise<ByteStream> {
+  await stream.write([HANDSHAKE, encode({ op: "open_channels", reply: false })]);
+  const reader = new FrameReader();
+  for (let answers = 0; answers < 2;) {
+    const chunk = await stream.read();
+    if (chunk === null) throw new Error("The role hung up when it was asked for channels");
+    reader.push(chunk);
+    while (reader.next() !== undefined) answers++;
+  }
+  return new Carrier(stream).open() as ByteStream;
+}
+
+/** Records that open a second channel, give credit to the first, and end it; with damage. */
+function damagedRecords(random: Random): Uint8Array {
+  const records = Uint32Array.of(2, Kind.open << 24, 1, Kind.credit << 24 | 100, 1, Kind.end << 24);
+  return mutateBytes(new Uint8Array(records.buffer), random);
 }
 
 /** The message with what fits the role's state in it, if that can be said. */

@@ -104,6 +104,7 @@ class LiveRun {
       sent,
       framed: a.framed + b.framed,
       sessions: a.sessions + b.sessions,
+      channels: a.channels + b.channels,
       tasks: this.#tasks,
       memory: [before, after],
     };
@@ -164,9 +165,10 @@ function growth([before, after]: LiveReport["memory"]): string {
 
 /** One line per attack. */
 export function describeLive(reports: readonly LiveReport[]): string {
-  return reports.map(({ scheme, role, inputs, sent, framed, sessions, tasks, memory }) => {
+  return reports.map(({ scheme, role, inputs, sent, framed, sessions, channels, tasks, memory }) => {
     const ways = Object.entries(sent).map(([way, count]) => `${count} ${way}`).join(", ");
     return `${scheme} ${role.padEnd(9)} ${inputs} inputs on ${sessions} links (${ways}), ` +
+      `${channels} with channels, ` +
       `${(100 * framed / inputs).toFixed(0)} % past framing; ${
         growth(memory)
       }; ${tasks} honest tasks meanwhile`;
