@@ -21,6 +21,8 @@ const TOLD_AFTER = 0.1;
 export interface CancelledRun {
   /** When it was cancelled, in the machine's time. */
   readonly since: number;
+  /** Seconds from then until it is abandoned. */
+  readonly grace: number;
   /** Whether it was told to end, so that its result would not count. */
   isTold: boolean;
   /** Whether the executor was told to abandon it. */
@@ -32,7 +34,8 @@ export function beginCancelledRun(m: WorkerMachine, ts: TaskState): void {
   assertTask(ts.executingRunId !== null, ts, "is a cancelled run, and the executor does not have it");
   m.timedRuns.delete(ts);
   // It may have been told before, and wanted again since.
-  if (!m.cancelledRuns.has(ts)) m.cancelledRuns.set(ts, { since: m.now, isTold: false, isAbandoned: false });
+  if (m.cancelledRuns.has(ts)) return;
+  m.cancelledRuns.set(ts, { since: m.now, grace: m.grace, isTold: false, isAbandoned: false });
 }
 
 /**
@@ -49,11 +52,11 @@ export function resumeCancelledRun(m: WorkerMachine, ts: TaskState): void {
 export function endCancelledRuns(m: WorkerMachine): void {
   for (const [ts, run] of m.cancelledRuns) {
     assertTask(ts.executingRunId !== null, ts, "is a cancelled run, and does not run");
-    if (!run.isTold && run.since + Math.min(TOLD_AFTER, m.cancelGrace) <= m.now) {
+    if (!run.isTold && run.since + Math.min(TOLD_AFTER, run.grace) <= m.now) {
       run.isTold = true;
       m.instructions.push({ op: "interrupt", key: ts.key, reason: "cancelled" });
     }
-    if (run.isAbandoned || run.since + m.cancelGrace > m.now) continue;
+    if (run.isAbandoned || run.since + run.grace > m.now) continue;
     run.isAbandoned = true;
     m.note(ts, "abandon");
     m.instructions.push({ op: "abandon", key: ts.key, seconds: m.now - run.since });
@@ -63,9 +66,9 @@ export function endCancelledRuns(m: WorkerMachine): void {
 /** Returns the time of the next deadline. */
 export function cancelledRunsDeadline(m: WorkerMachine): number {
   let next = Infinity;
-  for (const { since, isTold, isAbandoned } of m.cancelledRuns.values()) {
-    if (!isTold) next = Math.min(next, since + Math.min(TOLD_AFTER, m.cancelGrace));
-    if (!isAbandoned) next = Math.min(next, since + m.cancelGrace);
+  for (const { since, grace, isTold, isAbandoned } of m.cancelledRuns.values()) {
+    if (!isTold) next = Math.min(next, since + Math.min(TOLD_AFTER, grace));
+    if (!isAbandoned) next = Math.min(next, since + grace);
   }
   return next;
 }

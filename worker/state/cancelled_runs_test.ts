@@ -134,3 +134,16 @@ Deno.test("A worker gives back recalled tasks that have not begun, and keeps the
   assertEquals(driver.feed(withdrawn("x")), ["reschedule x", "execute z"], "it had not begun");
   assertEquals(driver.state.counts(), { executing: 1 });
 });
+
+Deno.test("The grace of a cancelled task grows with the tasks that have seceded, and stays when they end", () => {
+  const driver = new Driver();
+  const keys = Array.from({ length: 600 }, (_, i) => `waiting-${i}` as Key);
+  for (const key of keys) {
+    driver.feed(compute(key));
+    driver.feed({ op: "secede", key, compute_duration: 0, stimulus_id });
+  }
+  driver.feed({ op: "free-keys", keys, stimulus_id });
+  driver.wait();
+  driver.feed(...keys.slice(1).map((key) => withdrawn(key)));
+  assertEquals([driver.wait(), driver.now], [["abandon waiting-0"], 103]);
+});

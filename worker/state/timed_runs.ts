@@ -73,7 +73,7 @@ export function executionAge(m: WorkerMachine, { key, seconds }: ExecutionAge): 
     return;
   }
   timed.overSince = m.now;
-  timed.dueAt = m.now + m.cancelGrace;
+  timed.dueAt = m.now + m.grace;
   m.note(ts, "timeout");
   m.instructions.push({ op: "interrupt", key, reason: "timeout" });
 }

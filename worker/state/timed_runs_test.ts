@@ -130,3 +130,16 @@ Deno.test("Time-outs are seconds or texts; what is neither is a note of a progra
     assertEquals(driver.nextDeadline, deadline, String(timeout));
   }
 });
+
+Deno.test("The grace of a run whose time is over grows with the tasks that have seceded", () => {
+  const driver = new Driver();
+  for (let i = 0; i < 400; i++) {
+    const key = `waiting-${i}` as Key;
+    driver.feed({ ...compute(undefined), key } as Stimulus);
+    driver.feed({ op: "secede", key, compute_duration: 0, stimulus_id });
+  }
+  driver.feed(compute(5));
+  driver.wait();
+  driver.age(5);
+  assertEquals([driver.wait(), driver.now], [["abandon"], 107]);
+});
