@@ -11,7 +11,9 @@ let timer: ReturnType<typeof setTimeout> | undefined;
 
 Deno.test.beforeEach(() => {
   timer = setTimeout(() => {
-    throw new Error(`The first test that is cancelled did not end within ${MINUTES} minutes`);
+    throw new Error(
+      `A test hung for ${MINUTES} minutes: the first of this module that Deno lists as "cancelled"`,
+    );
   }, MINUTES * 60_000);
   Deno.unrefTimer(timer); // Deno finds by itself a test that waits for nothing
 });

@@ -24,7 +24,7 @@ export interface RunOptions {
   readonly limit?: number;
 }
 
-/** Flags of `deno test` with which a test that hangs fails by its name, and the others go on. */
+/** Flags of `deno test` with which a test that hangs fails its module, and other modules go on. */
 export const TIME_LIMIT = ["--preload", "testing/time_limit.ts"] as const;
 
 /** Prints a line to stdout. */

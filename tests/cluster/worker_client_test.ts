@@ -246,8 +246,8 @@ Deno.test("workerClient: a task that is stopped keeps its locks until it has end
     await using _lease = await own.lock("held").acquire();
     const { promise, resolve } = Promise.withResolvers();
     Object.assign(globalThis, { goOn: resolve });
-    await own.event("holds").set();
-    await own.event("never").wait().catch(() => Object.assign(globalThis, { isTidying: true }));
+    await Promise.all([own.event("holds").set(), own.event("never").wait()])
+      .catch(() => Object.assign(globalThis, { isTidying: true }));
     await promise;
   });
   await client.event("holds").wait();
@@ -266,8 +266,8 @@ Deno.test("workerClient: a task that is stopped tidies up, also when its heap is
   const holder = client.submit(async () => {
     const own = await workerClient();
     await own.lock("held").acquire();
-    await own.event("holds").set();
     try {
+      await own.event("holds").set();
       await own.event("never").wait();
     } finally {
       Reflect.get(globalThis, "dask_stop_flag")[2] = 1; // as the worker does from time to time
@@ -278,6 +278,23 @@ Deno.test("workerClient: a task that is stopped tidies up, also when its heap is
   await holder.cancel();
   await using _lease = await client.lock("held").acquire(); // so it has ended
   assert(await client.submit(() => "tidied" in globalThis).result());
+});
+
+Deno.test("workerClient: the recursion of a task that is alone in its process stops", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const { client } = cluster;
+  await cluster.addWorker({ executor: "processes", config: LONG_GRACE });
+  const endless = client.submit(async () => {
+    const own = await workerClient();
+    await own.lock("held").acquire();
+    await own.event("holds").set();
+    const fib = (n: number): number => n < 2 ? n : fib(n - 1) + fib(n - 2);
+    return fib(100);
+  });
+  await client.event("holds").wait();
+  await endless.cancel();
+  await using _lease = await client.lock("held").acquire();
+  assertEquals(await client.submit(() => 1).result(), 1);
 });
 
 Deno.test("workerClient: time-outs count in a process, though short tasks are not reported yet", async () => {

@@ -10,7 +10,7 @@ import type { ExecutionRequest } from "./executor.ts";
 
 /** Doubts at which a task that has seceded is taken for the cause. An unexplained end adds one. */
 const DOUBTS_MAX = 3;
-/** What an end adds for which another function is named. That may only have run when the harm was found. */
+/** What an end adds that names another function. It is not 0: the task may submit that again in each run. */
 const SMALL_DOUBT = 0.25;
 
 /** A request inside an executor. */
@@ -29,7 +29,7 @@ export interface Suspect {
 export interface Evidence {
   /** The function that is named for it, if one is. */
   readonly functionHash: string | undefined;
-  /** Whether a task from before may have caused it. */
+  /** Whether its cause may be older than these tasks: another task, or a process that was dead already. */
   readonly mayBeOlder: boolean;
 }
 
@@ -54,7 +54,8 @@ export function blame<T extends Suspect>(
   const suspects = begun.filter(({ hasSeceded }) => !hasSeceded);
   const alone = suspects.filter(({ isAlone }) => isAlone);
   if (alone.length > 0) {
-    for (const task of all) task.doubts = Math.max(task.doubts - 1, 0); // that explains the end before
+    // This one also caused the end that made it a suspect, for which the others got a doubt.
+    for (const task of all) task.doubts = Math.max(task.doubts - 1, 0);
     return alone;
   }
   if (begun.length === 1 && !mayBeOlder) return suspects;

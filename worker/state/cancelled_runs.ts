@@ -7,6 +7,7 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
+import { currentGrace } from "./grace.ts";
 import type { WorkerMachine } from "./machine.ts";
 import type { TaskState } from "./task_state.ts";
 import { beginTimedRun } from "./timed_runs.ts";
@@ -22,7 +23,7 @@ export interface CancelledRun {
   /** When it was cancelled, in the machine's time. */
   readonly since: number;
   /** Seconds from then until it is abandoned. */
-  readonly grace: number;
+  grace: number;
   /** Whether it was told to end, so that its result would not count. */
   isTold: boolean;
   /** Whether the executor was told to abandon it. */
@@ -35,7 +36,7 @@ export function beginCancelledRun(m: WorkerMachine, ts: TaskState): void {
   m.timedRuns.delete(ts);
   // It may have been told before, and wanted again since.
   if (m.cancelledRuns.has(ts)) return;
-  m.cancelledRuns.set(ts, { since: m.now, grace: m.grace, isTold: false, isAbandoned: false });
+  m.cancelledRuns.set(ts, { since: m.now, grace: m.cancelGrace, isTold: false, isAbandoned: false });
 }
 
 /**
@@ -50,10 +51,12 @@ export function resumeCancelledRun(m: WorkerMachine, ts: TaskState): void {
 
 /** Handles all deadlines that have passed. */
 export function endCancelledRuns(m: WorkerMachine): void {
+  let grace: number | undefined;
   for (const [ts, run] of m.cancelledRuns) {
     assertTask(ts.executingRunId !== null, ts, "is a cancelled run, and does not run");
-    if (!run.isTold && run.since + Math.min(TOLD_AFTER, run.grace) <= m.now) {
+    if (!run.isTold && run.since + Math.min(TOLD_AFTER, m.cancelGrace) <= m.now) {
       run.isTold = true;
+      run.grace = grace ??= currentGrace(m);
       m.instructions.push({ op: "interrupt", key: ts.key, reason: "cancelled" });
     }
     if (run.isAbandoned || run.since + run.grace > m.now) continue;
@@ -67,7 +70,7 @@ export function endCancelledRuns(m: WorkerMachine): void {
 export function cancelledRunsDeadline(m: WorkerMachine): number {
   let next = Infinity;
   for (const { since, grace, isTold, isAbandoned } of m.cancelledRuns.values()) {
-    if (!isTold) next = Math.min(next, since + Math.min(TOLD_AFTER, grace));
+    if (!isTold) next = Math.min(next, since + Math.min(TOLD_AFTER, m.cancelGrace));
     if (!isAbandoned) next = Math.min(next, since + grace);
   }
   return next;

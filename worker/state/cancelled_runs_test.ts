@@ -135,15 +135,20 @@ Deno.test("A worker gives back recalled tasks that have not begun, and keeps the
   assertEquals(driver.state.counts(), { executing: 1 });
 });
 
-Deno.test("The grace of a cancelled task grows with the tasks that have seceded, and stays when they end", () => {
+Deno.test("The grace of a cancelled task grows with those cancelled with it that have seceded, and stays when they end", () => {
   const driver = new Driver();
   const keys = Array.from({ length: 600 }, (_, i) => `waiting-${i}` as Key);
   for (const key of keys) {
     driver.feed(compute(key));
     driver.feed({ op: "secede", key, compute_duration: 0, stimulus_id });
   }
+  driver.feed(compute("x"));
+  driver.feed(FREE_X);
+  driver.wait();
+  assertEquals([driver.wait(), driver.now], [["abandon x"], 101], "those that only wait do not count");
+  driver.feed(withdrawn("x"));
   driver.feed({ op: "free-keys", keys, stimulus_id });
   driver.wait();
   driver.feed(...keys.slice(1).map((key) => withdrawn(key)));
-  assertEquals([driver.wait(), driver.now], [["abandon waiting-0"], 103]);
+  assertEquals([driver.wait(), driver.now], [["abandon waiting-0"], 104]);
 });

@@ -28,9 +28,6 @@ import {
   TasksUnderWay,
 } from "./task_state.ts";
 
-/** Tasks with a client that can end within one grace. On an idle machine they need an eighth of a second. */
-const SECEDED_PER_GRACE = 200;
-
 /** Options of a worker's state machine. */
 export interface WorkerStateOptions {
   /** Contact address of this worker; a replica here is never gathered. */
@@ -323,14 +320,6 @@ export class WorkerMachine {
     else if (ts.state === State.MISSING) this.missing.delete(ts);
     if (this.inFlightTasks.size > 0) this.inFlightTasks.delete(ts);
     if (ts.executingRunId !== null) this.freeSlot(ts);
-  }
-
-  /**
-   * Seconds that a task has to end if it is stopped now. Among many that have seceded it has more: they may
-   * all be closing their clients in its thread, and would begin again if that was replaced.
-   */
-  get grace(): number {
-    return this.cancelGrace * Math.max(1, this.longRunning.size / SECEDED_PER_GRACE);
   }
 
   /** Ends the execution of `ts`: gives back its slot and its resources. */

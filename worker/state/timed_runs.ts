@@ -10,6 +10,7 @@
 import { assert, assertTask } from "../../internal/assert.ts";
 import { parseTimedelta } from "../../internal/units.ts";
 import type { ComputeTask } from "../../messages/scheduler_worker.ts";
+import { currentGrace } from "./grace.ts";
 import type { WorkerMachine } from "./machine.ts";
 import type { ExecutionAge } from "./stimulus.ts";
 import type { TaskState } from "./task_state.ts";
@@ -20,6 +21,8 @@ export interface TimedRun {
   dueAt: number;
   /** When its time was over, and it was told to end. */
   overSince: number | undefined;
+  /** Seconds that it has to end from then on. */
+  grace: number;
 }
 
 /** Returns the seconds that a task may run. Clients of Python may write a text such as `"30s"`. */
@@ -43,16 +46,18 @@ export function beginTimedRun(m: WorkerMachine, ts: TaskState): void { // hot: p
   const timeout = ts.run?.timeout ?? Infinity;
   if (timeout === Infinity) return;
   assertTask(ts.executingRunId !== null, ts, "has a time-out, and the executor does not have it");
-  m.timedRuns.set(ts, { dueAt: m.now + timeout, overSince: undefined });
+  m.timedRuns.set(ts, { dueAt: m.now + timeout, overSince: undefined, grace: m.cancelGrace });
 }
 
 /** Handles all deadlines that have passed. */
 export function endTimedRuns(m: WorkerMachine): void {
+  let grace: number | undefined;
   for (const [ts, run] of m.timedRuns) {
     if (run.dueAt > m.now) continue;
     run.dueAt = Infinity;
     const { key } = ts;
     if (run.overSince === undefined) {
+      run.grace = grace ??= currentGrace(m);
       m.instructions.push({ op: "ask-age", key });
     } else {
       m.note(ts, "abandon");
@@ -73,7 +78,7 @@ export function executionAge(m: WorkerMachine, { key, seconds }: ExecutionAge): 
     return;
   }
   timed.overSince = m.now;
-  timed.dueAt = m.now + m.grace;
+  timed.dueAt = m.now + timed.grace;
   m.note(ts, "timeout");
   m.instructions.push({ op: "interrupt", key, reason: "timeout" });
 }

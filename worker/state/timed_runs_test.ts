@@ -131,15 +131,19 @@ Deno.test("Time-outs are seconds or texts; what is neither is a note of a progra
   }
 });
 
-Deno.test("The grace of a run whose time is over grows with the tasks that have seceded", () => {
-  const driver = new Driver();
-  for (let i = 0; i < 400; i++) {
-    const key = `waiting-${i}` as Key;
-    driver.feed({ ...compute(undefined), key } as Stimulus);
-    driver.feed({ op: "secede", key, compute_duration: 0, stimulus_id });
-  }
-  driver.feed(compute(5));
-  driver.wait();
-  driver.age(5);
-  assertEquals([driver.wait(), driver.now], [["abandon"], 107]);
+Deno.test("The grace of a run grows with the tasks that have seceded, and whose time is over with its own", () => {
+  const abandonedAt = (theirTimeout: number) => {
+    const driver = new Driver();
+    for (let i = 0; i < 400; i++) {
+      const key = `waiting-${i}` as Key;
+      driver.feed({ ...compute(theirTimeout), key } as Stimulus);
+      driver.feed({ op: "secede", key, compute_duration: 0, stimulus_id });
+    }
+    driver.feed(compute(5));
+    driver.wait();
+    driver.age(5);
+    while (!driver.wait().includes("abandon"));
+    return driver.now;
+  };
+  assertEquals([5, 5.5, 60].map(abandonedAt), [107, 107, 106]);
 });

@@ -225,8 +225,8 @@ export class TaskLoop<Large> {
   #look(): void {
     this.#slots.setPause(false);
     const job = this.caller();
-    // The loops of a task that has seceded are spared. A pause must not end by chance what it tidies up with.
-    const isSpared = job?.seceded !== undefined && this.#rules.tasksPerThread === 1;
+    // A call that only lets V8 look at the heap must not end the clean-up after a failed wait.
+    const isSpared = job?.seceded !== undefined && this.#slots.stops[0] === 0;
     const isMeant = this.#slots.isClosing || (job !== undefined && !isSpared && this.#slots.isDue(job.slot));
     if (!isMeant) return;
     throw this.#stopError(this.#checks.look);
