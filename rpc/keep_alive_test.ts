@@ -2,6 +2,7 @@ import { assertEquals } from "@std/assert";
 import { connect } from "../comm/connect.ts";
 import { untyped } from "../messages/operations.ts";
 import { RawPeer } from "../testing/links.ts";
+import { pollUntil } from "../testing/poll.ts";
 import { served } from "../testing/served.ts";
 import { call } from "./call.ts";
 import { Server } from "./server.ts";
@@ -24,7 +25,7 @@ Deno.test("A server tells a caller that its request is being handled, until it a
   await using comm = await connect(contactAddress);
   const before = comm.receivedBytes ?? 0;
   const reply = call(comm, untyped("hold"), {});
-  while ((comm.receivedBytes ?? 0) < before + 100) await new Promise((resolve) => setTimeout(resolve, 5));
+  await pollUntil(() => (comm.receivedBytes ?? 0) >= before + 100);
   answer.resolve("done");
   assertEquals(await reply, "done");
   assertEquals(await call(comm, untyped("echo"), { x: 1 }), 1);
@@ -39,7 +40,7 @@ Deno.test("A server tells callers of Python nothing but the answer", async () =>
   await python.write({ op: "hold" });
   const other = call(ours, untyped("hold"), {});
   const before = ours.receivedBytes ?? 0;
-  while ((ours.receivedBytes ?? 0) < before + 50) await new Promise((resolve) => setTimeout(resolve, 5));
+  await pollUntil(() => (ours.receivedBytes ?? 0) >= before + 50);
   answer.resolve("done");
   assertEquals([await python.read(), await other], ["done", "done"]);
 });

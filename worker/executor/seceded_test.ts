@@ -85,23 +85,22 @@ Deno.test("ProcessExecutor gives a process no more tasks than it has room for be
   using _log = new LogWatch();
   await using harness = await Harness.startProcesses({ nthreads: 1, tasksPerThread: 8 });
   await using files = new EndlessTasks();
-  const [begun, go] = [files.path(), files.path()];
-  const waits = async (go: string, begun: string | null) => {
-    if (begun !== null) Deno.writeTextFileSync(begun, "begun");
+  const path = files.path();
+  const task = async (part: string, path: string) => {
+    const shared = globalThis as { go?: PromiseWithResolvers<void> };
+    const go = shared.go ??= Promise.withResolvers();
+    if (part === "late") go.resolve();
+    else if (part === "busy") Deno.writeTextFileSync(path, "begun");
     else void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).secede();
-    const shared = globalThis as { going?: Promise<void> };
-    await (shared.going ??= (async () => {
-      while (!await Deno.stat(go).catch(() => false)) await new Promise((done) => setTimeout(done, 20));
-    })());
+    await go.promise;
   };
-  const run = (keys: readonly string[], begun: string | null) =>
-    harness.executor.execute(keys.map((key) => harness.request(waits, [go, begun], { key })));
+  const run = (keys: readonly string[], part: string) =>
+    harness.executor.execute(keys.map((key) => harness.request(task, [part, path], { key })));
   const seceding = Array.from({ length: SLOTS - 2 }, (_, i) => `seceding-${i}`);
-  run(seceding, null);
-  run(["busy"], begun);
-  await waitForFile(begun);
-  const late = ["a", "b", "c", "d"];
-  run(late, begun);
-  await Deno.writeTextFile(go, "go");
+  run(seceding, "seceding");
+  run(["busy"], "busy");
+  await waitForFile(path);
+  const late = ["a", "b", "c", "d"]; // there is room for one
+  run(late, "late");
   for (const key of [...seceding, "busy", ...late]) success(await harness.outcome(key));
 });
