@@ -3,6 +3,9 @@
  * one by one, until one ends its place alone. Tasks that have seceded can't run alone, as they wait for
  * others. So they begin again after those, and fail only if such ends keep happening around them.
  *
+ * An executor gives the first suspect to the place that replaces the ended one. No task waits there, so that
+ * run decides.
+ *
  * @module
  */
 
@@ -10,7 +13,10 @@ import type { ExecutionRequest } from "./executor.ts";
 
 /** Doubts at which a task that has seceded is taken for the cause. An unexplained end adds one. */
 const DOUBTS_MAX = 3;
-/** What an end adds that names another function. It is not 0: the task may submit that again in each run. */
+/**
+ * What an end adds that has a likelier cause: another function is named, or a suspect ran. It is not 0: the
+ * task may submit that again in each run.
+ */
 const SMALL_DOUBT = 0.25;
 
 /** A request inside an executor. */
@@ -45,15 +51,15 @@ export function blame<T extends Suspect>(
   all: Iterable<Suspect>,
 ): T[] {
   const seceded = begun.filter(({ hasSeceded }) => hasSeceded);
+  const suspects = begun.filter(({ hasSeceded }) => !hasSeceded);
+  const alone = suspects.filter(({ isAlone }) => isAlone);
   for (const task of seceded) {
     const isOtherFunction = functionHash !== undefined && functionHash !== task.request.functionHash;
-    task.doubts += isOtherFunction ? SMALL_DOUBT : 1;
+    task.doubts += isOtherFunction || alone.length > 0 ? SMALL_DOUBT : 1;
   }
   const doubted = seceded.filter(({ doubts }) => doubts >= DOUBTS_MAX);
   if (doubted.length > 0) return doubted;
-  const suspects = begun.filter(({ hasSeceded }) => !hasSeceded);
-  const alone = suspects.filter(({ isAlone }) => isAlone);
-  if (alone.length > 0) {
+  if (alone.length > 0 && seceded.length === 0) {
     // This one also caused the end that made it a suspect, for which the others got a doubt.
     for (const task of all) task.doubts = Math.max(task.doubts - 1, 0);
     return alone;

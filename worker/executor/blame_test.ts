@@ -31,6 +31,13 @@ Deno.test("blame fails a task that has seceded at the third end, or the twelfth 
   assertEquals([undefined, "own", "other"].map(endsOf), [3, 3, 12]);
 });
 
+Deno.test("blame does not fail a suspect while a task that has seceded was beside it", () => {
+  const [suspect, waiting] = [task(), task(true)];
+  const all = [suspect, waiting];
+  for (let i = 0; i < 4; i++) assertEquals(blame(all, UNEXPLAINED, all), []);
+  assertEquals(blame([suspect], UNEXPLAINED, all), [suspect]);
+});
+
 Deno.test("blame lets a task that has seceded outlive any number of ends that others are convicted of", () => {
   const waiting = task(true);
   for (let i = 0; i < 20; i++) {

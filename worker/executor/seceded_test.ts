@@ -81,6 +81,49 @@ for (const [name, start] of [["Thread", Harness.start], ["Process", Harness.star
   });
 }
 
+/** Secedes, and runs out of memory as soon as {@linkcode disturbs} begins beside it. */
+const fillsHeap = async () => {
+  const disturbed = (globalThis as Disturbable).disturbed ??= Promise.withResolvers();
+  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).secede();
+  await disturbed.promise;
+  const kept: unknown[] = [];
+  for (let i = 0; i < 1e9; i++) kept.push({ i, text: `text ${i}` });
+};
+
+/** Ends at once, unless {@linkcode fillsHeap} is beside it. */
+const disturbs = () => {
+  const { disturbed } = globalThis as Disturbable;
+  return disturbed && new Promise(() => setTimeout(disturbed.resolve, 0));
+};
+
+interface Disturbable {
+  disturbed?: PromiseWithResolvers<void>;
+}
+
+for (
+  const [name, start, tasksPerThread, calls] of [
+    ["Thread", Harness.start, 1, [() => 1, disturbs]],
+    ["Process", Harness.startProcesses, 2, [disturbs, disturbs, () => 1]],
+  ] as const
+) {
+  Deno.test(`${name}Executor does not fail a suspect for a task beside it that has seceded`, async () => {
+    using _log = new LogWatch();
+    const seceded = { w0: Promise.withResolvers<void>(), w1: Promise.withResolvers<void>() };
+    const onSecede = (key: Key) => seceded[key as keyof typeof seceded].resolve();
+    await using harness: Harness<Executor> = await start({
+      nthreads: 2,
+      tasksPerThread,
+      heapBytes: 2 ** 25,
+      onSecede,
+    });
+    harness.executor.execute(Object.keys(seceded).map((key) => harness.request(fillsHeap, [], { key })));
+    await Promise.all([seceded.w0.promise, seceded.w1.promise]);
+    const requests = calls.map((fn) => harness.request(fn, []));
+    harness.executor.execute(requests);
+    for (const { key } of requests) success(await harness.outcome(key));
+  });
+}
+
 Deno.test("ProcessExecutor gives a process no more tasks than it has room for beside those that have seceded", async () => {
   using _log = new LogWatch();
   await using harness = await Harness.startProcesses({ nthreads: 1, tasksPerThread: 8 });

@@ -258,7 +258,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
         process.sandbox === sandbox && process.canTake(tasksPerThread)
       );
       for (let left = free.length; left > 0 && waiting.length > 0; left--) {
-        const process = free[left - 1] as TaskProcess;
+        const process = free[left - 1] as TaskProcess; // the newest first, as `blame.ts` needs it
+        if (process.load > 0 && waiting[0]?.isAlone) continue;
         const most = process.isIdle ? process.room : Math.min(tasksPerThread - process.load, process.room);
         const share = Math.min(
           Math.ceil(waiting.length / left),

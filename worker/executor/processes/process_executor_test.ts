@@ -206,6 +206,16 @@ Deno.test("ProcessExecutor fails the task that ended its process, and runs the o
   }
 });
 
+Deno.test("ProcessExecutor fails none of the tasks that overlap with one that ends their process", async () => {
+  await using harness = await Harness.startProcesses({ tasksPerThread: 3 });
+  const batch = [() => process.kill(process.pid, "SIGKILL"), () => 1, () => 2].map((fn) =>
+    harness.request(fn, [])
+  );
+  harness.executor.execute(batch);
+  const outcomes = await Promise.all(batch.map(({ key }) => harness.outcome(key)));
+  assertEquals(outcomes.map(({ kind }) => kind), ["failure", "success", "success"]);
+});
+
 Deno.test("ProcessExecutor blames no task for the end of a process that another one has left to die", async () => {
   using log = new LogWatch();
   await using harness = await Harness.startProcesses();

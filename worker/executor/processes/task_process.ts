@@ -162,6 +162,8 @@ export class TaskProcess {
   #isLeftOver = false;
   /** Entries that gave their place to others. */
   readonly #seceded = new Set<Entry>();
+  /** The entry that runs alone, until it ends or secedes. */
+  #suspect: Entry | undefined = undefined;
   readonly #serveLinks: ServeLinks | undefined;
   #links: LinkServer | undefined = undefined;
   /** Entries that are to end. */
@@ -230,7 +232,8 @@ export class TaskProcess {
 
   /** Whether it takes another request, if it runs up to `tasksPerThread` at a time. */
   canTake(tasksPerThread: number): boolean {
-    if (this.#isBlocked) return false;
+    // An end is blamed on a suspect only if nothing is beside it, and here nobody sees what has begun.
+    if (this.#isBlocked || this.#suspect !== undefined) return false;
     return this.isIdle || (this.load < tasksPerThread && !this.#isEnded && this.#endTimer === undefined);
   }
 
@@ -251,6 +254,7 @@ export class TaskProcess {
     for (let i = 0; i < entries.length; i++) { // hot: per task
       const entry = entries[i] as Entry;
       entry.process = this;
+      if (entry.isAlone) this.#suspect = entry;
       entry.since = now;
       entry.hasBegun = entry.hasSeceded = false;
       entry.slot = this.#freeSlots.pop() as number;
@@ -478,6 +482,7 @@ export class TaskProcess {
         if (entry === undefined || this.#seceded.has(entry)) return () => {};
         const seconds = this.runningFor(entry) ?? 0;
         this.#seceded.add(entry);
+        if (entry === this.#suspect) this.#suspect = undefined;
         entry.hasSeceded = true;
         this.#progressAt = performance.now();
         if (!entry.hasBegun) this.#noteBegun(entry, this.#progressAt); // outcomes before it are on their way
@@ -540,6 +545,7 @@ export class TaskProcess {
   #forget(entry: Entry): void { // hot: per task
     this.#entries.delete(entry.slot);
     if (this.#seceded.size > 0) this.#seceded.delete(entry);
+    if (entry === this.#suspect) this.#suspect = undefined;
     entry.process = undefined;
     this.#progressAt = performance.now();
     if (entry.stopReason === undefined || !this.#stopped.delete(entry)) return;

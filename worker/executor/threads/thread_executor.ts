@@ -341,8 +341,9 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     this.#lastEnd = end;
     if (end.wasReady) this.#readyCount--;
     else this.#startFailures++;
+    let replacement: ExecutorThread | undefined;
     if (this.#startFailures < START_FAILURES_MAX) {
-      this.#threads[at] = this.#startThread(thread.number);
+      replacement = this.#threads[at] = this.#startThread(thread.number);
     } else {
       this.#threads.splice(at, 1);
       this.#started.reject(threadError("Cannot start an executor thread", end));
@@ -356,7 +357,10 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       for (const entry of left) failures.push(this.#ended(entry, thread, reason, end));
     } else {
       // What had ended without a report runs again, as Dask has it when a worker is lost.
-      for (const entry of others) this.#assign(entry);
+      for (const entry of others) {
+        if (entry.isAlone && replacement?.hasRoom) replacement.add(entry);
+        else this.#assign(entry);
+      }
       this.#post();
     }
     this.tell(failures);
