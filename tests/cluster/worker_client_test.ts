@@ -280,22 +280,38 @@ Deno.test("workerClient: a task that is stopped tidies up, also when its heap is
   assert(await client.submit(() => "tidied" in globalThis).result());
 });
 
-Deno.test("workerClient: the recursion of a task that is alone in its process stops", async () => {
-  await using cluster = await startCluster({ nWorkers: 0 });
-  const { client } = cluster;
-  await cluster.addWorker({ executor: "processes", config: LONG_GRACE });
-  const endless = client.submit(async () => {
-    const own = await workerClient();
-    await own.lock("held").acquire();
-    await own.event("holds").set();
-    const fib = (n: number): number => n < 2 ? n : fib(n - 1) + fib(n - 2);
-    return fib(100);
-  });
-  await client.event("holds").wait();
-  await endless.cancel();
-  await using _lease = await client.lock("held").acquire();
-  assertEquals(await client.submit(() => 1).result(), 1);
-});
+for (const executor of ["threads", "processes"] as const) {
+  for (const tasksPerThread of [1, 2]) {
+    const where = `${executor}, ${tasksPerThread} at a time`;
+    Deno.test(`workerClient: a task stops as it waits or computes, and tidies up (${where})`, async (t) => {
+      await using cluster = await startCluster({ nWorkers: 0 });
+      const { client } = cluster;
+      await cluster.addWorker({ executor, tasksPerThread, config: LONG_GRACE });
+      const task = async (does: string) => {
+        const own = await workerClient();
+        await own.lock("held").acquire();
+        const fib = (n: number): number => n < 2 ? n : fib(n - 1) + fib(n - 2);
+        try {
+          await own.event(does).set();
+          if (does === "waits") await own.event("never").wait();
+          else if (does === "recurses") fib(100);
+          else for (;;);
+        } finally {
+          for (const name of [does]) [true].forEach((value) => Reflect.set(globalThis, name, value));
+        }
+      };
+      for (const does of ["waits", "recurses", "loops"]) {
+        await t.step(does, async () => {
+          const holder = client.submit(task, does);
+          await client.event(does).wait();
+          await holder.cancel();
+          await using _lease = await client.lock("held").acquire(); // so it has ended
+          assert(await client.submit((name: string) => name in globalThis, does).result());
+        });
+      }
+    });
+  }
+}
 
 Deno.test("workerClient: time-outs count in a process, though short tasks are not reported yet", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });

@@ -11,7 +11,7 @@ Deno.test("beginTasks ends its thread once, though it is told by a message and b
     let exits = 0;
     const exit = () => exits++;
     const { handle, end } = beginTasks({ slots, rules: rulesOf({}), post() {}, large() {}, exit });
-    slots.setCounts(ALL, ALL);
+    slots.setCount(ALL);
     handle({ op: "close" });
     await slots.onClosing(end);
     postMessage(exits);`;

@@ -66,6 +66,12 @@ export class LoadedFunction {
 
 keepSpecimen(new LoadedFunction("" as FunctionHash, new Uint8Array(), undefined));
 
+/** What tells the clients of a task of its end. */
+interface Secession extends Readonly<Record<keyof TaskEnd, PromiseWithResolvers<void>>> {
+  /** Whether `stopped` is resolved. */
+  isTold: boolean;
+}
+
 /** Data that the tasks of one message share. */
 export interface Batch {
   /** Frames. */
@@ -116,8 +122,8 @@ export class Job {
   isEnded = false;
   /** Results in shared memory that it reads. */
   readonly lent: LentValue[] = [];
-  /** Tell its clients of its end, if it gave its place to others. */
-  seceded: Readonly<Record<keyof TaskEnd, PromiseWithResolvers<void>>> | undefined = undefined;
+  /** Set if it gave its place to others. */
+  seceded: Secession | undefined = undefined;
   /** What it was told about itself, if it asked. */
   facts: JobFacts | undefined = undefined;
   #stopError: Error | undefined = undefined;
@@ -137,6 +143,14 @@ export class Job {
     this.isEnded = true;
     this.batch = NO_BATCH;
     this.seceded?.ended.resolve();
+  }
+
+  /**
+   * Whether checks may stop it. A task that has seceded gets one error, from a wait or a check. Then it may
+   * clean up.
+   */
+  get isStoppable(): boolean { // hot: per task
+    return !this.isEnded && this.seceded?.isTold !== true;
   }
 
   /** Whether no other task may run beside it. */

@@ -28,6 +28,12 @@ export const FIRST_ORDER = 3;
 /** In place of a number of tasks: the whole thread is to end. */
 export const ALL = -1;
 
+/** In place of the slot of the task that runs: none does, or the loops of several may take turns. */
+export const NOBODY = SLOTS;
+
+/** In place of that slot: loops are to end. It is the only negative value there. */
+export const STOP = -1;
+
 /** One slot per task that a thread can have. */
 export class Slots {
   /** What both sides share. */
@@ -37,8 +43,8 @@ export class Slots {
   /** When the task in a slot began, in milliseconds since the thread's time origin. */
   readonly begins: Float64Array;
   /**
-   * The number of tasks whose loops are to end, and of those that are to end at all, or {@linkcode ALL}. Then
-   * whether loops are to let V8 interrupt them, and the order for the task in each slot.
+   * The slot of the task that runs, or {@linkcode STOP}. The number of tasks that are to end, or
+   * {@linkcode ALL}. Whether loops are to let V8 interrupt them. Then the order for the task in each slot.
    */
   readonly stops: Int32Array;
 
@@ -60,11 +66,24 @@ export class Slots {
     return this.stops[1] === ALL;
   }
 
-  /** Tells loops whether to look at the orders. */
-  setCounts(loops: number, tasks: number): void {
+  /** Sets the number of tasks that are to end, before their orders; or {@linkcode ALL}, which is final. */
+  setCount(tasks: number): void {
     Atomics.store(this.stops, 1, tasks);
-    Atomics.store(this.stops, 0, loops);
-    if (tasks === ALL) Atomics.notify(this.stops, 1);
+    if (tasks !== ALL) return;
+    Atomics.store(this.stops, 0, STOP);
+    Atomics.notify(this.stops, 1);
+  }
+
+  /**
+   * Says that all loops from now on are those of the task in a slot, or of {@linkcode NOBODY}. Only the
+   * thread calls this. An order stops loops only if it finds its own slot there, so it can't hit the next
+   * task.
+   */
+  setRunner(slot: number): void { // hot: per task
+    Atomics.store(this.stops, 0, slot);
+    const count = Atomics.load(this.stops, 1);
+    if (count === 0) return;
+    if (count === ALL || (slot !== NOBODY && this.isDue(slot))) Atomics.store(this.stops, 0, STOP);
   }
 
   /** Calls `act` when the thread is to end. Unlike a message, that arrives whatever tasks did to objects. */
@@ -79,17 +98,6 @@ export class Slots {
     Atomics.store(this.stops, 2, isWanted ? 1 : 0);
   }
 
-  /** A task lets others run beside it: their loops are not to end for it. */
-  spareLoops(): void {
-    let loops = Atomics.load(this.stops, 0);
-    while (loops !== 0 && loops !== ALL) {
-      // The other side may have told the whole thread to end since.
-      const now = Atomics.compareExchange(this.stops, 0, loops, 0);
-      if (now === loops) return;
-      loops = now;
-    }
-  }
-
   /** The {@linkcode StopOrder} for the task in a slot. */
   orderFor(slot: number): number {
     return Atomics.load(this.stops, FIRST_ORDER + slot) & ~PATIENT;
@@ -100,9 +108,10 @@ export class Slots {
     Atomics.store(this.stops, FIRST_ORDER + slot, StopOrder.none);
   }
 
-  /** Orders the task in a slot to end. */
+  /** Orders the task in a slot to end. `processes/relay.ts` has a copy, as it can import nothing. */
   order(slot: number, order: number): void {
     Atomics.or(this.stops, FIRST_ORDER + slot, order);
+    if (this.isDue(slot)) Atomics.compareExchange(this.stops, 0, slot, STOP);
   }
 
   /** The task in a slot has its signal. */

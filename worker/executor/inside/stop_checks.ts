@@ -24,16 +24,16 @@ function textsWith(check: string): CheckTexts {
     [StopPoint.inBlock]: check,
     [StopPoint.beforeStatement]: `${MARK}{${check}`,
     [StopPoint.afterStatement]: `${MARK}}`,
-    [StopPoint.beforeExpression]: `${MARK}((${FLAG}[0]|${FLAG}[2])!==0&&${LOOK}(),`,
+    [StopPoint.beforeExpression]: `${MARK}((${FLAG}[1]|${FLAG}[2])!==0&&${LOOK}(),`,
     [StopPoint.afterExpression]: `${MARK})`,
   };
 }
 
 /** For threads that run one task at a time: whatever loops while the flag is set is to end. */
-export const CHECKS: CheckTexts = textsWith(`if(${FLAG}[0]!==0)throw ${ERROR}();`);
+export const CHECKS: CheckTexts = textsWith(`if(${FLAG}[0]<0)throw ${ERROR}();`);
 
 /** For threads in which tasks overlap: it may be the turn of another one. */
-export const SHARED_CHECKS: CheckTexts = textsWith(`if(${FLAG}[0]!==0)${LOOK}();`);
+export const SHARED_CHECKS: CheckTexts = textsWith(`if(${FLAG}[1]!==0)${LOOK}();`);
 
 /** All that is inserted; what has another text inside comes before that. */
 const INSERTED = [...new Set([CHECKS, SHARED_CHECKS].flatMap((texts) => Object.values(texts)))]
@@ -42,8 +42,9 @@ const INSERTED = [...new Set([CHECKS, SHARED_CHECKS].flatMap((texts) => Object.v
 /** How checks find out that a task is to end. */
 export interface StopChecks {
   /**
-   * Its first number is not 0 while a loop in this thread is to end. Its third is not 0 from time to time: V8
-   * ends a thread whose heap is full at the next call, and some loops make none.
+   * Its first number is negative while whatever loops is to end. Its second is not 0 while some task is to
+   * end. Its third is not 0 from time to time: V8 ends a thread whose heap is full at the next call, and some
+   * loops make none.
    */
   readonly flag: Int32Array;
   /** Returns the error with which it ends. */

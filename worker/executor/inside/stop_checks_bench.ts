@@ -51,7 +51,7 @@ const FUNCTIONS: readonly (readonly [fn: (n: number) => number, n: number])[] = 
   [words, 1e5],
 ];
 
-const flag = new Int32Array(new SharedArrayBuffer(4));
+const flag = new Int32Array(new SharedArrayBuffer(12));
 announceChecks({ flag, error: () => new Error(), look: () => {} });
 
 for (const [fn, n] of FUNCTIONS) {

@@ -34,7 +34,7 @@ import {
 } from "./packing.ts";
 import { RunSpans } from "./run_spans.ts";
 import { Series } from "./series.ts";
-import { type Slots, StopOrder } from "./slots.ts";
+import { NOBODY, type Slots, StopOrder } from "./slots.ts";
 import { announceChecks, CHECKS, type CheckTexts, SHARED_CHECKS, type StopChecks } from "./stop_checks.ts";
 import { checkLent, decodeArguments, functionOf } from "./task_arguments.ts";
 import type { TaskRules } from "./task_rules.ts";
@@ -183,7 +183,19 @@ export class TaskLoop<Large> {
   }
 
   #tellIfDue(job: Job): void {
-    if (this.#slots.isDue(job.slot)) job.seceded?.stopped.resolve();
+    if (job.seceded === undefined || !this.#slots.isDue(job.slot)) return;
+    job.seceded.isTold = true;
+    job.seceded.stopped.resolve();
+    this.#noteRunner();
+  }
+
+  /** Says whose loops run from now on: those of the synchronous task, or of the only one that is awaited. */
+  #noteRunner(): void { // hot: per task
+    let job = this.#current;
+    if (job === undefined && this.#awaited.size + this.#seceded.size === 1) {
+      [job] = this.#awaited.size === 1 ? this.#awaited : this.#seceded;
+    }
+    this.#slots.setRunner(job?.isStoppable === true ? job.slot : NOBODY);
   }
 
   /** The calling task gives its place to others, as it waits for them. See `TaskPlace.secede`. */
@@ -191,8 +203,7 @@ export class TaskLoop<Large> {
     const job = this.caller();
     if (job === undefined) throw new DistributedError("NO_TASK", "The task that asks for a client has ended");
     if (job.seceded === undefined) {
-      job.seceded = { stopped: Promise.withResolvers(), ended: Promise.withResolvers() };
-      if (this.#rules.tasksPerThread === 1) this.#slots.spareLoops();
+      job.seceded = { isTold: false, stopped: Promise.withResolvers(), ended: Promise.withResolvers() };
       if (this.#awaited.delete(job)) this.#seceded.add(job);
       if (job.isAlone) this.#isAlone = false;
       this.#parts.post({ op: "secede", slot: job.slot });
@@ -218,6 +229,7 @@ export class TaskLoop<Large> {
     const error = job?.stopError(this.#slots.orderFor(job.slot)) ??
       new Error("It was left behind by a task, and its thread is needed");
     captureStackTrace(error, check); // from the loop on
+    if (job !== undefined) this.#tellIfDue(job);
     return error;
   }
 
@@ -225,11 +237,8 @@ export class TaskLoop<Large> {
   #look(): void {
     this.#slots.setPause(false);
     const job = this.caller();
-    // A call that only lets V8 look at the heap must not end the clean-up after a failed wait.
-    const isSpared = job?.seceded !== undefined && this.#slots.stops[0] === 0;
-    const isMeant = this.#slots.isClosing || (job !== undefined && !isSpared && this.#slots.isDue(job.slot));
-    if (!isMeant) return;
-    throw this.#stopError(this.#checks.look);
+    const isMeant = job?.isStoppable === true && this.#slots.isDue(job.slot);
+    if (isMeant || this.#slots.isClosing) throw this.#stopError(this.#checks.look);
   }
 
   /** Takes tasks. */
@@ -398,6 +407,7 @@ export class TaskLoop<Large> {
   /** Calls the function. If it returns a promise, that is waited for; else the task has ended. */
   #begin(job: Job): void { // hot: per task
     this.#current = job;
+    this.#noteRunner();
     try {
       const fn = this.#spans?.around(job, functionOf(job)) ?? functionOf(job);
       const args = decodeArguments(job, this.#rules.validate);
@@ -425,6 +435,7 @@ export class TaskLoop<Large> {
     const { onAwait } = this.#parts;
     if (job.seceded === undefined) this.#awaited.add(job);
     else this.#seceded.add(job);
+    this.#noteRunner();
     this.#isAlone = job.isAlone && job.seceded === undefined;
     if (this.#awaited.size + this.#seceded.size === 1) onAwait(true);
     const since = now();
@@ -450,6 +461,7 @@ export class TaskLoop<Large> {
       // It may have computed after an `await`. Where tasks overlap, they mostly wait.
       if (this.#seceded.size > 0 && this.#rules.tasksPerThread === 1) this.#noteHeld(job);
     } else this.#seceded.delete(job);
+    this.#noteRunner();
     if (this.#awaited.size + this.#seceded.size === 0) this.#parts.onAwait(false);
     // Nothing else is about to report it, or it can't run again and a timer may block the thread first.
     if (this.#next === this.#queue.length || this.#rules.keepsState) this.flush();
@@ -525,6 +537,7 @@ export class TaskLoop<Large> {
     job.end();
     this.#current = undefined;
     this.#previous = job;
+    this.#noteRunner();
   }
 
   /**

@@ -9,7 +9,7 @@
  */
 
 import { SlotState } from "../inside/packing.ts";
-import { FIRST_ORDER, PATIENT, type Slots, StopOrder } from "../inside/slots.ts";
+import { FIRST_ORDER, PATIENT, type Slots, STOP, StopOrder } from "../inside/slots.ts";
 import { ParcelKind, ParcelReader, writeParcel } from "./parcel.ts";
 
 /** What the relay gets from the main thread of its process. */
@@ -21,7 +21,7 @@ export interface RelayStart extends Pick<Slots, "states" | "stops"> {
 }
 
 /** What the relay uses. */
-const PARTS = { ParcelKind, SlotState, StopOrder, PATIENT, FIRST_ORDER };
+const PARTS = { ParcelKind, SlotState, StopOrder, PATIENT, FIRST_ORDER, STOP };
 /** Milliseconds between two looks at what the process uses. */
 const LOOK_MS = 100;
 
@@ -44,7 +44,7 @@ export function startRelay(start: RelayStart): Worker {
 
 /** The thread. It can use its argument and globals, and nothing else of this module. */
 function relay(
-  { ParcelKind, SlotState, StopOrder, PATIENT, FIRST_ORDER, Reader, write, lookMs }: Parts,
+  { ParcelKind, SlotState, StopOrder, PATIENT, FIRST_ORDER, STOP, Reader, write, lookMs }: Parts,
 ): void {
   const { stdin, stdout, pid, memoryUsage } = Deno;
   // SIGKILL needs no permission for the own process, and no task can be in its way.
@@ -92,11 +92,9 @@ function relay(
         send(parcel.kind, wanted.filter(takeBack));
       } else if (parcel.kind === ParcelKind.stop) {
         const [slot = -1, order = 0, count = 0] = numbers;
-        const value = slot < 0 ? order : Atomics.or(stops, FIRST_ORDER + slot, order) | order;
-        const isPatient = (value & PATIENT) !== 0 && (value & StopOrder.now) === 0;
-        const isBesideOthers = states.indexOf(SlotState.begun) !== states.lastIndexOf(SlotState.begun);
-        Atomics.store(stops, 1, count); // as `Slots` does it
-        if (count === 0 || (slot >= 0 && !isPatient && !isBesideOthers)) Atomics.store(stops, 0, count);
+        Atomics.store(stops, 1, count); // as `Slots.setCount` and `Slots.order` do it
+        const isDue = slot >= 0 && (Atomics.or(stops, FIRST_ORDER + slot, order) & PATIENT) === 0;
+        if (isDue) Atomics.compareExchange(stops, 0, slot, STOP);
       } else {
         for (const slot of numbers) { // from now on these can be taken back
           Atomics.store(stops, FIRST_ORDER + slot, StopOrder.none);

@@ -114,7 +114,7 @@ export class ExecutorThread {
   /** Entries that are to end. */
   readonly #stopped = new Set<Entry>();
   #isClosing = false;
-  /** Whether checks in loops find out which task is meant. */
+  /** Whether asynchronous tasks overlap in it. */
   readonly #overlaps: boolean;
   readonly #keepsState: boolean;
   #error: unknown = undefined;
@@ -222,15 +222,9 @@ export class ExecutorThread {
     if (entry.stopReason !== undefined && this.#stopped.delete(entry)) this.#flagStops();
   }
 
-  /** Tells the thread whether loops have to look who is to end. */
+  /** Tells the thread whether it has to look at the orders. */
   #flagStops(): void {
-    if (this.#isClosing) return this.#slots.setCounts(ALL, ALL);
-    let loops = 0;
-    // A task that has seceded is beside another one, whose loops go on. Then it ends with its thread.
-    if (this.#overlaps || this.#seceded.size === 0) {
-      for (const { slot } of this.#stopped) if (this.#slots.isDue(slot)) loops++;
-    }
-    this.#slots.setCounts(loops, this.#stopped.size);
+    this.#slots.setCount(this.#isClosing ? ALL : this.#stopped.size);
   }
 
   /** Seconds since an entry began to run; `undefined` if it has not begun. */
@@ -244,8 +238,8 @@ export class ExecutorThread {
   stop(entry: Entry, reason: StopReason, now: boolean): void {
     entry.stopReason = reason;
     this.#stopped.add(entry);
-    this.#slots.order(entry.slot, StopOrder[reason] | (now ? StopOrder.now : 0));
     this.#flagStops();
+    this.#slots.order(entry.slot, StopOrder[reason] | (now ? StopOrder.now : 0));
     if (this.#isEnded) return;
     const command: ThreadCommand = { op: "interrupt", slot: entry.slot };
     this.#line.post(command);
@@ -418,7 +412,6 @@ export class ExecutorThread {
     this.#seceded.add(entry);
     entry.hasSeceded = true;
     this.#isHeld = false;
-    if (this.#stopped.size > 0) this.#flagStops();
     this.#listener.onSecede(this, entry.request, seconds);
   }
 

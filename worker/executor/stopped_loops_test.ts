@@ -1,0 +1,65 @@
+/** The order to stop reaches the loops of its own task, and no others. */
+
+import { assertEquals } from "@std/assert";
+import type { TaskPlace } from "../../internal/task_place.ts";
+import type { Key } from "../../messages/common.ts";
+import { EndlessTasks } from "../../testing/endless_tasks.ts";
+import { Harness, success, waitForFile } from "../../testing/executor_harness.ts";
+import type { Executor } from "./executor.ts";
+
+const endless = (path: string) => {
+  Deno.writeTextFileSync(path, "begun");
+  for (;;);
+};
+
+const counts = (count: number) => {
+  let sum = 0;
+  for (let i = 0; i < count; i++) sum += i;
+  return sum;
+};
+
+/** Secedes, and goes on to count as soon as another task has ended its wait. */
+const waits = async () => {
+  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).secede();
+  await new Promise((goOn) => Object.assign(globalThis, { goOn }));
+  for (let i = 0; i < 1000; i++);
+};
+
+const wakesAndLoops = (path: string) => {
+  Reflect.get(globalThis, "goOn")();
+  Deno.writeTextFileSync(path, "begun");
+  for (;;);
+};
+
+async function cancelWhenBegun(harness: Harness<Executor>, key: Key, path: string): Promise<void> {
+  await waitForFile(path);
+  harness.executor.interrupt(key, "cancelled");
+  assertEquals((await harness.outcome(key)).kind, "withdrawn");
+}
+
+for (const [name, start] of [["Thread", Harness.start], ["Process", Harness.startProcesses]] as const) {
+  Deno.test(`${name}Executor does not stop the loops of the task behind one that is cancelled`, async () => {
+    await using harness: Harness<Executor> = await start();
+    await using files = new EndlessTasks();
+    for (let round = 0; round < 10; round++) {
+      const path = files.path();
+      const [first, next] = [harness.request(endless, [path]), harness.request(counts, [1000])];
+      harness.executor.execute([first, next]);
+      await cancelWhenBegun(harness, first.key, path);
+      success(await harness.outcome(next.key));
+    }
+  });
+
+  Deno.test(`${name}Executor stops a loop beside a task that has seceded, and spares that one`, async () => {
+    await using files = new EndlessTasks();
+    const seceded = Promise.withResolvers<void>();
+    await using harness: Harness<Executor> = await start({ onSecede: () => seceded.resolve() });
+    const path = files.path();
+    const [waiting, looping] = [harness.request(waits, []), harness.request(wakesAndLoops, [path])];
+    harness.executor.execute([waiting]);
+    await seceded.promise;
+    harness.executor.execute([looping]);
+    await cancelWhenBegun(harness, looping.key, path);
+    success(await harness.outcome(waiting.key));
+  });
+}
