@@ -24,6 +24,7 @@ import {
   withPatience,
 } from "./host.ts";
 import { type PlainValue, takePlain } from "./plain.ts";
+import { Removals } from "./removals.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -83,6 +84,7 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     checkOptions("Variable.set", options, WAIT_OPTIONS);
     const request = { name: this.name as Key, ...fieldsOf(this.#host, value) };
     const { variable_set: operation } = SCHEDULER_OPERATIONS;
+    await Removals.of(this.#host).heard(this.name, options);
     await askWithin(this.#host, operation, request, limitsOf(value, options), `variable "${this.name}"`);
   }
 
@@ -96,6 +98,7 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     const { id } = this.#host;
     const name = this.name as Key;
     const { variable_get: operation } = SCHEDULER_OPERATIONS;
+    await Removals.of(this.#host).heard(name, options);
     const record = await askWithin(
       this.#host,
       operation,
@@ -110,9 +113,10 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     return future;
   }
 
-  /** Removes the variable. */
+  /** Removes the variable. Later calls of this client come after that. A Future that was read stays valid. */
   delete(): void {
     this.#host.say({ op: "variable_delete", name: this.name as Key });
+    Removals.of(this.#host).note(this.name);
   }
 }
 
@@ -304,6 +308,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     if (this.#gets.size > 0) await Promise.allSettled(this.#gets); // the caller may close the client next
     try {
       this.#host.say({ op: "queue_release", name: this.name as Key });
+      Removals.of(this.#host).note(this.name);
     } catch (error) {
       unlessClosed(error);
     }

@@ -112,6 +112,30 @@ Deno.test("Client.variable and Client.queue hand over plain data and Futures, wh
   );
 });
 
+Deno.test("Client.variable and Client.queue: what follows a removal does not overtake it behind a graph", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const { client } = cluster;
+  const fillStream = () => client.with({ pure: false }).map((x: number) => x, Array(5000).keys());
+  const variable = client.variable<number>("v");
+  await variable.set(1);
+  fillStream();
+  variable.delete();
+  await assertRejects(() => client.variable("v").get({ timeout: 1 }), TimeoutError);
+
+  fillStream();
+  variable.delete();
+  await variable.set(2);
+  await fillStream()[0]?.cancel(); // the scheduler has heard all
+  assertEquals(await variable.get({ timeout: 1 }), 2);
+
+  const queue = await client.queue<number>("q");
+  await queue.put(1);
+  fillStream();
+  await queue.close();
+  await using again = await client.queue("q");
+  assertEquals(await again.size(), 0);
+});
+
 Deno.test("Client.multiLock: programs take several locks together, or as many of them as they need", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;

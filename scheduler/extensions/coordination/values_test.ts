@@ -34,6 +34,18 @@ Deno.test("Variables keeps a task alive until its reader wants it, or is gone", 
   assertEquals(fixture.wanters("x"), [BOB]);
 });
 
+Deno.test("Variables keeps a task for its reader also if the variable is deleted meanwhile", () => {
+  const fixture = new ExtensionFixture();
+  fixture.compute("x");
+  fixture.ask("variable_set", { name, key: "x" });
+  fixture.say(ALICE, { op: "client-releases-keys", keys: ["x"] });
+  const { token } = fixture.answer("variable_get", { name, client: BOB }) as { token: string };
+  fixture.say(ALICE, { op: "variable_delete", name });
+  fixture.say(BOB, { op: "variable-future-received-confirm", name, key: "x", token });
+  assertEquals(fixture.wanters("x"), [BOB]);
+  assertEquals([...fixture.machine.clients.keys()], [ALICE, BOB]);
+});
+
 Deno.test("Variables waits for a task whose graph comes later", () => {
   const fixture = new ExtensionFixture();
   const set = fixture.ask("variable_set", { name, key: "x", timeout: "30 s" });

@@ -57,10 +57,9 @@ export class Variables implements Extension {
     "variable_delete": (m, _cs, { name }) => {
       const variable = this.#byName.get(name);
       if (variable === undefined) return;
+      const old = variable.value;
       variable.value = null;
-      variable.readings.clear();
-      letAllGo(m, "variable", name);
-      this.#dropEmpty(name, variable);
+      this.#letGoUnread(m, name, variable, old !== null && "key" in old ? old.key : null);
     },
   };
 
@@ -109,9 +108,17 @@ export class Variables implements Extension {
     return { ...record, token };
   }
 
-  /** Releases a task that is no longer the value, unless a client is reading it. */
-  #letGoUnread(m: SchedulerMachine, name: Key, { value, readings }: Variable, key: Key): void {
-    if (value !== null && "key" in value && value.key === key) return;
+  /**
+   * Releases a task that is no longer the value, unless a client is reading it. A deleted variable ends with
+   * its last reading.
+   */
+  #letGoUnread(m: SchedulerMachine, name: Key, variable: Variable, key: Key | null): void {
+    const { value, readings } = variable;
+    if (value === null && readings.size === 0) {
+      letAllGo(m, "variable", name);
+      return this.#dropEmpty(name, variable);
+    }
+    if (key === null || (value !== null && "key" in value && value.key === key)) return;
     if (readings.values().some((reading) => reading.key === key)) return;
     letGo(m, "variable", name, [key]);
   }
