@@ -25,6 +25,16 @@ export class Fifo<T> implements Iterable<T> {
     this.#items.push(item);
   }
 
+  /** Returns the items from the index `start` up to `end`. */
+  slice(start: number, end: number): T[] {
+    return this.#items.slice(this.#start + start, this.#start + end) as T[];
+  }
+
+  /** Puts an item before the one that has this index now. That takes long, as all behind it move. */
+  insert(index: number, item: T): void {
+    this.#items.splice(this.#start + index, 0, item);
+  }
+
   /** Removes the oldest items. */
   drop(count = 1): void {
     const start = Math.min(this.#start + count, this.#items.length);

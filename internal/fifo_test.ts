@@ -4,7 +4,10 @@ import { Fifo } from "./fifo.ts";
 Deno.test("Fifo does as an array does", () => {
   const [fifo, array] = [new Fifo<number>(), [] as number[]];
   for (let i = 0; i < 500; i++) {
-    if (i % 7 < 5) {
+    if (i % 11 === 10) {
+      fifo.insert(i % 3, i);
+      array.splice(i % 3, 0, i);
+    } else if (i % 7 < 5) {
       fifo.push(i);
       array.push(i);
     } else {
@@ -13,6 +16,7 @@ Deno.test("Fifo does as an array does", () => {
       array.splice(0, count);
     }
     assertEquals([fifo.size, [...fifo]], [array.length, array]);
+    assertEquals(fifo.slice(1, 4), array.slice(1, 4));
     for (const index of [-20, -2, -1, 0, 1, 20]) assertEquals(fifo.at(index), array.at(index));
   }
 });

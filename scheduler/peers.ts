@@ -20,7 +20,7 @@ import {
   type SchedulerCommand,
   WORKER_COMMANDS,
 } from "../messages/scheduler_worker.ts";
-import { BatchedSend } from "../rpc/batched.ts";
+import { BatchedSend, type Patience } from "../rpc/batched.ts";
 import type { Backlogs } from "../rpc/fairness/backlog.ts";
 import { patienceWith } from "../rpc/patience.ts";
 import { splitting } from "../rpc/splitting.ts";
@@ -84,8 +84,21 @@ export function workerPeer(
     if (command.op === "compute-task") onLostTask(command, error.message);
     else logLost(command, error);
   });
-  const patience = patienceWith<SchedulerCommand>(WORKER_COMMANDS, clock);
+  const patience = workerPatience(runtimeOfPeer(comm), clock);
   return { comm, stream: new BatchedSend(comm, { replace, patience }), heartbeats: 0 };
+}
+
+/**
+ * The order to free a scattered value does not wait: the worker can't be given that value again before. Such
+ * orders are never quiet. Those to Python's workers can't be told from others.
+ */
+export function workerPatience(runtime: Runtime, clock: Clock): Patience<SchedulerCommand> {
+  const usual = patienceWith<SchedulerCommand>(WORKER_COMMANDS, clock);
+  if (runtime === "python") return usual;
+  return {
+    clock,
+    isPatient: (command) => command.op === "free-keys" ? command.quiet === true : usual.isPatient(command),
+  };
 }
 
 function logLost({ op }: { readonly op: string }, error: Error): void {

@@ -1,6 +1,7 @@
 import { assertEquals } from "@std/assert";
+import { systemClock } from "../internal/clock.ts";
 import type { ClientId } from "../messages/common.ts";
-import { type ClientPeer, Peers } from "./peers.ts";
+import { type ClientPeer, Peers, workerPatience } from "./peers.ts";
 
 Deno.test("Python clients hear no goodbye, or they would not look for the next scheduler", async () => {
   const said: Record<string, string[]> = {};
@@ -15,4 +16,12 @@ Deno.test("Python clients hear no goodbye, or they would not look for the next s
   }
   await peers.sayGoodbye(undefined);
   assertEquals(said, { python: ["end of the link"], typescript: ["stream-closed", "end of the link"] });
+});
+
+Deno.test("Of the orders to free, only those that are quiet wait for others, unless the worker is Python's", () => {
+  const order = { op: "free-keys", keys: [], stimulus_id: "free" } as const;
+  const waits = (["deno", "python"] as const).map((runtime) =>
+    [order, { ...order, quiet: true } as const].map(workerPatience(runtime, systemClock).isPatient)
+  );
+  assertEquals(waits, [[false, true], [true, true]]);
 });

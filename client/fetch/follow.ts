@@ -19,8 +19,13 @@ import { Rounds } from "./rounds.ts";
 
 /** Tasks that a scheduler is asked about at once. With more, only what the client itself knows is told. */
 const FOLLOWED_MAX = 50_000;
+/** Links that a client has for this at once. Further calls, too, tell what it knows itself. */
+const FEEDS_MAX = 32;
 /** Maximum milliseconds between checks for released tasks. */
 const LOOK_MS = 250;
+
+/** Number of these links, by client. */
+const feeds = new WeakMap<FollowHost, number>();
 
 /** What is needed of a client. */
 export interface FollowHost extends EndWatch {
@@ -54,7 +59,9 @@ export async function* follow(
 ): AsyncGenerator<ProgressReport, undefined> {
   const { clock, ids, network } = host.platform;
   const rounds = new Rounds();
-  while (links !== undefined && states.length <= FOLLOWED_MAX) {
+  const count = (step: number) => feeds.set(host, (feeds.get(host) ?? 0) + step);
+  while (links !== undefined && states.length <= FOLLOWED_MAX && (feeds.get(host) ?? 0) < FEEDS_MAX) {
+    count(1);
     let comm: Comm | undefined;
     try {
       const options = { ...links, expect: "scheduler", signal, clock, random: () => ids.random() } as const;
@@ -80,6 +87,7 @@ export async function* follow(
       await clock.sleep(rounds.broke(error), signal);
     } finally {
       comm?.abort();
+      count(-1);
     }
   }
   using pause = new OutcomePause(host, states);

@@ -63,7 +63,8 @@ export async function progress(
 
 /**
  * Yields how far the tasks of `futures` are, and all that they need: at once, then whenever that has changed.
- * The last report says how it ended, and does not wait for the `interval`.
+ * The last report says how it ended, and does not wait for the `interval`. Only the tasks of `futures` count
+ * if they are more than 50,000, if the scheduler is Dask's own, or if 32 other calls of the client are open.
  *
  * ```ts
  * import { Client, progressOf } from "jsr:@dask/distributed";

@@ -6,17 +6,21 @@
 
 import type { KeyState } from "../state/key_state.ts";
 
+type Watcher = () => void;
+
 /** Callbacks by task. */
 export class Watchers {
   /** Called when there is a callback again. */
   onFirst: () => void = () => {};
-  readonly #byState = new Map<KeyState, (() => void)[]>();
+  /** Most tasks have one, and no set is made for that. */
+  readonly #byState = new Map<KeyState, Watcher | Set<Watcher>>();
 
-  /** Calls `watcher` once, at the next news of `state`. It must not throw. */
+  /** Calls `watcher` once, at the next news of `state`, however often it is added. It must not throw. */
   add(state: KeyState, watcher: () => void): void {
     const others = this.#byState.get(state);
-    if (others !== undefined) others.push(watcher);
-    else if (this.#byState.set(state, [watcher]).size === 1) this.onFirst();
+    if (others instanceof Set) others.add(watcher);
+    else if (others !== undefined) this.#byState.set(state, new Set([others, watcher]));
+    else if (this.#byState.set(state, watcher).size === 1) this.onFirst();
   }
 
   /**
@@ -46,9 +50,9 @@ export class Watchers {
 
   /** Removes a watcher. */
   remove(state: KeyState, watcher: () => void): void {
-    const left = this.#byState.get(state)?.filter((other) => other !== watcher) ?? [];
-    if (left.length > 0) this.#byState.set(state, left);
-    else this.#byState.delete(state);
+    const all = this.#byState.get(state);
+    const wasLast = all instanceof Set ? all.delete(watcher) && all.size === 0 : all === watcher;
+    if (wasLast) this.#byState.delete(state);
   }
 
   /** Calls the watchers of `states`, and forgets them. */
@@ -58,7 +62,8 @@ export class Watchers {
       const watchers = this.#byState.get(state);
       if (watchers === undefined) continue;
       this.#byState.delete(state);
-      for (const watcher of watchers) watcher();
+      if (watchers instanceof Set) { for (const watcher of watchers) watcher(); }
+      else watchers();
     }
   }
 }

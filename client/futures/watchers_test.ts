@@ -42,3 +42,18 @@ Deno.test("A watcher of several tasks can be removed when some have ended", () =
   end(2);
   assertEquals(calls(), 0);
 });
+
+Deno.test("Watchers of one task are called in their order, without those that were removed", () => {
+  const want = new Want(new KeyRecord("x" as Key, 1), 0, 1, undefined);
+  for (const [count, expected] of [[1, []], [2, [1]], [3, [1, 2]]] as const) {
+    const watchers = new Watchers();
+    const called: number[] = [];
+    const all = Array.from({ length: count }, (_, i) => () => void called.push(i));
+    for (const watcher of all) watchers.add(want, watcher);
+    watchers.remove(want, () => {});
+    watchers.remove(want, all[0] as () => void);
+    assertEquals(watchers.isEmpty, count === 1);
+    watchers.tell([want]);
+    assertEquals<unknown>(called, expected);
+  }
+});

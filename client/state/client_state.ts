@@ -317,7 +317,7 @@ export class ClientState {
     else if (this.#isCancelling && record.ended) this.#changing(record)?.restart(); // perhaps cancelled
     record.last = since;
     const want = new Want(record, this.#wants++, since, functionHash);
-    record.wants = record.wants.length === 0 ? [want] : [...record.wants, want];
+    record.add(want);
     return this.#wanted = want;
   }
 
@@ -343,7 +343,7 @@ export class ClientState {
     assert(record.wants.length > 0, "A want is given up that its key does not have");
     if (want.functionHash !== undefined) this.#functions.remove(want.functionHash);
     if (record.wants.length > 1) {
-      record.wants = record.wants.filter((other) => other !== want);
+      record.remove(want);
       want.record = record.copy(); // it would not be told of another end
     } else {
       this.#keys.delete(record.key);
@@ -496,9 +496,15 @@ export class ClientState {
   }
 
   #keyInMemory({ key, workers, result, nbytes }: KeyInMemory): void { // hot: per task
-    const record = this.#changing(this.#reported(key));
+    const record = this.#reported(key);
     if (record === undefined) return;
-    if (workers !== undefined) record.workers = workers;
+    if (workers !== undefined) {
+      // Each new want of a key brings this report again, which is no news for the others.
+      if (workers.some((one, i) => one !== record.workers[i]) || workers.length < record.workers.length) {
+        this.#changing(record);
+      }
+      record.workers = workers;
+    }
     if (result !== undefined) record.result = result;
     record.nbytes = nbytes;
     this.#end(record, "finished");
@@ -544,9 +550,7 @@ export class ClientState {
   /** Returns the want that a stimulus refers to, if it still has Futures and was not cancelled. */
   #current({ key, want }: WantRef): Want | undefined { // hot: per task
     assert(want < this.#wants, () => `"${key}" has no want ${want}`);
-    const wants = this.#keys.get(key)?.wants ?? NONE;
-    for (let i = 0; i < wants.length; i++) if (wants[i]?.want === want) return wants[i];
-    return undefined;
+    return this.#keys.get(key)?.find(want);
   }
 
   /**

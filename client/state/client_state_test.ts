@@ -558,7 +558,7 @@ Deno.test("ClientState tells when a result is gone or has other holders, and not
   const key = "a" as Key;
   const inMemory: ClientReport = { op: "key-in-memory", key, workers: [WORKER] };
   const changes: ((client: Client, a: KeyState) => ClientEffects)[] = [
-    (client) => client.told(inMemory),
+    (client) => client.told({ ...inMemory, workers: [] }),
     (client) => client.told({ op: "lost-data", key }),
     (client) => client.told({ op: "task-retried", key }),
     (client) => client.told({ op: "task-erred", key, exception: "lost", traceback: null }),
@@ -571,7 +571,7 @@ Deno.test("ClientState tells when a result is gone or has other holders, and not
     const client = new Client();
     const a = client.submit(INC, key);
     client.flush();
-    assertEquals(client.told(inMemory).changed, []);
+    assertEquals(client.told(inMemory, inMemory).changed, []);
     assertEquals(change(client, a).changed.map(({ want }) => want), [a.want], String(change));
     assertEquals(client.do().changed, []);
   }

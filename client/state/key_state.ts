@@ -136,6 +136,35 @@ export class KeyRecord {
     return this.status !== "pending" && this.status !== "lost";
   }
 
+  /** Adds the newest want. */
+  add(want: Want): void { // hot: per task
+    if (this.wants.length === 0) this.wants = [want];
+    else (this.wants as Want[]).push(want);
+  }
+
+  /** Removes one of several wants. */
+  remove({ want }: Want): void {
+    (this.wants as Want[]).splice(this.#indexOf(want), 1);
+  }
+
+  /** Returns the want with that number, if it is here. */
+  find(number: number): Want | undefined { // hot: per task
+    const want = this.wants[this.#indexOf(number)];
+    return want?.want === number ? want : undefined;
+  }
+
+  /** Bisects: a loop that submits one task again and again, and keeps its Futures, has thousands. */
+  #indexOf(number: number): number { // hot: per task
+    let low = 0;
+    let high = this.wants.length - 1;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((this.wants[middle] as Want).want < number) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
   /** Returns a record of what is known now, for wants that get no further news. */
   copy(): KeyRecord {
     assert(this.wants.length > 0, "What is known of a key is copied for nobody");

@@ -99,7 +99,7 @@ export class GraphSubmission {
   #release(inner: KeyState[], results: ReadonlyMap<unknown, Future<unknown>>): void {
     const host = this.#host;
     if (this.#signalled.size === 0) return host.release(inner);
-    const open = [...results.values()].map(stateOf).filter(({ ended }) => !ended);
+    const open = [...new Set(results.values().map(stateOf))].filter(({ ended }) => !ended);
     const waits = (state: KeyState) => open.length > 0 && this.#signalled.has(state) && !state.ended;
     const kept = new Set<KeyState>();
     const others: KeyState[] = [];

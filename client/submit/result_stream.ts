@@ -6,6 +6,7 @@
  */
 
 import { orAborted } from "../../internal/deadline.ts";
+import { Fifo } from "../../internal/fifo.ts";
 import { BOOLEAN, SIGNAL, whole } from "../../internal/kinds.ts";
 import type { Kinds } from "../../internal/options.ts";
 import { FetchWindow } from "../futures/fetch_window.ts";
@@ -57,7 +58,7 @@ export class Results<E, T> implements ResultStream<T> {
   /** All tasks, in the order of their elements. */
   readonly #unread = new Set<Unread<T>>();
   /** Those that can be read next, in order. */
-  readonly #next: Unread<T>[] = [];
+  readonly #next = new Fifo<Unread<T>>();
   /** How many of these are being fetched, or were. The other results stay on their workers. */
   #asked = 0;
   readonly #window = new FetchWindow();
@@ -116,7 +117,7 @@ export class Results<E, T> implements ResultStream<T> {
     try {
       signal?.throwIfAborted();
       while (!this.#isOver) {
-        const [first] = this.#next;
+        const first = this.#next.at(0);
         if (first !== undefined) return { done: false, value: await this.#take(first) };
         if (this.#end !== undefined && this.#unread.size === 0) {
           if ("error" in this.#end) throw this.#end.error;
@@ -138,7 +139,7 @@ export class Results<E, T> implements ResultStream<T> {
   async #take(first: Unread<T>): Promise<T> {
     this.#fetch();
     const value = await orAborted(first.value as Promise<T>, this.#options.signal);
-    this.#next.shift();
+    this.#next.drop();
     this.#asked--;
     this.#unread.delete(first);
     first.future.release();
@@ -204,7 +205,7 @@ export class Results<E, T> implements ResultStream<T> {
     this.#options.signal?.removeEventListener("abort", this.#onAbort);
     for (const { future } of this.#unread) future.release();
     this.#unread.clear();
-    this.#next.length = 0;
+    this.#next.drop(Infinity);
     this.#change.tell();
     if (this.#end === undefined) await this.#source.stop(reason);
   }

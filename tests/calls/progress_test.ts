@@ -78,3 +78,13 @@ Deno.test("progressOf ends with its tasks, where it would next report in an hour
     assertEquals(rest.map(({ status }) => status), [end]);
   }
 });
+
+Deno.test("progressOf opens no link for each of very many calls, which count only their own tasks then", async () => {
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  const { client } = cluster;
+  const total = client.submit(sum, client.map(square, [1, 2]));
+  const counted = async () => (await Array.fromAsync(progressOf([total]))).at(-1)?.all;
+  const counts = await Promise.all(Array.from({ length: 34 }, counted));
+  assertEquals(counts, [...Array(32).fill(3), 1, 1]);
+  assertEquals(await counted(), 3);
+});

@@ -28,6 +28,15 @@ Deno.test("A failure says what the task took, if it had begun and ended", () => 
   }
 });
 
+Deno.test("A task that runs again tells only the times of that run, though a dependent has kept it known", () => {
+  const state = make();
+  feed(state, compute("x"), succeeded("x"), compute("y", { x: [HERE] }), succeeded("y"), free("x"));
+  feed(state, compute("x", {}, { run_id: 2 }));
+  assertInstructions(feed(state, succeeded("x", { run_id: 2, start: 5, stop: 6 })), [
+    { op: "task-finished", startstops: [{ action: "compute", start: 5, stop: 6 }] },
+  ]);
+});
+
 Deno.test("A result is sent along if a client began to wait for it while the task ran", () => {
   const result = Uint8Array.of(1);
   for (const [before, after] of [[false, true], [true, false], [false, false]] as const) {

@@ -303,7 +303,10 @@ export class WorkerMachine {
 
   /** Takes `ts` out of all collections and resets it (Dask: `_purge_state`). */
   purge(ts: TaskState): void {
-    if (ts.state === State.MEMORY) this.instructions.push({ op: "drop-data", key: ts.key });
+    if (ts.state === State.MEMORY) {
+      this.instructions.push({ op: "drop-data", key: ts.key });
+      ts.clearStartStops(); // those of failed attempts stay until there is a result, as in Dask
+    }
     if (ts.state === State.FETCH) {
       for (const worker of ts.whoHas.list) this.dataNeeded.get(worker)?.remove(ts);
     }

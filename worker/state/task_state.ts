@@ -271,6 +271,11 @@ export class TaskState implements HeapItem {
     this.startstops = this.startstops.length === 0 ? [startstop] : [...this.startstops, startstop];
   }
 
+  /** Forgets the timed steps: the scheduler would count them again with those of the next run. */
+  clearStartStops(): void {
+    this.startstops = NO_STARTSTOPS;
+  }
+
   /** Name of the state, with the one in progress and the wanted one, as Dask prints it. */
   describe(): string {
     const name = stateName(this.state);

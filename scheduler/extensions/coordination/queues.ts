@@ -5,6 +5,7 @@
  * @module
  */
 
+import { Fifo } from "../../../internal/fifo.ts";
 import { TextMap, TextSet } from "../../../internal/text_map.ts";
 import type { Key } from "../../../messages/common.ts";
 import type { SharedRecord } from "../../../messages/coordination.ts";
@@ -41,7 +42,7 @@ class Queue {
   readonly most: number;
   /** Number of objects in programs that use it. */
   users = 0;
-  readonly items: Item[] = [];
+  readonly items: Fifo<Item> = new Fifo();
   /** Number of items that ever were in it. */
   #count = 0;
   /** Requests that wait for items, by the number of the answer. */
@@ -58,7 +59,7 @@ class Queue {
   }
 
   get isFull(): boolean {
-    return this.most > 0 && this.items.length >= this.most;
+    return this.most > 0 && this.items.size >= this.most;
   }
 
   /** Adds an item. */
@@ -69,8 +70,8 @@ class Queue {
   /** Takes an item back that did not arrive: it stands before those that came after it. */
   takeBack(item: Item): void {
     let at = 0;
-    while ((this.items[at]?.number ?? Infinity) < item.number) at++;
-    this.items.splice(at, 0, item);
+    while ((this.items.at(at)?.number ?? Infinity) < item.number) at++;
+    this.items.insert(at, item);
   }
 }
 
@@ -98,7 +99,7 @@ export class Queues implements Extension {
       const queue = this.#queue(name);
       if (token !== undefined && this.#ended.delete(token)) return null; // nobody waits for it
       if (token !== undefined) checkOwner(m, token);
-      if (batch === true) return this.#take(m, queue, queue.items.length);
+      if (batch === true) return this.#take(m, queue, queue.items.size);
       if (batch !== false && timeout !== null) {
         throw new RequestError(
           "ValueError",
@@ -113,7 +114,7 @@ export class Queues implements Extension {
         throw new RequestError("TimeoutError", "");
       });
     },
-    queue_qsize: (_m, { name }) => this.#queue(name).items.length,
+    queue_qsize: (_m, { name }) => this.#queue(name).items.size,
   };
 
   /** Handlers of clients' messages, by operation. */
@@ -139,6 +140,7 @@ export class Queues implements Extension {
   /** Puts back what was on its way to a client that is gone. Tokens begin with the names of clients. */
   clientLeft(m: SchedulerMachine, { id: client }: ClientState): void {
     for (const queue of this.#byName.values()) {
+      if (queue.getting.size === 0 && queue.sent.size === 0) continue;
       const isOwn = (token: string | undefined) => token !== undefined && ownerOf(token) === client;
       const ended = [...queue.getting].filter(([, { token }]) => isOwn(token));
       for (const [ask] of ended) endWait(m, queue, ask);
@@ -216,9 +218,9 @@ export class Queues implements Extension {
     for (const [ask, { taken, token }] of queue.getting) {
       const count = taken === "one" ? 1 : taken;
       // A list can be longer than the queue may be, so it takes what others would put there.
-      if (queue.items.length + queue.putting.size < count) return;
+      if (queue.items.size + queue.putting.size < count) return;
       queue.getting.delete(ask);
-      const [first] = queue.items;
+      const first = queue.items.at(0);
       if (token !== undefined && taken === "one" && first !== undefined) queue.sent.set(token, first);
       const records = this.#take(m, queue, count);
       m.reply(ask, taken === "one" ? records[0] : records);
@@ -228,10 +230,9 @@ export class Queues implements Extension {
   #take(m: SchedulerMachine, queue: Queue, count: number): SharedRecord[] {
     const records: SharedRecord[] = [];
     while (records.length < count) {
-      // At once: to shift a long array costs as much as its length.
-      for (const item of queue.items.splice(0, count - records.length)) {
-        records.push(recordOf(m, item.stored));
-      }
+      const items = queue.items.slice(0, count - records.length);
+      queue.items.drop(items.length);
+      for (const item of items) records.push(recordOf(m, item.stored));
       this.#refill(m, queue);
     }
     return records;

@@ -60,6 +60,8 @@ export interface SemaphoreFacts extends Pick<Semaphore, "most" | "acquired" | "r
 /** The semaphores of a scheduler. */
 export class Semaphores implements Extension {
   readonly #byName = new TextMap<Key, Semaphore>();
+  /** Those that have leases. The others are kept for ever, as in Dask, and may be very many. */
+  readonly #held = new Set<Semaphore>();
   /** No lease ends earlier. */
   #deadline = Infinity;
 
@@ -127,6 +129,7 @@ export class Semaphores implements Extension {
     semaphore_close: (m, { name }) => {
       const semaphore = this.#byName.get(name);
       this.#byName.delete(name);
+      if (semaphore !== undefined) this.#held.delete(semaphore);
       const closed = new RequestError("RuntimeError", `Semaphore or Lock \`${shown(name)}\` was closed.`);
       for (const ask of semaphore?.waiting.keys() ?? []) m.refuse(ask, closed);
       return null;
@@ -139,7 +142,7 @@ export class Semaphores implements Extension {
    */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     if (!cs.saidGoodbye) return;
-    for (const semaphore of this.#byName.values()) {
+    for (const semaphore of this.#held) {
       for (const [ask, { id }] of semaphore.waiting) {
         if (ownerOf(id) !== cs.id) continue;
         semaphore.waiting.delete(ask);
@@ -162,7 +165,7 @@ export class Semaphores implements Extension {
   /** Ends the leases that were not renewed in time. */
   tick(m: SchedulerMachine): void {
     this.#deadline = Infinity;
-    for (const semaphore of this.#byName.values()) {
+    for (const semaphore of this.#held) {
       const { leaseSeconds, leases } = semaphore;
       if (leaseSeconds === null) continue;
       for (const [id, lease] of leases) {
@@ -176,12 +179,14 @@ export class Semaphores implements Extension {
   /** The clock was set back. */
   setBack(seconds: number): void {
     this.#deadline -= seconds;
-    for (const { leases } of this.#byName.values()) {
+    for (const { leases } of this.#held) {
       for (const lease of leases.values()) lease.since -= seconds;
     }
   }
 
-  #renew(m: SchedulerMachine, { leases, leaseSeconds }: Semaphore, id: string): void {
+  #renew(m: SchedulerMachine, semaphore: Semaphore, id: string): void {
+    const { leases, leaseSeconds } = semaphore;
+    this.#held.add(semaphore);
     const name = ownerOf(id);
     const owner = leases.get(id)?.owner ?? (name === undefined ? undefined : m.clients.get(name));
     leases.set(id, { owner, since: m.now, missed: 0 });
@@ -197,6 +202,7 @@ export class Semaphores implements Extension {
       this.#renew(m, semaphore, id);
       m.reply(ask, true);
     }
+    if (semaphore.leases.size === 0) this.#held.delete(semaphore);
   }
 }
 

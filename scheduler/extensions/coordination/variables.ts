@@ -26,6 +26,8 @@ class Variable {
 /** The variables of a scheduler. */
 export class Variables implements Extension {
   readonly #byName = new TextMap<Key, Variable>();
+  /** Those that have readings, with their names: every client that leaves is looked for in them. */
+  readonly #inReading = new Map<Variable, Key>();
   readonly #arrivals = new Arrivals();
   #tokens = 0;
 
@@ -37,7 +39,7 @@ export class Variables implements Extension {
     },
     variable_get: (m, { name, client, timeout }, ask) => {
       const variable = this.#variable(name);
-      if (variable.value !== null) return this.#read(m, variable, variable.value, client);
+      if (variable.value !== null) return this.#read(m, name, variable.value, client);
       variable.waiting.set(ask, client);
       return wait(m, ask, timeout, () => {
         variable.waiting.delete(ask);
@@ -70,7 +72,7 @@ export class Variables implements Extension {
 
   /** A task that the client read and did not take over is no longer kept for it. */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
-    for (const [name, variable] of this.#byName) {
+    for (const [variable, name] of this.#inReading) {
       for (const [token, { key, client }] of variable.readings) {
         if (client !== cs.id) continue;
         variable.readings.delete(token);
@@ -95,16 +97,18 @@ export class Variables implements Extension {
     variable.value = value;
     if ("key" in value) hold(m, "variable", name, [value.key]);
     if (old !== null && "key" in old) this.#letGoUnread(m, name, variable, old.key);
-    for (const [ask, client] of variable.waiting) m.reply(ask, this.#read(m, variable, value, client));
+    for (const [ask, client] of variable.waiting) m.reply(ask, this.#read(m, name, value, client));
     variable.waiting.clear();
     return null;
   }
 
-  #read(m: SchedulerMachine, variable: Variable, value: Stored, client: ClientId): unknown {
+  #read(m: SchedulerMachine, name: Key, value: Stored, client: ClientId): unknown {
     const record = recordOf(m, value);
     if (record.type !== "Future") return record;
     const token = `${client}-${this.#tokens++}`;
+    const variable = this.#variable(name);
     variable.readings.set(token, { key: record.value, client });
+    this.#inReading.set(variable, name);
     return { ...record, token };
   }
 
@@ -114,6 +118,7 @@ export class Variables implements Extension {
    */
   #letGoUnread(m: SchedulerMachine, name: Key, variable: Variable, key: Key | null): void {
     const { value, readings } = variable;
+    if (readings.size === 0) this.#inReading.delete(variable);
     if (value === null && readings.size === 0) {
       letAllGo(m, "variable", name);
       return this.#dropEmpty(name, variable);

@@ -7,6 +7,9 @@
 import type { CarriedInputs } from "../../../messages/run_spec.ts";
 import { deserializeFrame } from "../../../protocol/values.ts";
 
+/** The keys of maps with places, which have no index of their own. No task has seen these maps yet. */
+const keysByMap = new WeakMap<object, readonly unknown[]>();
+
 /**
  * Puts the results that came with a task into `args`.
  *
@@ -65,9 +68,10 @@ function entryKey(
   index: string | number,
   path: readonly (string | number)[],
 ): unknown {
-  let i = 0;
-  for (const key of map.keys()) if (i++ === index) return key;
-  throw noPlace(path);
+  let keys = keysByMap.get(map);
+  if (keys === undefined) keysByMap.set(map, keys = [...map.keys()]);
+  if (typeof index !== "number" || !Object.hasOwn(keys, index)) throw noPlace(path);
+  return keys[index];
 }
 
 function noPlace(path: readonly (string | number)[]): RangeError {
