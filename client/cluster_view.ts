@@ -406,7 +406,7 @@ export abstract class ClusterView {
   async story(about: Future<unknown> | string, options?: WaitOptions): Promise<StoryEntry[]> {
     const names = keysOf("Client.story", about);
     const { get_story: operation } = SCHEDULER_OPERATIONS;
-    const entries = await this.#ask("story", operation, { keys_or_stimuli: names }, options);
+    const entries = await this.#askInTurn("story", operation, { keys_or_stimuli: names }, options);
     return entries.map(([key, start, finish, , cause, time]) => {
       return { key: shownKey(key), start, finish, cause, time: new Date(time * 1000) };
     });
@@ -433,7 +433,7 @@ export abstract class ClusterView {
     const keys = keysOf("Client.explain", about);
     this.#session.refusePython("can't explain a task: story tells what happened to it");
     const { explain: operation } = SCHEDULER_OPERATIONS;
-    const found = await this.#ask("explain", operation, { keys }, options);
+    const found = await this.#askInTurn("explain", operation, { keys }, options);
     const explanation = found.find(({ state }) => state !== null) ?? found[0];
     if (explanation === undefined) throw wrongArgument(`The scheduler says nothing about "${keys[0]}"`);
     const { key, blockers } = explanation;
@@ -450,6 +450,19 @@ export abstract class ClusterView {
   ): Promise<Reply> {
     checkOptions(`Client.${method}`, options, kinds);
     return await this.#session.ask(operation, request, options, operation.op);
+  }
+
+  /** Asks about tasks, once the scheduler has heard of those that were submitted before. */
+  async #askInTurn<Request, Reply>(
+    method: string,
+    operation: Operation<Request, Reply>,
+    request: FieldsOf<Request>,
+    options: WaitOptions | undefined,
+  ): Promise<Reply> {
+    checkOptions(`Client.${method}`, options, WAIT_OPTIONS);
+    using deadline = this.#session.deadline(options, operation.op);
+    await this.#session.answered(deadline);
+    return await this.#session.ask(operation, request, deadline, operation.op);
   }
 
   #askOfWorkers<Reply>(

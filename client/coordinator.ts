@@ -23,7 +23,6 @@ import { MultiLock } from "./shared/multi_lock.ts";
 import { Semaphore } from "./shared/semaphore.ts";
 import { type Subscription, type TaskLine, Topic } from "./shared/topic.ts";
 import type { PlainValue } from "./shared/plain.ts";
-import { Removals } from "./shared/removals.ts";
 import { Queue, Variable } from "./shared/values.ts";
 
 const LEASES: Kind = whole(1, 2 ** 32);
@@ -144,7 +143,6 @@ export abstract class Coordinator extends ClusterView {
     checkArgument("Client.queue", "name", name, NAME);
     checkArgument("Client.queue", "maxSize", maxSize, WORKER_COUNT);
     const request = { name: name as Key, maxsize: maxSize };
-    await Removals.of(this.#host).heard(name, options);
     await this.#host.ask(SCHEDULER_OPERATIONS.queue_create, request, options, "queue_create");
     return new Queue<T>(this.#host, name);
   }

@@ -115,6 +115,8 @@ export class Session implements FutureOwner {
   #reading: Promise<void>;
   /** While the link is broken: settles when there is another one, or none any more. Never rejects. */
   #return: Promise<void> | undefined;
+  /** Pending while requests wait for a message of `sayAhead`. */
+  #ahead: Promise<void> | undefined;
   /** Why the scheduler is lost, or the session halted, if it is. */
   #lost: Error | undefined;
   /** Number of the last message about tasks that are to run on without this client. */
@@ -310,6 +312,7 @@ export class Session implements FutureOwner {
     const signal = (wait instanceof Deadline ? wait : options)?.signal;
     try {
       if (this.#return !== undefined) await this.whenBack(signal);
+      if (this.#ahead !== undefined) await orAborted(this.#ahead, signal);
       this.#link.hurry(); // the answer may depend on what was said before
       return await this.pool.call(this.schedulerAddress, operation, request, signal);
     } catch (error) {
@@ -352,6 +355,15 @@ export class Session implements FutureOwner {
   say(message: Say["message"]): void {
     this.checkOpen();
     this.#performer.handleNow([{ op: "say", message }]);
+  }
+
+  /** Says a message that later requests wait for. Resolves when the scheduler has heard it, or is gone. */
+  sayAhead(message: Say["message"]): Promise<void> {
+    this.say(message);
+    const ahead: Promise<void> = this.answered(undefined).finally(() => {
+      if (this.#ahead === ahead) this.#ahead = undefined;
+    });
+    return this.#ahead = ahead;
   }
 
   /** Calls `listener` with each event of a topic, until the returned function is called. */
@@ -425,6 +437,9 @@ export class Session implements FutureOwner {
         );
       };
       await inParts(retrying.map((state) => state.key), ask);
+      // The news that their dependents run again, too, comes on the stream, before the answer to this.
+      this.say({ op: "client-desires-keys", keys: [] });
+      await this.answered(deadline);
     } finally {
       this.#performer.handleNow([{ op: "retry-answer", wants: retrying, running }]);
     }

@@ -271,6 +271,7 @@ export function workerSettings(options: WorkerOptions, config: Config): WorkerSe
       validate: options.validate ?? config.boolean(`${WORKER}.validate`) ?? false,
       transferIncomingCountLimit: config.wholeNumber(`${WORKER}.connections.outgoing`, 1) ?? 50,
       transferMessageBytesLimit: config.bytes(`${WORKER}.transfer.message-bytes-limit`) ?? 50e6,
+      keysAreReused: true,
       cancelGrace,
       tasksPerThread,
       logLength: config.wholeNumber("distributed.admin.low-level-log-length", 1) ?? 1000,

@@ -42,6 +42,11 @@ export interface SharedHost {
   ): Promise<Reply>;
   /** Sends a message on the client's stream, after all that was said before. */
   say(message: CoordinationMessage): void;
+  /**
+   * Says a message that later requests wait for. They go by other links, and would overtake it behind a large
+   * graph. Resolves when the scheduler has heard it, or is gone.
+   */
+  sayAhead(message: CoordinationMessage): Promise<void>;
   /** Resolves when the scheduler has answered all that was said, or is gone. */
   answered(options: DeadlineOptions | undefined): Promise<void>;
   /** Registers a Future of a key that is on the cluster. */

@@ -34,7 +34,8 @@ async function itemOnItsWay() {
     taken.resolve();
     return { type: "msgpack", value: await orAborted(answer.promise, deadline.signal) };
   };
-  const queue = new Queue({ ask, say, isPython: true, platform: { clock } } as unknown as SharedHost, "q");
+  const host = { ask, say, sayAhead: say, isPython: true, platform: { clock } };
+  const queue = new Queue(host as unknown as SharedHost, "q");
   const failure = assertRejects(
     () => queue.get({ signal: new AbortController().signal, timeout: 10 }),
     Error,
@@ -67,4 +68,20 @@ Deno.test("Queue.get puts an item of Python back that Queue.put would refuse", a
   await Promise.all([closing, failure]);
   assertEquals(heard.includes("queue_put"), true);
   assertEquals(await returned, new Set([1]));
+});
+
+Deno.test("Queue.get has later requests wait for the end of a wait that was given up, and of no other", async () => {
+  const said: string[] = [];
+  for (
+    const answer of [() => Promise.resolve({ type: "msgpack", value: 1 }), () => Promise.reject(new Error())]
+  ) {
+    const host = {
+      ask: answer,
+      say: () => said.push("say"),
+      sayAhead: () => said.push("sayAhead"),
+      platform: systemPlatform,
+    };
+    await new Queue(host as unknown as SharedHost, "q").get().catch(() => {});
+  }
+  assertEquals(said, ["say", "sayAhead"]);
 });

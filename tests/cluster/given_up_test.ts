@@ -33,6 +33,7 @@ async function impatient(op: string) {
       return reply;
     },
     say: (message) => session.say(message),
+    sayAhead: (message) => session.sayAhead(message),
     desire: (key) => session.desire(key),
     future: (state) => session.future(state),
     listen: (topic, listener) => session.listen(topic, listener),

@@ -91,7 +91,7 @@ Deno.test("Client.variable and Client.queue hand over plain data and Futures, wh
   future.release();
   const taken = await waiting;
   assertEquals(await taken.result(), 2);
-  variable.delete();
+  await variable.delete();
   assertEquals(await taken.result(), 2);
 
   await using queue = await client.queue<Future<number> | number[]>("q", 1);
@@ -110,30 +110,6 @@ Deno.test("Client.variable and Client.queue hand over plain data and Futures, wh
     SerializationError,
     "Cannot share value[0]",
   );
-});
-
-Deno.test("Client.variable and Client.queue: what follows a removal does not overtake it behind a graph", async () => {
-  await using cluster = await startCluster({ nWorkers: 0 });
-  const { client } = cluster;
-  const fillStream = () => client.with({ pure: false }).map((x: number) => x, Array(5000).keys());
-  const variable = client.variable<number>("v");
-  await variable.set(1);
-  fillStream();
-  variable.delete();
-  await assertRejects(() => client.variable("v").get({ timeout: 1 }), TimeoutError);
-
-  fillStream();
-  variable.delete();
-  await variable.set(2);
-  await fillStream()[0]?.cancel(); // the scheduler has heard all
-  assertEquals(await variable.get({ timeout: 1 }), 2);
-
-  const queue = await client.queue<number>("q");
-  await queue.put(1);
-  fillStream();
-  await queue.close();
-  await using again = await client.queue("q");
-  assertEquals(await again.size(), 0);
 });
 
 Deno.test("Client.multiLock: programs take several locks together, or as many of them as they need", async () => {

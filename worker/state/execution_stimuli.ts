@@ -48,6 +48,10 @@ export function executeSuccess(m: WorkerMachine, stimulus: ExecuteSuccess): Task
   const ts = runningTask(m, key, stimulus.run_id);
   assertTask(nbytes >= 0, ts, "has a result of less than no bytes");
   executionDone(m, ts, stop - start);
+  if (ts.state === State.RESUMED && m.mayChange(ts)) {
+    m.recommend(ts, State.RESCHEDULED); // the result of a peer is wanted, and may be another one
+    return ts;
+  }
   ts.addStartStop({ action: "compute", start, stop });
   ts.nbytes = nbytes;
   ts.type = stimulus.type;

@@ -96,7 +96,7 @@ function gatherFrom(m: WorkerMachine, { worker, needed }: Candidate): number {
     transition(m, ts, State.FLIGHT, null);
   }
   m.instructions.push({ op: "gather-dep", worker, keys, totalNbytes: nbytes });
-  m.inFlightWorkers.set(worker, { tasks, nbytes });
+  m.inFlightWorkers.set(worker, { tasks, nbytes, stale: undefined });
   m.transferIncomingCountTotal++;
   m.transferIncomingBytes += nbytes;
   assert(m.transferIncomingBytes >= nbytes, "Less is under way than was asked of one peer");

@@ -149,6 +149,24 @@ Deno.test("A result that was to be computed after its transfer, and is wanted as
   assertInstructions(feed(state, gathered(PEER, "x")), [{ op: "add-keys", keys: ["x"] }, { op: "execute" }]);
 });
 
+Deno.test("What a cancelled transfer or run brings is not taken for a later task with the same name", () => {
+  const hashed = `x-${"0".repeat(32)}`;
+  for (const key of ["x", hashed]) {
+    const [reads, readsLater] = [compute("y", { [key]: [PEER] }), compute("z", { [key]: [OTHER] })];
+    const lives: readonly (readonly [Stimulus[], end: Stimulus, next: string])[] = [
+      [[reads, free("y"), readsLater], gathered(PEER, key), "flight"],
+      [[reads, free("y"), compute(key)], gathered(PEER, key), "executing"],
+      [[compute(key), free(key), readsLater], succeeded(key), "flight"],
+    ];
+    for (const [before, end, next] of lives) {
+      const state = make({ keysAreReused: true });
+      feed(state, ...before);
+      const isDropped = feed(state, end).some(({ op }) => op === "drop-data");
+      assertEquals([state.stateOf(key as Key), isDropped], key === hashed ? ["memory", false] : [next, true]);
+    }
+  }
+});
+
 Deno.test("A result that is dropped is fetched again for tasks that wait for a thread, not for those that run", () => {
   const given = { op: "update-data", data: new Map([["x" as Key, 1]]), stimulus_id: "given" } as const;
   const drop = { op: "remove-replicas", keys: ["x" as Key], stimulus_id: "drop" } as const;

@@ -9,6 +9,7 @@ import { assert, assertTask } from "../../internal/assert.ts";
 import { Heap } from "../../internal/heap.ts";
 import { KeyTable } from "../../internal/key_table.ts";
 import type { Address, Key, Priority } from "../../messages/common.ts";
+import { hasToken } from "../../messages/key_split.ts";
 import { Recommendations } from "../../internal/recommendations.ts";
 import { Story } from "../../internal/story.ts";
 import type { CancelledRun } from "./cancelled_runs.ts";
@@ -38,6 +39,11 @@ export interface WorkerStateOptions {
   readonly tasksPerThread?: number;
   /** Seconds that a task has to end by itself after it was told to. Default 1. */
   readonly cancelGrace?: number;
+  /**
+   * Whether a key without a token may mean another task once it was cancelled here. Default false, as in
+   * Dask, which takes what the cancelled run or transfer brings.
+   */
+  readonly keysAreReused?: boolean;
   /** Checks everything after every stimulus. Slow. Default false. */
   readonly validate?: boolean;
   /** Abstract resources and how much there is of each. Default none. */
@@ -62,6 +68,8 @@ export interface Transfer {
   readonly tasks: readonly TaskState[];
   /** Bytes that it counts for. */
   readonly nbytes: number;
+  /** Those that were cancelled meanwhile, and whose keys may mean other tasks now. */
+  stale: Set<TaskState> | undefined;
 }
 
 /** Collections of the state machine. Mirrors the attributes of Dask's `WorkerState`. */
@@ -70,6 +78,7 @@ export class WorkerMachine {
   readonly address: Address;
   /** Whether everything is checked after every stimulus. */
   readonly validate: boolean;
+  readonly #keysAreReused: boolean;
   /** All tasks. */
   readonly tasks = new KeyTable<Key, TaskState>();
   /** Number of tasks in each state. */
@@ -177,6 +186,7 @@ export class WorkerMachine {
     this.defaultDataSize = options.defaultDataSize ?? 1024;
     this.cancelGrace = options.cancelGrace ?? 1;
     this.validate = options.validate ?? false;
+    this.#keysAreReused = options.keysAreReused ?? false;
     this.resources = new Resources(options.resources ?? {});
     this.story = new Story(STATE_NAMES, options.logLength ?? 1000);
     // Dask: distributed.worker.transfer.message-bytes-limit, distributed.worker.connections.outgoing
@@ -299,6 +309,11 @@ export class WorkerMachine {
     for (const worker of ts.whoHas.list) {
       if (!workers.includes(worker)) this.removeHolder(ts, worker);
     }
+  }
+
+  /** Whether what was cancelled for `ts` may be of another task than the one that is wanted later. */
+  mayChange({ key }: TaskState): boolean {
+    return this.#keysAreReused && !hasToken(key);
   }
 
   /** Takes `ts` out of all collections and resets it (Dask: `_purge_state`). */

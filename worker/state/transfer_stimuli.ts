@@ -40,6 +40,7 @@ function gatherDone(m: WorkerMachine, worker: Address): readonly TaskState[] {
 export function gatherSuccess(m: WorkerMachine, stimulus: GatherSuccess): void {
   const { worker, start, stop } = stimulus;
   const missing: TaskState[] = [];
+  const stale = m.inFlightWorkers.get(worker)?.stale;
   const asked = gatherDone(m, worker);
   if (start !== undefined && stop !== undefined) {
     // One task is said to have waited for it, as in Dask, so that sums count it once.
@@ -49,7 +50,9 @@ export function gatherSuccess(m: WorkerMachine, stimulus: GatherSuccess): void {
   for (const ts of asked) {
     const nbytes = stimulus.data.get(ts.key);
     assert(nbytes === undefined || nbytes >= 0, () => `"${ts.key}" came with ${nbytes} bytes`);
-    if (nbytes === undefined) {
+    if (stale?.has(ts) === true) {
+      m.recommend(ts, State.FETCH); // again, if it is wanted
+    } else if (nbytes === undefined) {
       m.note(ts, "missing-dep");
       m.removeHolder(ts, worker);
       m.recommend(ts, State.FETCH);

@@ -55,6 +55,8 @@ export function flightFetch(m: WorkerMachine, ts: TaskState): void {
 /** A transfer can't be stopped, so this waits for its end. */
 export function flightReleased(m: WorkerMachine, ts: TaskState): void {
   assertTask(!ts.done, ts, "is released at the end of its transfer");
+  const transfer = ts.comingFrom === null ? undefined : m.inFlightWorkers.get(ts.comingFrom);
+  if (transfer !== undefined && m.mayChange(ts)) (transfer.stale ??= new Set()).add(ts);
   ts.previous = State.FLIGHT;
   toCancelled(m, ts);
 }

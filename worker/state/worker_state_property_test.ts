@@ -63,6 +63,7 @@ class Shell {
       address: HERE,
       nthreads,
       validate: true,
+      keysAreReused: nthreads % 2 === 0,
       resources: { R: 1 },
       transferMessageBytesLimit: 40,
       transferIncomingBytesLimit: 60,

@@ -43,6 +43,8 @@ export interface ThreadEnd {
   readonly functionHash: FunctionHash | undefined;
   /** Request that had it exit, if known. */
   readonly culprit: Entry | undefined;
+  /** Whether something ended it that a task had left behind. */
+  readonly isLeftOver: boolean;
   /** Whether its JavaScript heap was full. */
   readonly isOutOfMemory: boolean;
   /** Whether it had begun to take commands. */
@@ -97,6 +99,8 @@ export class ExecutorThread {
   /** Entries that gave their place to others. */
   readonly #seceded = new Set<Entry>();
   #culprit: Entry | undefined = undefined;
+  /** Whether it said that it exits. */
+  #hasExited = false;
   /** Whether one of those seems to compute: a request waits, and nothing else runs. */
   #isHeld = false;
   readonly #serveLinks: ServeLinks | undefined;
@@ -382,6 +386,7 @@ export class ExecutorThread {
         this.#isOutOfMemory = true;
         return;
       case "exit":
+        this.#hasExited = true;
         this.#culprit ??= this.#entries.inSlot(report.slot);
         return;
       case "stacks":
@@ -484,6 +489,7 @@ export class ExecutorThread {
       reason: this.#reason,
       functionHash: this.#functionHash,
       culprit: this.#culprit,
+      isLeftOver: this.#hasExited && this.#culprit === undefined,
       isOutOfMemory,
       wasReady: this.#isReady,
     });

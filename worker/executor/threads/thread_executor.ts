@@ -372,7 +372,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     if (keepsState) return begun;
     if (end.culprit !== undefined && begun.includes(end.culprit)) return [end.culprit];
     // One that has just ended can have left the thread unusable for the others.
-    const mayBeOlder = end.reason !== undefined && tasksPerThread > 1;
+    const mayBeOlder = end.isLeftOver || (end.reason !== undefined && tasksPerThread > 1);
     return blame(begun, { functionHash: end.functionHash, mayBeOlder }, this.entries.values());
   }
 

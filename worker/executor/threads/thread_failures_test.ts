@@ -117,6 +117,19 @@ Deno.test("ThreadExecutor leaves AbortSignal.timeout as it is to tasks that thro
   assertEquals(decodeError((await harness.fail(() => AbortSignal.timeout(-1))).error).name, "TypeError");
 });
 
+Deno.test("ThreadExecutor does not fail a task for an exit that an earlier one has left behind", async () => {
+  using _log = new LogWatch();
+  await using harness = await Harness.start();
+  await harness.run(() => {
+    new Promise((exit) => Object.assign(globalThis, { exit })).then(() => Deno.exit(1));
+  });
+  const next = () => {
+    const exit = Reflect.get(globalThis, "exit");
+    return exit === undefined ? "ran" : new Promise(exit);
+  };
+  assertEquals(await harness.run(next), "ran");
+});
+
 Deno.test("ThreadExecutor fails a task that runs out of memory alone", async () => {
   await using harness = await Harness.start({ heapBytes: 2 ** 25 });
   const hog = (n: number) => {
