@@ -20,6 +20,8 @@ export class ClientUse {
   calls = 0;
   /** Called when the program begins to wait. */
   onWait: () => void = () => {};
+  /** Called when a call is refused, as the client has ended. */
+  onRefused: () => void = () => {};
   #waits = 0;
   /** Ends a wait; there is one for all, as there is one for each request. */
   readonly #wait: Disposable = { [Symbol.dispose]: () => void this.#waits-- };

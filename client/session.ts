@@ -211,8 +211,9 @@ export class Session implements FutureOwner {
 
   /** @throws {SchedulerClosed} If the session has ended. */
   checkOpen(): void {
-    if (this.#lost !== undefined) throw this.#lost;
-    if (this.#closing) throw new SchedulerClosed(this.schedulerAddress, "This client is closed");
+    if (this.#lost === undefined && !this.#closing) return;
+    this.use.onRefused();
+    throw this.#lost ?? new SchedulerClosed(this.schedulerAddress, "This client is closed");
   }
 
   /** Whether the scheduler is Dask's own. */
@@ -357,13 +358,11 @@ export class Session implements FutureOwner {
     this.#performer.handleNow([{ op: "say", message }]);
   }
 
-  /** Says a message that later requests wait for. Resolves when the scheduler has heard it, or is gone. */
-  sayAhead(message: Say["message"]): Promise<void> {
+  /** Says a message that later requests wait for, until the scheduler has heard it or is gone. */
+  sayAhead(message: Say["message"]): void {
     this.say(message);
-    const ahead: Promise<void> = this.answered(undefined).finally(() => {
-      if (this.#ahead === ahead) this.#ahead = undefined;
-    });
-    return this.#ahead = ahead;
+    const ahead = this.#ahead = this.#performer.answered(this.#performer.handleNow([{ op: "beat" }]));
+    void ahead.then(() => this.#ahead === ahead && (this.#ahead = undefined));
   }
 
   /** Calls `listener` with each event of a topic, until the returned function is called. */

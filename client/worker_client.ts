@@ -58,7 +58,7 @@ export async function workerClient(options: WaitOptions = {}): Promise<Client> {
     throw new DistributedError("NO_TASK", "workerClient is for tasks: a program calls Client.connect");
   }
   if (place.client !== undefined) return await place.client(options) as Client;
-  const { stopped, ended } = place.secede();
+  const { stopped, ended, spare = () => {} } = place.secede();
   const { platform, config } = shared ??= {
     platform: { ...systemPlatform, network: new WorkerNetwork(place) },
     config: new Config(), // the worker's own would name its keys
@@ -75,10 +75,14 @@ export async function workerClient(options: WaitOptions = {}): Promise<Client> {
     task: place.task()?.key as Key | undefined,
     hasPulse: false,
     reconnect: 0, // the worker restarts its tasks if it loses the scheduler
-  }, platform);
+  }, platform).finally(() => over.signal.aborted && spare());
   const client = clientOf(session);
   // So it can end without its thread, in which many others may wait. Its locks are its own until then.
-  void stopped.then(() => session.halt(STOPPED));
+  void stopped.then(() => {
+    if (session.use.isAwaited) spare();
+    session.halt(STOPPED);
+    session.use.onRefused = spare;
+  });
   void ended.then(() => client.close());
   return client;
 }

@@ -54,6 +54,8 @@ export interface TaskEnd {
   readonly stopped: Promise<void>;
   /** Resolves when it has ended. */
   readonly ended: Promise<void>;
+  /** Says that it gets an error for being stopped. From then on no check stops it, so it can clean up. */
+  readonly spare?: () => void;
 }
 
 /**

@@ -9,7 +9,7 @@ const STARTS_ALPHABETIC = /^\p{L}/u;
 const STARTS_HEXADECIMAL = /^[a-f]/; // Dask checks only this
 const TOKEN = /^[a-f0-9]{32}$/;
 
-/** Whether a key has a hash or random characters in it, so that no other task ever has that key. */
+/** Whether a key has 32 hexadecimal digits in it, as those have that clients make for one task only. */
 export function hasToken(key: string): boolean {
   return /[a-f0-9]{32}/.test(key);
 }

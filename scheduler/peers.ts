@@ -89,8 +89,8 @@ export function workerPeer(
 }
 
 /**
- * The order to free a scattered value does not wait: the worker can't be given that value again before. Such
- * orders are never quiet. Those to Python's workers can't be told from others.
+ * Only orders to free results wait for other messages; they have the field `quiet`. The others cancel a task,
+ * or free a scattered value, which can't be given again before. Orders to Python's workers lack that field.
  */
 export function workerPatience(runtime: Runtime, clock: Clock): Patience<SchedulerCommand> {
   const usual = patienceWith<SchedulerCommand>(WORKER_COMMANDS, clock);

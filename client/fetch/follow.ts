@@ -19,7 +19,7 @@ import { Rounds } from "./rounds.ts";
 
 /** Tasks that a scheduler is asked about at once. With more, only what the client itself knows is told. */
 const FOLLOWED_MAX = 50_000;
-/** Links that a client has for this at once. Further calls, too, tell what it knows itself. */
+/** Maximum number of a client's links for this. Further calls tell only what the client itself knows. */
 const FEEDS_MAX = 32;
 /** Maximum milliseconds between checks for released tasks. */
 const LOOK_MS = 250;

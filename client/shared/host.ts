@@ -44,9 +44,9 @@ export interface SharedHost {
   say(message: CoordinationMessage): void;
   /**
    * Says a message that later requests wait for. They go by other links, and would overtake it behind a large
-   * graph. Resolves when the scheduler has heard it, or is gone.
+   * graph.
    */
-  sayAhead(message: CoordinationMessage): Promise<void>;
+  sayAhead(message: CoordinationMessage): void;
   /** Resolves when the scheduler has answered all that was said, or is gone. */
   answered(options: DeadlineOptions | undefined): Promise<void>;
   /** Registers a Future of a key that is on the cluster. */

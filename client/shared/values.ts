@@ -13,7 +13,7 @@ import type { Key } from "../../messages/common.ts";
 import type { SharedRecord } from "../../messages/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { type Future, isFuture, keyOfFuture, ownerOf } from "../futures/future.ts";
+import { type Future, isFuture } from "../futures/future.ts";
 import {
   askWithin,
   gaveUp,
@@ -40,23 +40,6 @@ const LAST_ROUND_MS = 2000;
 function fieldsOf(host: SharedHost, value: unknown): { key: Key | null; data: unknown } {
   if (isFuture(value)) return { key: sharedKey(host, value), data: null };
   return { key: null, data: takePlain(value, "value") };
-}
-
-/**
- * Resolves when the scheduler has heard of a Future that is to be shared. Before that, its key may still mean
- * a task that was released. Returns a Future of its own, as the program may release that one meanwhile.
- */
-async function heldInTurn(
-  host: SharedHost,
-  value: unknown,
-  options: WaitOptions | undefined,
-): Promise<Disposable | undefined> {
-  if (!isFuture(value) || host.isPython || ownerOf(value) !== host as unknown) return undefined;
-  using stack = new DisposableStack();
-  const heard = host.answered(withPatience(options)); // at once, if nothing is under way
-  stack.use(host.future(host.desire(keyOfFuture(value))));
-  await heard;
-  return stack.move();
 }
 
 /** Returns how long to wait until a value is shared. */
@@ -100,7 +83,6 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     checkOptions("Variable.set", options, WAIT_OPTIONS);
     const request = { name: this.name as Key, ...fieldsOf(this.#host, value) };
     const { variable_set: operation } = SCHEDULER_OPERATIONS;
-    using _held = await heldInTurn(this.#host, value, options);
     await askWithin(this.#host, operation, request, limitsOf(value, options), `variable "${this.name}"`);
   }
 
@@ -128,12 +110,9 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     return future;
   }
 
-  /**
-   * Removes the variable, and resolves when other programs see that. Later calls of this client come after it
-   * in any case. A Future that was read stays valid.
-   */
-  delete(): Promise<void> {
-    return this.#host.sayAhead({ op: "variable_delete", name: this.name as Key });
+  /** Removes the variable. Later calls of this client come after that. A Future that was read stays valid. */
+  delete(): void {
+    this.#host.sayAhead({ op: "variable_delete", name: this.name as Key });
   }
 }
 
@@ -181,7 +160,6 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     const limit = needsLimit && { arrival: ARRIVAL_MS / 1000 };
     const request = { name: this.name as Key, ...fieldsOf(this.#host, item), ...limit };
     const { queue_put: operation } = SCHEDULER_OPERATIONS;
-    using _held = await heldInTurn(this.#host, item, options);
     await askWithin(this.#host, operation, request, options, `queue "${this.name}"`);
   }
 
@@ -284,9 +262,9 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
       return record as SharedRecord;
     } finally {
       // Throws if the client closes, as it must: the scheduler then puts the item back, also one that came.
-      if (token !== undefined && got) this.#host.say({ op: "queue-get-ended", name, token, got });
-      // A wait that was given up must end before the next one begins, or it takes the first item.
-      else if (token !== undefined) void this.#host.sayAhead({ op: "queue-get-ended", name, token, got });
+      // A wait that was aborted must end there before the next one begins, or it takes the first item.
+      const say = !got && options?.signal?.aborted === true ? "sayAhead" : "say";
+      if (token !== undefined) this.#host[say]({ op: "queue-get-ended", name, token, got });
     }
   }
 
@@ -327,7 +305,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
     this.#closed.abort(new DistributedError("QUEUE_CLOSED", text));
     if (this.#gets.size > 0) await Promise.allSettled(this.#gets); // the caller may close the client next
     try {
-      await this.#host.sayAhead({ op: "queue_release", name: this.name as Key });
+      this.#host.sayAhead({ op: "queue_release", name: this.name as Key });
     } catch (error) {
       unlessClosed(error);
     }

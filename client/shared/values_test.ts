@@ -70,18 +70,17 @@ Deno.test("Queue.get puts an item of Python back that Queue.put would refuse", a
   assertEquals(await returned, new Set([1]));
 });
 
-Deno.test("Queue.get has later requests wait for the end of a wait that was given up, and of no other", async () => {
+Deno.test("Queue.get has later requests wait for the end of a wait that was aborted, and of no other", async () => {
   const said: string[] = [];
-  for (
-    const answer of [() => Promise.resolve({ type: "msgpack", value: 1 }), () => Promise.reject(new Error())]
-  ) {
-    const host = {
-      ask: answer,
-      say: () => said.push("say"),
-      sayAhead: () => said.push("sayAhead"),
-      platform: systemPlatform,
+  for (const isAborted of [false, true]) {
+    const abort = new AbortController();
+    const ask = () => {
+      if (isAborted) abort.abort();
+      return Promise.reject(new Error("no item"));
     };
-    await new Queue(host as unknown as SharedHost, "q").get().catch(() => {});
+    const [say, sayAhead] = ["say", "sayAhead"].map((name) => () => said.push(name));
+    const queue = new Queue({ ask, say, sayAhead, platform: systemPlatform } as unknown as SharedHost, "q");
+    await assertRejects(() => queue.get({ signal: abort.signal }));
   }
   assertEquals(said, ["say", "sayAhead"]);
 });

@@ -236,6 +236,7 @@ export class ClientState {
   }
 
   #hear(number: number): void {
+    if (number < this.#heard) return; // a message that was refused is confirmed before those in front of it
     this.#heard = number;
     this.#sent.heard(number);
     this.#tell(this.#cancellations.confirm(number));
@@ -422,6 +423,8 @@ export class ClientState {
         this.#cancelAlone(want, reason);
       }
     }
+    // Somebody may wait until its number is heard.
+    if (number !== undefined) this.#outbox.pushNumbered({ op: "client-desires-keys", keys: [] });
   }
 
   #tick(): void {
@@ -498,11 +501,9 @@ export class ClientState {
   #keyInMemory({ key, workers, result, nbytes }: KeyInMemory): void { // hot: per task
     const record = this.#reported(key);
     if (record === undefined) return;
-    if (workers !== undefined) {
-      // Each new want of a key brings this report again, which is no news for the others.
-      if (workers.some((one, i) => one !== record.workers[i]) || workers.length < record.workers.length) {
-        this.#changing(record);
-      }
+    // Each new want of a key brings this report again, which is no news for the others.
+    if (workers !== undefined && !record.isHeldBy(workers)) {
+      this.#changing(record);
       record.workers = workers;
     }
     if (result !== undefined) record.result = result;

@@ -283,7 +283,10 @@ Deno.test("ClientState cancels what an unsendable message asked for, and nothing
     "too large",
   ]);
   assertEquals(ended, [again, b]);
-  assertEquals(client.flush(), [{ op: "client-releases-keys", keys: [b.key] }]);
+  assertEquals(client.flush(), [
+    { op: "client-releases-keys", keys: [b.key] },
+    { op: "client-desires-keys", keys: [], number: 3 },
+  ]);
 });
 
 Deno.test("ClientState cancels everything when the scheduler is gone", () => {

@@ -136,6 +136,11 @@ export class KeyRecord {
     return this.status !== "pending" && this.status !== "lost";
   }
 
+  /** Whether these are the workers that were reported last. */
+  isHeldBy(workers: readonly Address[]): boolean { // hot: per task
+    return workers.length === this.workers.length && workers.every((one, i) => one === this.workers[i]);
+  }
+
   /** Adds the newest want. */
   add(want: Want): void { // hot: per task
     if (this.wants.length === 0) this.wants = [want];

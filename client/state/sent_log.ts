@@ -40,7 +40,9 @@ export class SentLog {
 
   /** The scheduler answered the oldest heartbeat, and so heard all that was sent before it. */
   answered(): void {
-    this.#messages.drop([...this.#messages].findIndex(isHeartbeat) + 1);
+    for (let i = 0; i < this.#messages.size; i++) {
+      if (isHeartbeat(this.#messages.at(i) as ClientStreamMessage)) return this.#messages.drop(i + 1);
+    }
   }
 
   /** Returns what is to be sent again, if the last message that was handled as a whole is `handled`. */

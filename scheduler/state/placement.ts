@@ -28,11 +28,6 @@ const MAX_PYTHON_TASKS_PER_THREAD = 32;
 const LARGE_BYTES = 2 ** 20;
 /** So they do if a task has more dependents: these would be looked through again and again. */
 const FEW_DEPENDENTS = 8;
-/**
- * Prefixes whose tasks are added up for the work of a worker or a pool. With more, these stand for all: the
- * sum is made for each task that is placed, and each task may have a prefix of its own.
- */
-const PREFIXES_MAX = 256;
 
 /** Returns the pool of workers that can run a task. */
 export function poolOf(ts: TaskState): Pool {
@@ -65,12 +60,8 @@ function delayOf(m: SchedulerMachine, ws: WorkerState): number {
 /** Seconds that tasks take, by their prefixes. One that takes longer than `most` counts for so much. */
 function secondsOf({ first, ofFirst, others }: Counts<TaskPrefix>, most: number): number { // hot: per task
   let seconds = first === undefined ? 0 : Math.min(first.duration, most) * ofFirst;
-  if (others === null) return seconds;
-  const scale = Math.max(others.size / PREFIXES_MAX, 1);
-  let left = PREFIXES_MAX;
-  for (const [prefix, count] of others) {
-    if (left-- === 0) break;
-    seconds += Math.min(prefix.duration, most) * count * scale;
+  if (others !== null) {
+    for (const [prefix, count] of others) seconds += Math.min(prefix.duration, most) * count;
   }
   return seconds;
 }
@@ -86,12 +77,7 @@ export function occupancy(m: SchedulerMachine, ws: WorkerState): number {
 /** Seconds of work that all workers of a pool have. */
 export function totalOccupancy(m: SchedulerMachine, pool: Pool): number {
   let seconds = 0;
-  const scale = Math.max(pool.activePrefixes.size / PREFIXES_MAX, 1);
-  let left = PREFIXES_MAX;
-  for (const prefix of pool.activePrefixes) {
-    if (left-- === 0) break;
-    seconds += prefix.duration * prefix.processing * scale;
-  }
+  for (const prefix of pool.activePrefixes) seconds += prefix.duration * prefix.processing;
   assert(seconds >= 0, "All workers together have less than no work");
   assert(pool.networkBytes >= 0, "All workers together fetch less than nothing");
   return seconds + pool.networkBytes / m.bandwidth;

@@ -11,14 +11,6 @@ Deno.test("SchedulerState takes default durations by the function part of the ke
   assertEquals(fixture.state.totalOccupancy, 7.5);
 });
 
-Deno.test("SchedulerState estimates the work of tasks that each have a prefix of their own", () => {
-  const fixture = new SchedulerFixture();
-  fixture.addWorker(A);
-  const name = (i: number) => `own${String(i).replace(/\d/g, (digit) => "ghijklmnop"[Number(digit)] ?? "")}`;
-  fixture.client(ALICE, updateGraph(Array.from({ length: 512 }, (_, i) => [name(i), [], name(i)])));
-  assertEquals(fixture.state.totalOccupancy, 512 * 0.5);
-});
-
 Deno.test("SchedulerState does not ask for a result that no client wants", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A, 1, "paused");

@@ -257,7 +257,7 @@ export class Member {
   /** Ends what is shared, also in place of programs that died. */
   endAll(): void {
     const { host } = this.#parts;
-    void new Variable(host, VARIABLE).delete();
+    new Variable(host, VARIABLE).delete();
     for (let i = 0; i < this.#commons.openings; i++) host.say({ op: "queue_release", name: QUEUE });
   }
 }

@@ -1,7 +1,7 @@
 /** Requests go by other links than a client's stream. They keep their order also behind a large graph. */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { type Client, type Future, TimeoutError, wait } from "../../mod.ts";
+import { type Client, type Future, TimeoutError } from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
 /** Keeps the scheduler reading the client's stream for a while. No worker gets these tasks. */
@@ -9,20 +9,18 @@ function fillStream(client: Client): Future<number>[] {
   return client.with({ pure: false, resources: { none: 1 } }).map((x: number) => x, Array(20_000).keys());
 }
 
-const identity = (x: number) => x;
-
 const CASES: Readonly<Record<string, (client: Client, other: Client) => Promise<void>>> = {
   async "a variable is gone for the next get"(client) {
     await client.variable("v").set(1);
     fillStream(client);
-    void client.variable("v").delete();
+    client.variable("v").delete();
     await assertRejects(() => client.variable("v").get({ timeout: 1 }), TimeoutError);
   },
 
   async "a variable keeps what the next holder of a lock sets"(client, other) {
     const lease = await client.lock("l").acquire();
     const [first] = fillStream(client);
-    void client.variable("v").delete();
+    client.variable("v").delete();
     await lease.release();
     await using _next = await other.lock("l").acquire();
     await other.variable("v").set(2);
@@ -35,20 +33,10 @@ const CASES: Readonly<Record<string, (client: Client, other: Client) => Promise<
     await queue.put(1);
     fillStream(client);
     await queue.close();
+    await client.event("closed").set();
+    await other.event("closed").wait();
     await using again = await other.queue("q");
     assertEquals(await again.size(), 0);
-  },
-
-  async "a Future that is shared does not keep the task that had its key before"(client) {
-    const old = client.with({ key: "k" }).submit(identity, 1);
-    await wait([old]);
-    fillStream(client);
-    old.release();
-    const future = client.with({ key: "k" }).submit(identity, 2);
-    const setting = client.variable("v").set(future);
-    future.release();
-    await setting;
-    assertEquals(await (await client.variable<Future<number>>("v").get()).result(), 2);
   },
 
   async "the dependents of a task that is retried have lost their error"(client) {

@@ -91,7 +91,7 @@ Deno.test("Client.variable and Client.queue hand over plain data and Futures, wh
   future.release();
   const taken = await waiting;
   assertEquals(await taken.result(), 2);
-  await variable.delete();
+  variable.delete();
   assertEquals(await taken.result(), 2);
 
   await using queue = await client.queue<Future<number> | number[]>("q", 1);

@@ -86,7 +86,7 @@ const PROGRAMS: Readonly<Record<string, (given: Given) => Promise<void>>> = {
       await client.variable(`v-${x}`).set(future);
     }
     using taken = await other.variable<Future<number>>(`v-${x}`).get();
-    await client.variable(`v-${x}`).delete();
+    client.variable(`v-${x}`).delete();
     assertEquals(await taken.result(), x + 1);
   },
 };

@@ -295,12 +295,16 @@ for (const executor of ["threads", "processes"] as const) {
           await own.event(does).set();
           if (does === "waits") await own.event("never").wait();
           else if (does === "recurses") fib(100);
-          else for (;;);
+          else if (does === "loops") { for (;;); }
+          for (;;) {
+            await new Promise((resolve) => setTimeout(resolve, 5));
+            if (does === "polls") await own.event("never").isSet();
+          }
         } finally {
           for (const name of [does]) [true].forEach((value) => Reflect.set(globalThis, name, value));
         }
       };
-      for (const does of ["waits", "recurses", "loops"]) {
+      for (const does of ["waits", "recurses", "loops", "sleeps", "polls"]) {
         await t.step(does, async () => {
           const holder = client.submit(task, does);
           await client.event(does).wait();

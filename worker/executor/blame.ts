@@ -3,8 +3,8 @@
  * one by one, until one ends its place alone. Tasks that have seceded can't run alone, as they wait for
  * others. So they begin again after those, and fail only if such ends keep happening around them.
  *
- * An executor gives the first suspect to the place that replaces the ended one. No task waits there, so that
- * run decides.
+ * An executor gives the first suspect to the place that replaces the ended one. No other task has begun
+ * there, so that run decides.
  *
  * @module
  */

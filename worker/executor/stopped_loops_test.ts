@@ -5,6 +5,7 @@ import type { TaskPlace } from "../../internal/task_place.ts";
 import type { Key } from "../../messages/common.ts";
 import { EndlessTasks } from "../../testing/endless_tasks.ts";
 import { Harness, success, waitForFile } from "../../testing/executor_harness.ts";
+import { LogWatch } from "../../testing/logs.ts";
 import type { Executor } from "./executor.ts";
 
 const endless = (path: string) => {
@@ -49,6 +50,26 @@ for (const [name, start] of [["Thread", Harness.start], ["Process", Harness.star
       success(await harness.outcome(next.key));
     }
   });
+
+  for (const tasksPerThread of [1, 2]) {
+    Deno.test(`${name}Executor stops all branches of a task, of ${tasksPerThread} at a time`, async () => {
+      using log = new LogWatch();
+      await using harness: Harness<Executor> = await start({ tasksPerThread });
+      await using files = new EndlessTasks();
+      const branches = async (path: string) => {
+        Deno.writeTextFileSync(path, "begun");
+        await Promise.all([1, 10, 100].map(async (count) => {
+          for (;;) await Array.fromAsync(Array(count).keys());
+        }));
+      };
+      const path = files.path();
+      const request = harness.request(branches, [path]);
+      harness.executor.execute([request]);
+      await cancelWhenBegun(harness, request.key, path);
+      assertEquals(await harness.run(counts, [3]), 3);
+      assertEquals(log.lines.filter((line) => !line.includes("INFO")), []);
+    });
+  }
 
   Deno.test(`${name}Executor stops a loop beside a task that has seceded, and spares that one`, async () => {
     await using files = new EndlessTasks();

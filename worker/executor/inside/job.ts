@@ -4,7 +4,6 @@
  * @module
  */
 
-import type { TaskEnd } from "../../../internal/task_place.ts";
 import type { Address, FunctionHash, Key } from "../../../messages/common.ts";
 import { keyText } from "../../../protocol/keys.ts";
 import type { CurrentTask } from "../current_task.ts";
@@ -67,9 +66,9 @@ export class LoadedFunction {
 keepSpecimen(new LoadedFunction("" as FunctionHash, new Uint8Array(), undefined));
 
 /** What tells the clients of a task of its end. */
-interface Secession extends Readonly<Record<keyof TaskEnd, PromiseWithResolvers<void>>> {
-  /** Whether `stopped` is resolved. */
-  isTold: boolean;
+interface Secession extends Readonly<Record<"stopped" | "ended", PromiseWithResolvers<void>>> {
+  /** Whether it has got an error for being stopped. */
+  isSpared: boolean;
 }
 
 /** Data that the tasks of one message share. */
@@ -150,7 +149,12 @@ export class Job {
    * clean up.
    */
   get isStoppable(): boolean { // hot: per task
-    return !this.isEnded && this.seceded?.isTold !== true;
+    return !this.isEnded && this.seceded?.isSpared !== true;
+  }
+
+  /** Whether it has ended because it was told to. */
+  get wasStopped(): boolean {
+    return this.isEnded && this.#stopError !== undefined;
   }
 
   /** Whether no other task may run beside it. */

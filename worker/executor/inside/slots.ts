@@ -75,15 +75,15 @@ export class Slots {
   }
 
   /**
-   * Says that all loops from now on are those of the task in a slot, or of {@linkcode NOBODY}. Only the
-   * thread calls this. An order stops loops only if it finds its own slot there, so it can't hit the next
-   * task.
+   * Says that all loops from now on are those of the task in a slot, or of {@linkcode NOBODY}, or are to
+   * {@linkcode STOP}. Only the thread calls this. An order stops loops only if it finds its own slot there,
+   * so it can't hit the next task.
    */
   setRunner(slot: number): void { // hot: per task
     Atomics.store(this.stops, 0, slot);
     const count = Atomics.load(this.stops, 1);
     if (count === 0) return;
-    if (count === ALL || (slot !== NOBODY && this.isDue(slot))) Atomics.store(this.stops, 0, STOP);
+    if (count === ALL || (slot >= 0 && slot < SLOTS && this.isDue(slot))) Atomics.store(this.stops, 0, STOP);
   }
 
   /** Calls `act` when the thread is to end. Unlike a message, that arrives whatever tasks did to objects. */

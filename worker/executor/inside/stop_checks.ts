@@ -33,7 +33,7 @@ function textsWith(check: string): CheckTexts {
 export const CHECKS: CheckTexts = textsWith(`if(${FLAG}[0]<0)throw ${ERROR}();`);
 
 /** For threads in which tasks overlap: it may be the turn of another one. */
-export const SHARED_CHECKS: CheckTexts = textsWith(`if(${FLAG}[1]!==0)${LOOK}();`);
+export const SHARED_CHECKS: CheckTexts = textsWith(`if(${FLAG}[1]!==0||${FLAG}[0]<0)${LOOK}();`);
 
 /** All that is inserted; what has another text inside comes before that. */
 const INSERTED = [...new Set([CHECKS, SHARED_CHECKS].flatMap((texts) => Object.values(texts)))]

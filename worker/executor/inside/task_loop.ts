@@ -34,7 +34,7 @@ import {
 } from "./packing.ts";
 import { RunSpans } from "./run_spans.ts";
 import { Series } from "./series.ts";
-import { NOBODY, type Slots, StopOrder } from "./slots.ts";
+import { NOBODY, type Slots, STOP, StopOrder } from "./slots.ts";
 import { announceChecks, CHECKS, type CheckTexts, SHARED_CHECKS, type StopChecks } from "./stop_checks.ts";
 import { checkLent, decodeArguments, functionOf } from "./task_arguments.ts";
 import type { TaskRules } from "./task_rules.ts";
@@ -131,6 +131,8 @@ export class TaskLoop<Large> {
   #isDue = false;
   /** Milliseconds for which the last task held up seceded ones, if that was long; else 0. */
   #heldMs = 0;
+  /** Whether all loops are stopped until the next turn. */
+  #isSweeping = false;
   #isUnusable = false;
   /** When the built-ins were looked at. */
   #inspectedAt = 0;
@@ -183,9 +185,13 @@ export class TaskLoop<Large> {
   }
 
   #tellIfDue(job: Job): void {
-    if (job.seceded === undefined || !this.#slots.isDue(job.slot)) return;
-    job.seceded.isTold = true;
-    job.seceded.stopped.resolve();
+    if (this.#slots.isDue(job.slot)) job.seceded?.stopped.resolve();
+  }
+
+  /** See {@linkcode Job.isStoppable}. */
+  #spare(job: Job): void {
+    if (job.seceded === undefined || job.isEnded) return;
+    job.seceded.isSpared = true;
     this.#noteRunner();
   }
 
@@ -203,14 +209,15 @@ export class TaskLoop<Large> {
     const job = this.caller();
     if (job === undefined) throw new DistributedError("NO_TASK", "The task that asks for a client has ended");
     if (job.seceded === undefined) {
-      job.seceded = { isTold: false, stopped: Promise.withResolvers(), ended: Promise.withResolvers() };
+      job.seceded = { isSpared: false, stopped: Promise.withResolvers(), ended: Promise.withResolvers() };
       if (this.#awaited.delete(job)) this.#seceded.add(job);
       if (job.isAlone) this.#isAlone = false;
       this.#parts.post({ op: "secede", slot: job.slot });
       this.#context.exit(() => this.#runSoon()); // what runs next is not this task's
     }
     this.#tellIfDue(job);
-    return { stopped: job.seceded.stopped.promise, ended: job.seceded.ended.promise };
+    const { stopped, ended } = job.seceded;
+    return { stopped: stopped.promise, ended: ended.promise, spare: () => this.#spare(job) };
   }
 
   /** Returns the task that the calling code belongs to. */
@@ -229,15 +236,20 @@ export class TaskLoop<Large> {
     const error = job?.stopError(this.#slots.orderFor(job.slot)) ??
       new Error("It was left behind by a task, and its thread is needed");
     captureStackTrace(error, check); // from the loop on
-    if (job !== undefined) this.#tellIfDue(job);
+    if (job?.seceded !== undefined) {
+      this.#tellIfDue(job);
+      this.#spare(job);
+    }
     return error;
   }
 
   /** Called in a loop if another task may be meant, or none. */
   #look(): void {
     this.#slots.setPause(false);
-    const job = this.caller();
-    const isMeant = job?.isStoppable === true && this.#slots.isDue(job.slot);
+    const job = this.#current ?? this.origin();
+    const isMeant = job?.isStoppable === true
+      ? this.#slots.isDue(job.slot)
+      : job?.wasStopped === true && (this.#isSweeping || this.#slots.hasOrders); // its other branches
     if (isMeant || this.#slots.isClosing) throw this.#stopError(this.#checks.look);
   }
 
@@ -303,6 +315,8 @@ export class TaskLoop<Large> {
   }
 
   #run(): void {
+    if (this.#isSweeping) this.#noteRunner();
+    this.#isSweeping = false;
     const until = now() + TURN_MS;
     do this.#runQueue(); while (this.#waitForMore(until));
     if (this.#heldMs > 0) return this.#pause();
@@ -461,8 +475,12 @@ export class TaskLoop<Large> {
       // It may have computed after an `await`. Where tasks overlap, they mostly wait.
       if (this.#seceded.size > 0 && this.#rules.tasksPerThread === 1) this.#noteHeld(job);
     } else this.#seceded.delete(job);
-    this.#noteRunner();
-    if (this.#awaited.size + this.#seceded.size === 0) this.#parts.onAwait(false);
+    const isEmpty = this.#awaited.size + this.#seceded.size === 0;
+    // Other branches of a stopped task may loop in microtasks, and the next turn would never come.
+    this.#isSweeping = isEmpty && job.wasStopped;
+    if (this.#isSweeping) this.#slots.setRunner(STOP);
+    else this.#noteRunner();
+    if (isEmpty) this.#parts.onAwait(false);
     // Nothing else is about to report it, or it can't run again and a timer may block the thread first.
     if (this.#next === this.#queue.length || this.#rules.keepsState) this.flush();
     this.#runSoon();

@@ -92,7 +92,7 @@ function relay(
         send(parcel.kind, wanted.filter(takeBack));
       } else if (parcel.kind === ParcelKind.stop) {
         const [slot = -1, order = 0, count = 0] = numbers;
-        Atomics.store(stops, 1, count); // as `Slots.setCount` and `Slots.order` do it
+        Atomics.store(stops, 1, count); // as `Slots` does it; a process is ended in place of `now`
         const isDue = slot >= 0 && (Atomics.or(stops, FIRST_ORDER + slot, order) & PATIENT) === 0;
         if (isDue) Atomics.compareExchange(stops, 0, slot, STOP);
       } else {

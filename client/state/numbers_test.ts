@@ -1,0 +1,23 @@
+/** Waits for the scheduler end when the last number is heard, whatever becomes of its message. */
+
+import { assertEquals } from "@std/assert";
+import type { ClientId, Key } from "../../messages/common.ts";
+import { ClientState } from "./client_state.ts";
+
+function withTwoMessages() {
+  const state = new ClientState({ client: "Client-a" as ClientId, heartbeat: 5, now: 0, validate: true });
+  const desire = (key: string) => ({ op: "desire", key: key as Key }) as const;
+  return { state, messages: state.handle([desire("a"), desire("b"), { op: "flush" }], 0).messages };
+}
+
+Deno.test("ClientState takes no step back if numbers are confirmed out of order", () => {
+  const { state } = withTwoMessages();
+  assertEquals(state.handle([{ op: "heard", number: 2 }, { op: "heard", number: 1 }], 0).answered, 2);
+});
+
+Deno.test("ClientState sends a later number in place of a message that can't be sent", () => {
+  const { state, messages: [, message] } = withTwoMessages();
+  if (message === undefined) throw new TypeError("It was not made");
+  const { messages } = state.handle([{ op: "unsendable", message, reason: "too large" }, { op: "flush" }], 0);
+  assertEquals(messages.at(-1), { op: "client-desires-keys", keys: [], number: 3 });
+});
