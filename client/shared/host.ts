@@ -4,6 +4,7 @@
  * @module
  */
 
+import { CommClosed } from "../../comm/errors.ts";
 import type { Platform } from "../../comm/platform.ts";
 import type { Config } from "../../config/config.ts";
 import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/deadline.ts";
@@ -136,13 +137,27 @@ const GIVE_BACK_MS = 10_000;
  */
 export async function orGiveBack<Reply>(
   asking: Promise<Reply>,
-  giveBack: (options: DeadlineOptions) => Promise<unknown>,
+  release: (options: DeadlineOptions) => Promise<unknown>,
 ): Promise<Reply> {
   try {
     return await asking;
   } catch (error) {
-    giveBack({ timeout: GIVE_BACK_MS }).catch(() => {});
+    release({ timeout: GIVE_BACK_MS }).catch(() => {});
     throw error;
+  }
+}
+
+/** Times that a release is asked for if links break under it. */
+const RELEASE_TRIES = 3;
+
+/** Gives back what others wait for. A release names its lease, so it does no harm twice. */
+export async function giveBack(ask: () => Promise<unknown>): Promise<void> {
+  for (let tries = 1;; tries++) {
+    try {
+      return void await ask();
+    } catch (error) {
+      if (!(error instanceof CommClosed) || tries === RELEASE_TRIES) return unlessClosed(error);
+    }
   }
 }
 

@@ -10,7 +10,7 @@ import { checkOptions, type Kinds } from "../../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { askWithin, gaveUp, orGiveBack, type SharedHost, SHORT_SILENCE_MS, unlessClosed } from "./host.ts";
+import { askWithin, gaveUp, giveBack, orGiveBack, type SharedHost, SHORT_SILENCE_MS } from "./host.ts";
 import type { Lease } from "./semaphore.ts";
 
 /** Options of {@linkcode MultiLock.acquire}. */
@@ -74,9 +74,9 @@ export class MultiLock {
       (limits) => this.#host.ask(free, { id }, limits, "multi_lock_release"),
     ).finally(() => this.#host.checkOpen()); // a client that closes loses its locks, or is refused them
     if (!hasLocks) throw gaveUp(what, options);
-    let released: Promise<null> | undefined;
+    let released: Promise<void> | undefined;
     const release = async (): Promise<void> => {
-      await (released ??= this.#host.ask(free, { id }, undefined, "multi_lock_release")).catch(unlessClosed);
+      await (released ??= giveBack(() => this.#host.ask(free, { id }, undefined, "multi_lock_release")));
     };
     return { release, [Symbol.asyncDispose]: release };
   }

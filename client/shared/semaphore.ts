@@ -13,7 +13,7 @@ import { checkOptions } from "../../internal/options.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { askWithin, orGiveBack, type SharedHost, unlessClosed, withPatience } from "./host.ts";
+import { askWithin, giveBack, orGiveBack, type SharedHost, withPatience } from "./host.ts";
 
 /** Renewals within the time after which the scheduler ends a lease. */
 const RENEWALS = 5;
@@ -160,13 +160,14 @@ export class Semaphore {
     const seconds = leaseSeconds(this.#host.config);
     const stop = seconds === null ? () => {} : clock.every(Math.max(1000 * seconds / RENEWALS, 10), renew);
     const disown = this.#host.own({ [Symbol.dispose]: stop });
-    let released: Promise<null> | undefined;
+    let released: Promise<void> | undefined;
     const release = async (): Promise<void> => {
       stop();
       disown();
       const { semaphore_release: operation } = SCHEDULER_OPERATIONS;
-      await (released ??= this.#host.ask(operation, { name, lease_id: id }, undefined, "release"))
-        .catch(unlessClosed);
+      await (released ??= giveBack(() =>
+        this.#host.ask(operation, { name, lease_id: id }, undefined, "release")
+      ));
     };
     return { release, [Symbol.asyncDispose]: release };
   }

@@ -29,22 +29,12 @@ import type {
   Submit,
   Unsendable,
 } from "./stimulus.ts";
+import type { ClientSnapshot } from "./snapshot.ts";
 import { validate } from "./validate.ts";
-
-/** A copy of a machine's state. */
-export interface ClientSnapshot {
-  /** Wanted keys, in the order of their requests. */
-  readonly keys: readonly { readonly key: Key; readonly status: FutureStatus; readonly futures: number }[];
-  /**
-   * Function bodies that the scheduler keeps for this client, with the number of wanted keys that need each.
-   */
-  readonly functions: ReadonlyMap<FunctionHash, number>;
-  /** Number of messages that wait for a `flush`. */
-  readonly waiting: number;
-}
 
 const NONE: readonly never[] = [];
 
+const RESTARTED = "the cluster was restarted";
 const MISSED = "it was cancelled while the link to the scheduler was broken";
 
 /**
@@ -220,8 +210,10 @@ export class ClientState {
       case "adjust-heartbeat-interval": // as in Dask, a client keeps its own
         this.#outbox.beatAnswered();
         return this.#sent.answered();
+      case "restart": // our scheduler has named the cancelled keys before; Dask's own names none
+        if (this.#heard !== Infinity) return;
+        return this.#cancelledKeys({ op: "cancelled-keys", keys: [...this.#keys.keys()], reason: RESTARTED });
       case "event":
-      case "restart": // the cancelled keys were named before
       case "stream-closed":
       case "close-stream":
         return; // handled by the shell

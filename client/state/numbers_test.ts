@@ -21,3 +21,13 @@ Deno.test("ClientState sends a later number in place of a message that can't be 
   const { messages } = state.handle([{ op: "unsendable", message, reason: "too large" }, { op: "flush" }], 0);
   assertEquals(messages.at(-1), { op: "client-desires-keys", keys: [], number: 3 });
 });
+
+Deno.test("ClientState cancels all keys at a restart only if the scheduler tells no numbers, as Dask's own", () => {
+  const statuses = [true, false].map((tellsNumbers) => {
+    const state = new ClientState({ client: "Client-a" as ClientId, heartbeat: 5, now: 0, tellsNumbers });
+    const { wanted } = state.handle([{ op: "desire", key: "a" as Key }, { op: "flush" }], 0);
+    state.handle([{ op: "restart" }], 0);
+    return wanted?.status;
+  });
+  assertEquals(statuses, ["pending", "cancelled"]);
+});

@@ -206,8 +206,7 @@ export class TaskSubmitter {
       return new MapStream(this.#host, sources, submit, this.#cancellation?.signal);
     }
     // All rows are made before the first is sent: if one can't be, no task runs.
-    return zip(iterables as readonly Iterable<unknown>[])
-      .map(this.#elementsOf(body))
+    return zip(iterables as readonly Iterable<unknown>[], this.#elementsOf(body))
       .map((row) => this.#send(body, row, true));
   }
 

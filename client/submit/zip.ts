@@ -31,12 +31,12 @@ function has(value: unknown, method: symbol): boolean {
     typeof (value as Readonly<Record<symbol, unknown>>)[method] === "function";
 }
 
-/** Returns all rows. */
-export function zip(iterables: readonly Iterable<unknown>[]): unknown[][] {
+/** Returns what `take` makes of each row, before the next is read: a generator may reuse its objects. */
+export function zip<T>(iterables: readonly Iterable<unknown>[], take: (row: unknown[]) => T): T[] {
   const [first] = iterables;
-  if (first !== undefined && iterables.length === 1) return Array.from(first, (value) => [value]);
+  if (first !== undefined && iterables.length === 1) return Array.from(first, (value) => take([value]));
   const iterators = iterables.map((iterable) => iterable[Symbol.iterator]());
-  const rows: unknown[][] = [];
+  const rows: T[] = [];
   const open = new Set(iterators);
   try {
     for (;;) {
@@ -48,7 +48,7 @@ export function zip(iterables: readonly Iterable<unknown>[]): unknown[][] {
         open.add(iterator);
         row.push(next.value);
       }
-      rows.push(row);
+      rows.push(take(row));
     }
   } finally {
     for (const iterator of open) iterator.return?.();

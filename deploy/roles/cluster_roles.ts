@@ -189,9 +189,12 @@ export class ClusterRoles {
       const starting = staying.filter((member) => member.isStarting);
       if (missing > 0) await this.#add(this.#newWorkers(missing), signal);
       else if (missing < 0) await this.#leave(await this.#dispensable(staying, -missing, signal), signal);
-      else if (starting.length === 0) return;
+      else if (starting.length === 0) break;
       else await orAborted(Promise.allSettled(starting.map(({ started }) => started)), signal);
     }
+    // A nanny may be starting one of these again, which would be one too many.
+    const gone = [...this.#members.values()].filter(({ isGone, isLeaving }) => isGone && !isLeaving);
+    await this.#leave(gone, signal);
   }
 
   /** Returns the workers that were not told to leave, the youngest last. */

@@ -109,7 +109,8 @@ function holdersOf(
     if (ws === undefined) continue;
     const orders = frees[address];
     if (orders === undefined ? isFreeing(m, ws, key) : willFree(ws, key, orders)) continue;
-    if (orders === undefined || !mayHaveFreed(ws, orders)) found.push(ws);
+    const isEmptied = ws.status === "closing_gracefully" && !m.retirements.has(ws); // nobody would move it
+    if (!isEmptied && (orders === undefined || !mayHaveFreed(ws, orders))) found.push(ws);
     else if (isStray(m, ws, key)) freeValue(m, key, ws); // it may still be there
   }
   return found;

@@ -29,6 +29,9 @@ const RENEW = 2;
 /** Seconds between two checks of the copies: seconds per result, minimum and maximum. */
 const LOOK = { perResult: 0.0025, least: 0.01, most: 0.5 };
 
+/** A worker pauses while it writes to disk. Seconds between looks whether it goes on, and how many. */
+const PAUSED = { seconds: 0.1, looks: 100 };
+
 /** A worker that is empty or can't be emptied. */
 export interface Outcome {
   /** The retirement. */
@@ -44,11 +47,16 @@ export function retire(m: SchedulerMachine, { ask, options, stimulusId }: Retire
   if (chosen.length === 0) return m.answer(ask, { op: "retire", workers: {} });
   assert(!m.retireRequests.has(ask), () => `Two requests to retire workers have the number ${ask}`);
   m.retireRequests.set(ask, { options, stimulusId, waiting: new Set(chosen), retired: {} });
-  for (const ws of chosen) emptyWorker(m, ws, stimulusId);
+  for (const ws of chosen) emptyWorker(m, ws, stimulusId, options.remove === false);
 }
 
-/** Lets a worker take no more tasks, and others copy its results. */
-export function emptyWorker(m: SchedulerMachine, ws: WorkerState, stimulusId: string): void {
+/** Lets a worker take no more tasks, and others copy its results. See {@linkcode Retirement.isThorough}. */
+export function emptyWorker(
+  m: SchedulerMachine,
+  ws: WorkerState,
+  stimulusId: string,
+  isThorough = false,
+): void {
   assert(m.workers.get(ws.address) === ws, "A worker is to be emptied that is not registered");
   if (m.retirements.has(ws)) return;
   m.retirements.set(ws, {
@@ -56,6 +64,8 @@ export function emptyWorker(m: SchedulerMachine, ws: WorkerState, stimulusId: st
     previous: ws.status === "paused" ? "paused" : "running",
     stimulusId,
     asked: new Map(),
+    isThorough,
+    pausedLooks: 0,
     isTold: false,
     lookAt: 0,
     renewAt: 0,
@@ -110,6 +120,7 @@ function look(m: SchedulerMachine, retirement: Retirement, now: number): number 
   const orders = new Map<WorkerState, TaskState[]>();
   let unsafe = 0;
   let stuck = 0;
+  let isHomeless = false;
   for (const ts of worker.hasWhat) {
     assert(ts.whoHas.has(worker), "A worker is to hand over a copy that the task does not know of");
     if (isActorOf(ts, worker)) {
@@ -126,6 +137,7 @@ function look(m: SchedulerMachine, retirement: Retirement, now: number): number 
     const isAsked = before !== undefined && before.pool.running.has(before) && m.reach.canHave(before, ts);
     const receiver = isAsked ? before : findReceiver(m, worker.pool, ts, planned);
     if (receiver === null) {
+      isHomeless = true;
       stuck++;
       continue;
     }
@@ -137,14 +149,19 @@ function look(m: SchedulerMachine, retirement: Retirement, now: number): number 
     else order.push(ts);
   }
   assert(stuck <= unsafe, "A result has no place to go, and needs none");
-  if (stuck > 0) return stuck;
+  const waits = retirement.isThorough && isHomeless && retirement.pausedLooks < PAUSED.looks &&
+    m.workers.values().some(({ pool, status }) => pool === worker.pool && status === "paused");
+  if (!isHomeless) retirement.pausedLooks = 0;
+  else if (isRenewal) retirement.pausedLooks++;
+  if (stuck > 0 && !waits && (!retirement.isThorough || stuck === unsafe)) return stuck;
   for (const [receiver, tasks] of orders) askFor(m, receiver, tasks, stimulusId);
   if (!retirement.isTold || unsafe === 0) {
     m.tell({ event: "worker-retiring", worker: worker.address, unsafe });
   }
   retirement.isTold = true;
   if (unsafe === 0) return 0;
-  if (isRenewal) retirement.renewAt = now + RENEW;
+  if (waits) retirement.renewAt = now + PAUSED.seconds;
+  else if (isRenewal) retirement.renewAt = now + RENEW;
   retirement.lookAt = now + Math.min(Math.max(unsafe * LOOK.perResult, LOOK.least), LOOK.most);
   return null;
 }

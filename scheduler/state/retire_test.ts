@@ -69,6 +69,30 @@ Deno.test("retire stops new tasks, has results copied, and removes the worker wh
   assertEquals([fixture.stateOf("x"), fixture.stateOf("y")], ["memory", "memory"]);
 });
 
+Deno.test("retire waits for a receiver that pauses, for a while, if the worker is not to be removed", () => {
+  for (const goesOn of [true, false]) {
+    const fixture = withResultsOnA(B);
+    fixture.worker(B, status("paused"));
+    const ask = fixture.state.retire({ workers: [A], remove: false }, fixture.now++);
+    for (let i = 0; i < 50; i++) fixture.state.tick(fixture.now++);
+    assertEquals(retired(fixture, ask), undefined);
+    if (goesOn) fixture.worker(B, status("running"));
+    for (let i = 0; i < 60; i++) fixture.state.tick(fixture.now++);
+    if (goesOn) fixture.worker(B, { op: "add-keys", keys: keys("x", "y"), stimulus_id: "s" });
+    assertEquals(retired(fixture, ask), goesOn ? [A] : []);
+  }
+});
+
+Deno.test("A worker that was emptied, and is about to be closed, does not count as the holder of a new value", () => {
+  const fixture = new SchedulerFixture();
+  fixture.addWorker(A);
+  const ask = fixture.state.retire({ workers: [A], remove: false }, fixture.now++);
+  assertEquals(retired(fixture, ask), [A]);
+  const x = "x" as Key;
+  fixture.client(ALICE, { op: "update-data", who_has: { [x]: [A] }, nbytes: { [x]: 1 }, client: ALICE });
+  assertEquals(fixture.state.tasks.has(x), false);
+});
+
 Deno.test("retire asks again for copies only when it is time to", () => {
   const [fixture] = retiringA(B);
   const asked = fixture.now - 1;

@@ -50,6 +50,10 @@ export interface Retirement {
   readonly stimulusId: string;
   /** The worker that was asked to fetch each result. */
   readonly asked: Map<TaskState, WorkerState>;
+  /** Whether all is moved that can be, as whoever asked may close the worker in any case. */
+  readonly isThorough: boolean;
+  /** Number of looks in a row at which all receivers were paused. */
+  pausedLooks: number;
   /** Whether the amount of work was logged. */
   isTold: boolean;
   /** Earliest time of the next check when copies changed, in seconds since the epoch. */
