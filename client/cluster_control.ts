@@ -185,6 +185,10 @@ export abstract class ClusterControl extends Coordinator {
     await this.#session.waitFor([], limits);
     try {
       await askWithin(this.#session, SCHEDULER_OPERATIONS.restart, request, limits, "all workers to restart");
+      if (!this.#session.isPython) return;
+      // Its report cancels all Futures, so it must come before the program makes new ones.
+      this.#session.say({ op: "client-desires-keys", keys: [] });
+      await this.#session.answered(limits);
     } catch (error) {
       const cause = error instanceof TimeoutError ? error.cause : undefined;
       if (!(cause instanceof RpcError)) throw error;

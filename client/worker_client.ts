@@ -78,6 +78,7 @@ export async function workerClient(options: WaitOptions = {}): Promise<Client> {
   }, platform).finally(() => over.signal.aborted && spare());
   const client = clientOf(session);
   // So it can end without its thread, in which many others may wait. Its locks are its own until then.
+  // It is spared as soon as it has an error: from a wait that fails now, or from its next call.
   void stopped.then(() => {
     if (session.use.isAwaited) spare();
     session.halt(STOPPED);

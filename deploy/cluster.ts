@@ -116,7 +116,8 @@ export abstract class Cluster implements AsyncDisposable {
   /**
    * Starts or retires workers until there are `nWorkers`. Calls wait for each other. Results of workers that
    * leave are moved to workers that stay, if there are any. Actors can't be moved: workers that have some
-   * leave last, and a warning says so. Ends {@linkcode Cluster.adapt}.
+   * leave last, and a warning says so. Workers that are being restarted don't count, and are closed, unless
+   * they were named at the start. Ends {@linkcode Cluster.adapt}.
    *
    * If a worker can't be started, it fails with the reason, and the workers that did start stay.
    *

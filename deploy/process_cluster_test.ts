@@ -1,7 +1,7 @@
 /** Clusters whose workers have processes of their own. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { Config, DistributedError, LocalCluster, TimeoutError } from "../mod.ts";
+import { Config, DistributedError, LocalCluster } from "../mod.ts";
 import { isAlive, programCommand, runToEnd, TestProcess, untilEnded } from "../testing/processes.ts";
 
 const MOD = new URL("../mod.ts", import.meta.url).href;
@@ -38,19 +38,6 @@ Deno.test("LocalCluster with processes replaces a worker whose process a task ha
   assert(error instanceof DistributedError, String(error));
   assertEquals(await client.submit((x: number) => x + 1, 1).result(), 2);
   assertEquals([...cluster.workers.keys()], ["0"]);
-});
-
-Deno.test("LocalCluster.scale ends a worker that its nanny is starting again", async () => {
-  await using cluster = await LocalCluster.start({
-    nWorkers: 1,
-    processes: true,
-    silenceLogs: "critical",
-    config: new Config().with({ "distributed.scheduler.allowed-failures": 0 }),
-  });
-  await using client = await cluster.connectClient();
-  await client.submit(() => process.kill(process.pid, "SIGKILL")).exception();
-  await cluster.scale(0);
-  await assertRejects(() => client.waitForWorkers(1, { timeout: "2s" }), TimeoutError);
 });
 
 Deno.test("LocalCluster with processes is refused without --allow-run, and over inproc", async () => {

@@ -169,3 +169,31 @@ Deno.test("SpecCluster.close ends the scheduler although a worker can't be ended
   await cluster.finished;
   assertEquals(roles.log.at(-1), "scheduler ends");
 });
+
+Deno.test("SpecCluster.scale closes a worker that is being restarted, unless it has a name of its own", async () => {
+  const roles = new Roles();
+  const inner: ClusterRole[] = [];
+  const closed: string[] = [];
+  const first = Promise.withResolvers<void>();
+  // As a nanny: it goes on when its worker has ended.
+  const worker: StartWorker = async (address, start) => {
+    const role = await roles.worker(address, start);
+    inner.push(role);
+    const { promise: finished, resolve } = Promise.withResolvers<void>();
+    const close = () => {
+      closed.push(start.name);
+      first.resolve();
+      return role.close().then(resolve);
+    };
+    return { address: role.address, finished, close };
+  };
+  const { scheduler } = roles;
+  await using cluster = await SpecCluster.start({ scheduler, worker, workers: { gpu: worker }, security });
+  await cluster.scale(2);
+  await using client = await cluster.connectClient();
+  await Promise.all(inner.map((role) => role.close()));
+  while (Object.keys(await client.nthreads()).length > 0);
+  await cluster.scale(1);
+  await first.promise;
+  assertEquals([closed, [...cluster.workers.keys()]], [["0"], ["1"]]);
+});

@@ -209,6 +209,12 @@ export interface Unregister {
   readonly stimulus_id?: string;
 }
 
+/**
+ * How the `stimulus_id` of a retirement begins if the workers close whatever comes of it, as in Dask's
+ * `Worker.close_gracefully`. A field for that would be refused by Dask's own scheduler.
+ */
+export const CLOSES_ANYWAY = "worker-close-gracefully";
+
 /** Client or worker → scheduler: copies these workers' results to others, then removes the workers. */
 export interface RetireWorkers {
   /** Operation. */

@@ -9,7 +9,7 @@ import type { Clock } from "../internal/clock.ts";
 import { Deadline, type DeadlineOptions } from "../internal/deadline.ts";
 import { messageOf, TimeoutError } from "../internal/errors.ts";
 import type { Address } from "../messages/common.ts";
-import type { RetireWorkers } from "../messages/membership.ts";
+import { CLOSES_ANYWAY, type RetireWorkers } from "../messages/membership.ts";
 import type { FieldsOf } from "../messages/operations.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 
@@ -53,7 +53,7 @@ export async function moveResults(
       workers,
       close_workers: false,
       remove: options?.blamesTasks !== true, // else the end of its link removes it
-      stimulus_id: `worker-close-gracefully-${clock.time()}`,
+      stimulus_id: `${CLOSES_ANYWAY}-${clock.time()}`,
     }, AbortSignal.any([...signals]));
     const kept = workers.filter((worker) => !Object.hasOwn(retired, worker));
     if (kept.length > 0) logger.warning(`Nobody could take the results of ${kept.join(", ")}`);

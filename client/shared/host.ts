@@ -142,7 +142,7 @@ export async function orGiveBack<Reply>(
   try {
     return await asking;
   } catch (error) {
-    release({ timeout: GIVE_BACK_MS }).catch(() => {});
+    giveBack(() => release({ timeout: GIVE_BACK_MS })).catch(() => {});
     throw error;
   }
 }
@@ -150,7 +150,7 @@ export async function orGiveBack<Reply>(
 /** Times that a release is asked for if links break under it. */
 const RELEASE_TRIES = 3;
 
-/** Gives back what others wait for. A release names its lease, so it does no harm twice. */
+/** Gives back what others wait for. A release names its lease, so a second one frees nothing else. */
 export async function giveBack(ask: () => Promise<unknown>): Promise<void> {
   for (let tries = 1;; tries++) {
     try {

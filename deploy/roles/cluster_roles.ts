@@ -192,9 +192,22 @@ export class ClusterRoles {
       else if (starting.length === 0) break;
       else await orAborted(Promise.allSettled(starting.map(({ started }) => started)), signal);
     }
-    // A nanny may be starting one of these again, which would be one too many.
-    const gone = [...this.#members.values()].filter(({ isGone, isLeaving }) => isGone && !isLeaving);
-    await this.#leave(gone, signal);
+    this.#closeGone(nWorkers);
+  }
+
+  /**
+   * Closes workers that the scheduler lacks: a nanny may be starting one again, which would be one too many.
+   * Those of the option `workers` can't be replaced, so they stay, unless no worker is to.
+   */
+  #closeGone(nWorkers: number): void {
+    const gone = [...this.#members.values()].filter(({ name, isGone, isLeaving }) =>
+      isGone && !isLeaving && (nWorkers === 0 || !Object.hasOwn(this.#plan.workers, name))
+    );
+    if (gone.length === 0) return;
+    // Nobody waits for it, as their machines may be gone, too.
+    this.#leave(gone, this.#closed.signal).catch((error) => {
+      if (this.isOpen) logger.warning(`Cannot close a worker that was lost: ${messageOf(error)}`);
+    });
   }
 
   /** Returns the workers that were not told to leave, the youngest last. */
@@ -293,7 +306,7 @@ export class ClusterRoles {
   async #empty(leaving: readonly Member[]): Promise<void> {
     const names = leaving.flatMap((member) => member.isStarting ? [] : [member.name]);
     try {
-      if (names.length > 0) await this.#control.retire(names);
+      if (names.length > 0) await this.#control.retire(names, true);
     } finally {
       await Promise.all(leaving.map((member) => member.close()));
     }

@@ -8,6 +8,7 @@ import { linkOptions } from "../../comm/secure.ts";
 import type { Platform } from "../../comm/platform.ts";
 import type { Config } from "../../config/config.ts";
 import type { Address, WorkerStatus } from "../../messages/common.ts";
+import { CLOSES_ANYWAY } from "../../messages/membership.ts";
 import type { FieldsOf, Operation } from "../../messages/operations.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { ConnectionPool } from "../../rpc/pool.ts";
@@ -96,9 +97,13 @@ export class SchedulerControl implements AsyncDisposable {
    * Has the results of workers copied to others. They get no more tasks, and can be closed then. Returns the
    * names of those whose results are safe.
    */
-  async retire(names: readonly string[], signal?: AbortSignal): Promise<ReadonlySet<string>> {
-    const request = { names, remove: false };
-    const retired = await this.#ask(SCHEDULER_OPERATIONS.retire_workers, request, signal);
+  async retire(names: readonly string[], closesAnyway = false): Promise<ReadonlySet<string>> {
+    const request = {
+      names,
+      remove: false,
+      ...closesAnyway && { stimulus_id: `${CLOSES_ANYWAY}-by-cluster` },
+    };
+    const retired = await this.#ask(SCHEDULER_OPERATIONS.retire_workers, request, undefined);
     return new Set(Object.values(retired).map(({ name }) => name));
   }
 

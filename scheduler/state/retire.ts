@@ -13,6 +13,7 @@ import { assert } from "../../internal/assert.ts";
 import { sum } from "../../internal/sum.ts";
 import { TextSet } from "../../internal/text_map.ts";
 import type { Address, WorkerStatus } from "../../messages/common.ts";
+import { CLOSES_ANYWAY } from "../../messages/membership.ts";
 import type { Afterwards, SchedulerMachine } from "./machine.ts";
 import { isActorOf, removeWorker } from "./membership.ts";
 import type { Pool } from "./pool.ts";
@@ -47,18 +48,18 @@ export function retire(m: SchedulerMachine, { ask, options, stimulusId }: Retire
   if (chosen.length === 0) return m.answer(ask, { op: "retire", workers: {} });
   assert(!m.retireRequests.has(ask), () => `Two requests to retire workers have the number ${ask}`);
   m.retireRequests.set(ask, { options, stimulusId, waiting: new Set(chosen), retired: {} });
-  for (const ws of chosen) emptyWorker(m, ws, stimulusId, options.remove === false);
+  for (const ws of chosen) emptyWorker(m, ws, stimulusId);
 }
 
-/** Lets a worker take no more tasks, and others copy its results. See {@linkcode Retirement.isThorough}. */
-export function emptyWorker(
-  m: SchedulerMachine,
-  ws: WorkerState,
-  stimulusId: string,
-  isThorough = false,
-): void {
+/** Lets a worker take no more tasks, and others copy its results. */
+export function emptyWorker(m: SchedulerMachine, ws: WorkerState, stimulusId: string): void {
   assert(m.workers.get(ws.address) === ws, "A worker is to be emptied that is not registered");
-  if (m.retirements.has(ws)) return;
+  const isThorough = stimulusId.startsWith(CLOSES_ANYWAY);
+  const known = m.retirements.get(ws);
+  if (known !== undefined) {
+    known.isThorough ||= isThorough;
+    return;
+  }
   m.retirements.set(ws, {
     worker: ws,
     previous: ws.status === "paused" ? "paused" : "running",
@@ -160,8 +161,8 @@ function look(m: SchedulerMachine, retirement: Retirement, now: number): number 
   }
   retirement.isTold = true;
   if (unsafe === 0) return 0;
-  if (waits) retirement.renewAt = now + PAUSED.seconds;
-  else if (isRenewal) retirement.renewAt = now + RENEW;
+  if (isRenewal) retirement.renewAt = now + RENEW;
+  if (waits) retirement.renewAt = Math.min(retirement.renewAt, now + PAUSED.seconds);
   retirement.lookAt = now + Math.min(Math.max(unsafe * LOOK.perResult, LOOK.least), LOOK.most);
   return null;
 }

@@ -1,5 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import type { Address, Key } from "../../messages/common.ts";
+import { CLOSES_ANYWAY } from "../../messages/membership.ts";
 import type { AcquireReplicas } from "../../messages/scheduler_worker.ts";
 import { A, ALICE, B, keys, METRICS, SchedulerFixture, status } from "../../testing/scheduler_fixture.ts";
 import { taskFinished, updateGraph } from "../../testing/scheduler_simulation.ts";
@@ -69,11 +70,11 @@ Deno.test("retire stops new tasks, has results copied, and removes the worker wh
   assertEquals([fixture.stateOf("x"), fixture.stateOf("y")], ["memory", "memory"]);
 });
 
-Deno.test("retire waits for a receiver that pauses, for a while, if the worker is not to be removed", () => {
+Deno.test("retire waits a while for a receiver that pauses, if the worker closes in any case", () => {
   for (const goesOn of [true, false]) {
     const fixture = withResultsOnA(B);
     fixture.worker(B, status("paused"));
-    const ask = fixture.state.retire({ workers: [A], remove: false }, fixture.now++);
+    const ask = fixture.state.retire({ workers: [A] }, fixture.now++, CLOSES_ANYWAY);
     for (let i = 0; i < 50; i++) fixture.state.tick(fixture.now++);
     assertEquals(retired(fixture, ask), undefined);
     if (goesOn) fixture.worker(B, status("running"));

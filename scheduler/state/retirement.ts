@@ -50,9 +50,9 @@ export interface Retirement {
   readonly stimulusId: string;
   /** The worker that was asked to fetch each result. */
   readonly asked: Map<TaskState, WorkerState>;
-  /** Whether all is moved that can be, as whoever asked may close the worker in any case. */
-  readonly isThorough: boolean;
-  /** Number of looks in a row at which all receivers were paused. */
+  /** Whether all is moved that can be, and paused workers are waited for: this one closes in any case. */
+  isThorough: boolean;
+  /** Number of renewals in a row at which some result had no receiver. */
   pausedLooks: number;
   /** Whether the amount of work was logged. */
   isTold: boolean;

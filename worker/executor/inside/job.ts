@@ -121,6 +121,8 @@ export class Job {
   isEnded = false;
   /** Results in shared memory that it reads. */
   readonly lent: LentValue[] = [];
+  /** Whether a check has thrown in it. */
+  wasHit = false;
   /** Set if it gave its place to others. */
   seceded: Secession | undefined = undefined;
   /** What it was told about itself, if it asked. */
@@ -150,11 +152,6 @@ export class Job {
    */
   get isStoppable(): boolean { // hot: per task
     return !this.isEnded && this.seceded?.isSpared !== true;
-  }
-
-  /** Whether it has ended because it was told to. */
-  get wasStopped(): boolean {
-    return this.isEnded && this.#stopError !== undefined;
   }
 
   /** Whether no other task may run beside it. */

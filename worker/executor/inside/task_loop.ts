@@ -131,8 +131,8 @@ export class TaskLoop<Large> {
   #isDue = false;
   /** Milliseconds for which the last task held up seceded ones, if that was long; else 0. */
   #heldMs = 0;
-  /** Whether all loops are stopped until the next turn. */
-  #isSweeping = false;
+  /** A task that a check has just ended. Its other branches are stopped until the next turn. */
+  #swept: Job | undefined = undefined;
   #isUnusable = false;
   /** When the built-ins were looked at. */
   #inspectedAt = 0;
@@ -236,7 +236,8 @@ export class TaskLoop<Large> {
     const error = job?.stopError(this.#slots.orderFor(job.slot)) ??
       new Error("It was left behind by a task, and its thread is needed");
     captureStackTrace(error, check); // from the loop on
-    if (job?.seceded !== undefined) {
+    if (job !== undefined) {
+      job.wasHit = true;
       this.#tellIfDue(job);
       this.#spare(job);
     }
@@ -247,9 +248,8 @@ export class TaskLoop<Large> {
   #look(): void {
     this.#slots.setPause(false);
     const job = this.#current ?? this.origin();
-    const isMeant = job?.isStoppable === true
-      ? this.#slots.isDue(job.slot)
-      : job?.wasStopped === true && (this.#isSweeping || this.#slots.hasOrders); // its other branches
+    const isMeant = job !== undefined &&
+      (job.isStoppable ? this.#slots.isDue(job.slot) : job === this.#swept);
     if (isMeant || this.#slots.isClosing) throw this.#stopError(this.#checks.look);
   }
 
@@ -315,8 +315,8 @@ export class TaskLoop<Large> {
   }
 
   #run(): void {
-    if (this.#isSweeping) this.#noteRunner();
-    this.#isSweeping = false;
+    if (this.#swept !== undefined) this.#noteRunner();
+    this.#swept = undefined;
     const until = now() + TURN_MS;
     do this.#runQueue(); while (this.#waitForMore(until));
     if (this.#heldMs > 0) return this.#pause();
@@ -477,8 +477,8 @@ export class TaskLoop<Large> {
     } else this.#seceded.delete(job);
     const isEmpty = this.#awaited.size + this.#seceded.size === 0;
     // Other branches of a stopped task may loop in microtasks, and the next turn would never come.
-    this.#isSweeping = isEmpty && job.wasStopped;
-    if (this.#isSweeping) this.#slots.setRunner(STOP);
+    if (job.wasHit) this.#swept = job;
+    if (job.wasHit && isEmpty) this.#slots.setRunner(STOP);
     else this.#noteRunner();
     if (isEmpty) this.#parts.onAwait(false);
     // Nothing else is about to report it, or it can't run again and a timer may block the thread first.
