@@ -1,5 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { loadFunction } from "../../worker/executor/inside/load_function.ts";
+import { STOP } from "../../worker/executor/inside/slots.ts";
 import { announceChecks, CHECKS, withoutChecks } from "../../worker/executor/inside/stop_checks.ts";
 import { functionBody } from "./function_source.ts";
 
@@ -42,7 +43,11 @@ const ENDLESS: readonly string[] = [
 Deno.test("Functions have a check on every way to run for long", async (t) => {
   for (const source of ENDLESS) {
     await t.step(source, async () => {
-      const fn = withChecks(source.startsWith("{") ? `(${source.replace(".method", "")}).method` : source, 1);
+      const fn = withChecks(
+        source.startsWith("{") ? `(${source.replace(".method", "")}).method` : source,
+        STOP,
+        1,
+      );
       let error: unknown;
       try {
         await fn();
