@@ -185,10 +185,8 @@ export abstract class ClusterControl extends Coordinator {
     await this.#session.waitFor([], limits);
     try {
       await askWithin(this.#session, SCHEDULER_OPERATIONS.restart, request, limits, "all workers to restart");
-      if (!this.#session.isPython) return;
-      // Its report cancels all Futures, so it must come before the program makes new ones.
-      this.#session.say({ op: "client-desires-keys", keys: [] });
-      await this.#session.answered(limits);
+      // The report of Dask's own scheduler cancels all Futures, so it must come before new ones are made.
+      if (this.#session.isPython) await this.#session.caughtUp(limits);
     } catch (error) {
       const cause = error instanceof TimeoutError ? error.cause : undefined;
       if (!(cause instanceof RpcError)) throw error;

@@ -417,6 +417,12 @@ export class Session implements FutureOwner {
     await orAborted(this.#performer.answered(this.#performer.handleNow([{ op: "beat" }])), deadline.signal);
   }
 
+  /** Resolves when all reports have come that the scheduler has made so far, or it is gone. */
+  caughtUp(options: DeadlineOptions): Promise<void> {
+    this.say({ op: "client-desires-keys", keys: [] }); // asks for nothing, but gets a number
+    return this.answered(options);
+  }
+
   /** Cancels some Futures, and no others of their keys; each for its reason. */
   abort(wants: ReadonlyMap<KeyState, string>): void {
     this.#performer.handleNow([{ op: "abort", wants }]);
@@ -436,9 +442,7 @@ export class Session implements FutureOwner {
         );
       };
       await inParts(retrying.map((state) => state.key), ask);
-      // The news that their dependents run again, too, comes on the stream, before the answer to this.
-      this.say({ op: "client-desires-keys", keys: [] });
-      await this.answered(deadline);
+      await this.caughtUp(deadline); // with the news that their dependents run again, too
     } finally {
       this.#performer.handleNow([{ op: "retry-answer", wants: retrying, running }]);
     }
