@@ -175,6 +175,17 @@ Deno.test("LocalCluster.scale closes workers with actors last, and says so", asy
   assertStringIncludes(stderr, 'Closing "2" with an actor');
 });
 
+Deno.test("LocalCluster.scale keeps the values that lie beside an actor", async () => {
+  await using cluster = await LocalCluster.start({ nWorkers: 2 });
+  await using client = await cluster.connectClient();
+  const names = [...cluster.workers.keys()];
+  using actors = new DisposableStack();
+  for (const name of names) actors.use(await client.with({ workers: [name] }).actor(() => ({})));
+  const values = await Promise.all(names.map((name) => client.scatter(`on ${name}`, { workers: [name] })));
+  await cluster.scale(1);
+  assertEquals(await client.gather(values), ["on 0", "on 1"]);
+});
+
 Deno.test("LocalCluster.scale to nobody loses results, which are computed again when somebody comes", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 1, protocol: "inproc" });
   await using client = await cluster.connectClient();
