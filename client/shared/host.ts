@@ -156,6 +156,8 @@ export async function giveBack(ask: () => Promise<unknown>): Promise<void> {
     try {
       return void await ask();
     } catch (error) {
+      // Dask's own scheduler says so of a multi-lock that an earlier try has freed.
+      if (tries > 1 && error instanceof RpcError && error.remote.name === "KeyError") return;
       if (!(error instanceof CommClosed) || tries === RELEASE_TRIES) return unlessClosed(error);
     }
   }

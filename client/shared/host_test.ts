@@ -1,6 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { CommClosed } from "../../comm/errors.ts";
 import type { Address } from "../../messages/common.ts";
+import { RpcError } from "../../rpc/errors.ts";
 import { giveBack } from "./host.ts";
 
 Deno.test("giveBack asks again if a link broke under the request, but not for ever", async () => {
@@ -10,4 +11,12 @@ Deno.test("giveBack asks again if a link broke under the request, but not for ev
   await giveBack(failing(2));
   assertEquals(tries, 3);
   await assertRejects(() => giveBack(failing(Infinity)), CommClosed);
+});
+
+Deno.test("giveBack takes a lock that is unknown at the second try for freed by the first", async () => {
+  const address = "tcp://a:1" as Address;
+  const unknown = new RpcError(address, "multi_lock_release", { name: "KeyError", message: "'id'" });
+  const errors = [new CommClosed(address, "it broke"), unknown];
+  await giveBack(() => Promise.reject(errors.shift()));
+  await assertRejects(() => giveBack(() => Promise.reject(unknown)), RpcError);
 });
