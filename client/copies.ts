@@ -34,6 +34,9 @@ export interface ReplicateOptions extends RebalanceOptions {
 /** Number of keys that an error names. */
 const KEYS_NAMED = 10;
 
+/** Why results fail for which the scheduler names no reason. */
+const NOT_THERE = "they were lost with a worker, or released. Wait for them, and try again";
+
 const REBALANCE_OPTIONS: Kinds<RebalanceOptions> = { ...WAIT_OPTIONS, workers: PLACES };
 const REPLICATE_OPTIONS: Kinds<ReplicateOptions> = { ...REBALANCE_OPTIONS, n: whole(1, 2 ** 32) };
 
@@ -82,6 +85,6 @@ function check(replies: readonly (CopyReply | null)[], what: string): void {
   const keys = failures.flatMap((reply) => reply?.keys ?? []);
   const named = keys.slice(0, KEYS_NAMED).join(", ") + (keys.length > KEYS_NAMED ? ", …" : "");
   const reason = failures.map((reply) => reply?.reason).find((text) => typeof text === "string");
-  const why = reason === undefined ? "" : `; ${reason}`;
-  throw new DistributedError("NOT_COPIED", `${keys.length} results could not be ${what}: ${named}${why}`);
+  const why = reason ?? NOT_THERE;
+  throw new DistributedError("NOT_COPIED", `${keys.length} results could not be ${what}: ${named}; ${why}`);
 }
