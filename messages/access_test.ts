@@ -181,6 +181,7 @@ Deno.test("CLIENT_STREAM lets observers listen only", () => {
     "update-data": "SA",
     "update-graph": "SA",
     "variable-future-received-confirm": "SA",
+    "variable-get-ended": "SA",
     "variable_delete": "SA",
   });
 });

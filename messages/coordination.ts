@@ -246,10 +246,12 @@ export const COORDINATION = {
     (message) => ({ ...namedWithin(message), ...shared(message) }),
     nothing,
   ),
-  variable_get: timed("variable_get", (message) => ({
-    ...namedWithin(message),
-    client: checkName(message, "client") as ClientId,
-  }), toRecord),
+  variable_get: timed("variable_get", (message) => {
+    const client = checkName(message, "client") as ClientId;
+    // Not in Dask: the client says under this name if it gave up ("variable-get-ended").
+    const token = optional(message, "token", isName);
+    return { ...namedWithin(message), client, ...token !== undefined && { token } };
+  }, toRecord),
 
   queue_create: row("queue_create", (message) => ({
     name: checkKey(message, "name"),
@@ -469,6 +471,10 @@ export const COORDINATION_STREAM = {
     key: checkKey(message, "key"),
     token: checkName(message, "token"),
   })),
+  "variable-get-ended": about("variable-get-ended", (message) => ({
+    name: checkKey(message, "name"),
+    token: checkName(message, "token"),
+  })),
   "queue_release": about("queue_release", named),
   "queue-future-release": about("queue-future-release", (message) => ({
     name: checkKey(message, "name"),
@@ -507,6 +513,7 @@ export type CoordinationMessage =
       readonly key: Key;
       readonly token: string;
     }
+    | { readonly op: "variable-get-ended"; readonly name: Key; readonly token: string }
     | { readonly op: "queue-future-release"; readonly name: Key; readonly key: Key }
     | {
       readonly op: "queue-get-ended";

@@ -92,6 +92,7 @@ const FROM_CLIENT: Rows<typeof CLIENT_STREAM> = {
   "variable_delete": { name: KEY, number: NUMBERED },
   "variable-future-received-confirm": { name: KEY, key: KEY, token: NAME, number: NUMBERED },
   "queue_release": { name: KEY, number: NUMBERED },
+  "variable-get-ended": { name: KEY, token: NAME, number: NUMBERED },
   "queue-future-release": { name: KEY, key: KEY, number: NUMBERED },
   "queue-get-ended": { name: KEY, token: NAME, got: BOOLEAN, number: NUMBERED },
   "publish_flush_batched_send": {

@@ -42,6 +42,11 @@ function fieldsOf(host: SharedHost, value: unknown): { key: Key | null; data: un
   return { key: null, data: takePlain(value, "value") };
 }
 
+/** Returns a name for a request, to say later how it ended. Dask's own scheduler takes none. */
+function newToken({ id, isPython, platform }: SharedHost): string | undefined {
+  return isPython ? undefined : `${id}/${platform.ids.uuid()}`;
+}
+
 /** Returns how long to wait until a value is shared. */
 function limitsOf(value: unknown, options: WaitOptions | undefined): WaitOptions | undefined {
   const isUnlimited = timeoutMs(options?.timeout) === Infinity;
@@ -93,21 +98,26 @@ export class Variable<T extends PlainValue | Future<unknown>> {
    */
   async get(options?: WaitOptions): Promise<T> {
     checkOptions("Variable.get", options, WAIT_OPTIONS);
-    const { id } = this.#host;
     const name = this.name as Key;
-    const { variable_get: operation } = SCHEDULER_OPERATIONS;
-    const record = await askWithin(
-      this.#host,
-      operation,
-      { name, client: id },
-      options,
-      `variable "${name}"`,
-    );
+    const record = await this.#read(name, options);
     if (record.type === "msgpack") return record.value as T;
     const future = this.#host.future(this.#host.desire(record.value)) as T;
     const { value: key, token = "" } = record;
     this.#host.say({ op: "variable-future-received-confirm", name, key, token });
     return future;
+  }
+
+  /** The scheduler is told if its answer did not arrive: it would keep a task for this reader. */
+  async #read(name: Key, options: WaitOptions | undefined): Promise<SharedRecord> {
+    const { variable_get: operation } = SCHEDULER_OPERATIONS;
+    const token = newToken(this.#host);
+    const request = { name, client: this.#host.id, ...token !== undefined && { token } };
+    try {
+      return await askWithin(this.#host, operation, request, options, `variable "${name}"`);
+    } catch (error) {
+      if (token !== undefined) this.#host.say({ op: "variable-get-ended", name, token });
+      throw error;
+    }
   }
 
   /** Removes the variable. Later calls of this client come after that. A Future that was read stays valid. */
@@ -252,8 +262,7 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   /** Takes out an item. The scheduler is told if it did not arrive, so that others get it. */
   async #take(name: Key, options: WaitOptions | undefined): Promise<SharedRecord> {
     const { queue_get: operation } = SCHEDULER_OPERATIONS;
-    const { id, isPython, platform } = this.#host;
-    const token = isPython ? undefined : `${id}/${platform.ids.uuid()}`;
+    const token = newToken(this.#host);
     const request = { name, batch: false, ...token !== undefined && { token } };
     let got = false;
     try {

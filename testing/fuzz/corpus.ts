@@ -149,6 +149,8 @@ function ownMessages(): unknown[] {
     DASK_MESSAGES,
     { op: "queue_get", name: "fuzz", timeout: 0.01, batch: false, token: "Client-fuzz/1" },
     [{ op: "queue-get-ended", name: "fuzz", token: "Client-fuzz/1", got: false }],
+    { op: "variable_get", name: "fuzz", timeout: 0.01, client: "Client-fuzz", token: "Client-fuzz/2" },
+    [{ op: "variable-get-ended", name: "fuzz", token: "Client-fuzz/2" }],
     [{ op: "event", topic: "t", event: [1, "x"] }, { op: "restart" }],
     [{ op: "log-event", topic: "t", msg: 1 }, {
       op: "steal-response",

@@ -1,7 +1,7 @@
 /** Clients act on the scheduler's reports of a loss when they come. All times are virtual. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { ActorLostError, Config } from "../../mod.ts";
+import { ActorLostError, CancelledError, Config } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 
 /** Nothing but a report ends a wait within an hour. */
@@ -44,6 +44,17 @@ Deno.test("A call of an actor that is out of reach fails when the scheduler repo
   await failed;
 });
 
+Deno.test("A call of an actor is cancelled if its client closes, also if the worker says first that it is gone", async () => {
+  await using cluster = await TestCluster.start(OPTIONS);
+  const client = await cluster.connectClient();
+  const actor = await client.actor(counter, 1);
+  const failed = assertRejects(() => actor.never(), CancelledError, "the client was closed");
+  await cluster.advance("1s");
+  cluster.slowDown("scheduler", { latency: 10 });
+  await client.close();
+  await failed;
+});
+
 Deno.test("An actor's answer counts although the report of its loss overtakes it", async () => {
   await using cluster = await TestCluster.start(OPTIONS);
   using actor = await cluster.client.actor(counter, 1);
@@ -53,4 +64,24 @@ Deno.test("An actor's answer counts although the report of its loss overtakes it
   await cluster.advance(25);
   await cluster.client.restart();
   assertEquals(await answer, 3);
+});
+
+Deno.test("The task in a variable is not kept for a get that was aborted while its answer was under way", async () => {
+  await using cluster = await TestCluster.start(OPTIONS);
+  const { client } = cluster;
+  const variable = client.variable("v");
+  {
+    using future = client.submit(() => 1);
+    await future.result();
+    await variable.set(future);
+  }
+  cluster.slowDown("client", { latency: 20 }, "scheduler");
+  const controller = new AbortController();
+  const failed = assertRejects(() => variable.get({ signal: controller.signal }), DOMException);
+  await cluster.advance(30);
+  controller.abort();
+  await failed;
+  variable.delete();
+  await cluster.advance("1s");
+  assertEquals(Object.values(await client.hasWhat()), [[]]);
 });

@@ -6,7 +6,7 @@
  */
 
 import { Fifo } from "../../../internal/fifo.ts";
-import { TextMap, TextSet } from "../../../internal/text_map.ts";
+import { TextMap } from "../../../internal/text_map.ts";
 import type { Key } from "../../../messages/common.ts";
 import type { SharedRecord } from "../../../messages/coordination.ts";
 import type { ClientState } from "../../state/client_state.ts";
@@ -14,6 +14,7 @@ import { desireKeys } from "../../state/client_stimuli.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { LATER, RequestError } from "../../state/requests.ts";
+import { EndedEarly } from "./ended_early.ts";
 import { hold, letAllGo, letGo } from "./holder.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
 import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";
@@ -33,9 +34,6 @@ interface Item {
   /** Grows with each item, so that one that comes back stands where it was. */
   readonly number: number;
 }
-
-/** Requests that ended before they came and are remembered: what is said of them goes by another link. */
-const ENDED_MAX = 1000;
 
 class Queue {
   /** Maximum number of items; 0 for no limit. */
@@ -79,8 +77,7 @@ class Queue {
 export class Queues implements Extension {
   readonly #byName = new TextMap<Key, Queue>();
   readonly #arrivals = new Arrivals();
-  /** Tokens of requests that ended before they came. */
-  readonly #ended = new TextSet<string>();
+  readonly #ended = new EndedEarly();
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
@@ -97,7 +94,7 @@ export class Queues implements Extension {
     },
     queue_get: (m, { name, timeout, batch, token }, ask) => {
       const queue = this.#queue(name);
-      if (token !== undefined && this.#ended.delete(token)) return null; // nobody waits for it
+      if (this.#ended.take(token)) return null; // nobody waits for it
       if (token !== undefined) checkOwner(m, token);
       if (batch === true) return this.#take(m, queue, queue.items.size);
       if (batch !== false && timeout !== null) {
@@ -209,8 +206,6 @@ export class Queues implements Extension {
     const waiting = [...queue.getting].find(([, getting]) => getting.token === token);
     if (waiting !== undefined) return endWait(m, queue, waiting[0]);
     this.#ended.add(token);
-    const [oldest] = this.#ended;
-    if (this.#ended.size > ENDED_MAX && oldest !== undefined) this.#ended.delete(oldest);
   }
 
   /** Gives items to those who wait for them, and room to those who wait for that. */

@@ -46,6 +46,23 @@ Deno.test("Variables keeps a task for its reader also if the variable is deleted
   assertEquals([...fixture.machine.clients.keys()], [ALICE, BOB]);
 });
 
+Deno.test("Variables keeps no task for a reader who gave up, whichever the scheduler hears first", () => {
+  const fixture = new ExtensionFixture();
+  const get = (token: string) => fixture.ask("variable_get", { name, client: BOB, token, timeout: null });
+  const ended = (token: string) => fixture.say(BOB, { op: "variable-get-ended", name, token });
+  fixture.compute("x");
+  get("waiting");
+  ended("waiting");
+  fixture.ask("variable_set", { name, key: "x" });
+  ended("overtaken");
+  get("overtaken");
+  get("answered");
+  fixture.say(ALICE, { op: "variable_delete", name });
+  assertEquals(fixture.wanters("x"), [ALICE, "variable-v"]);
+  ended("answered");
+  assertEquals(fixture.wanters("x"), [ALICE]);
+});
+
 Deno.test("Variables waits for a task whose graph comes later", () => {
   const fixture = new ExtensionFixture();
   const set = fixture.ask("variable_set", { name, key: "x", timeout: "30 s" });

@@ -11,16 +11,24 @@ import { desireKeys } from "../../state/client_stimuli.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { RequestError } from "../../state/requests.ts";
+import { EndedEarly } from "./ended_early.ts";
 import { hold, letAllGo, letGo } from "./holder.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
 import { wait } from "./waiters.ts";
+
+/** Who asks for a value. */
+interface Reader {
+  readonly client: ClientId;
+  /** By this name the client says if it gave up; undefined if it says nothing, as in Dask. */
+  readonly token: string | undefined;
+}
 
 class Variable {
   value: Stored | null = null;
   /** Clients that read a task here and have not said yet that they want it, by the token of the reading. */
   readonly readings: Map<string, { readonly key: Key; readonly client: ClientId }> = new TextMap();
   /** Requests that wait for a value, by the number of the answer. */
-  readonly waiting: Map<number, ClientId> = new Map();
+  readonly waiting: Map<number, Reader> = new Map();
 }
 
 /** The variables of a scheduler. */
@@ -29,6 +37,7 @@ export class Variables implements Extension {
   /** Those that have readings, with their names: every client that leaves is looked for in them. */
   readonly #inReading = new Map<Variable, Key>();
   readonly #arrivals = new Arrivals();
+  readonly #ended = new EndedEarly();
   #tokens = 0;
 
   /** Handlers of requests, by operation. */
@@ -37,10 +46,10 @@ export class Variables implements Extension {
       if (key === null) return this.#set(m, name, stored(null, data));
       return this.#arrivals.when(m, key, { ask, seconds: timeout, go: () => this.#set(m, name, { key }) });
     },
-    variable_get: (m, { name, client, timeout }, ask) => {
+    variable_get: (m, { name, client, timeout, token }, ask) => {
       const variable = this.#variable(name);
-      if (variable.value !== null) return this.#read(m, name, variable.value, client);
-      variable.waiting.set(ask, client);
+      if (variable.value !== null) return this.#read(m, name, variable.value, { client, token });
+      variable.waiting.set(ask, { client, token });
       return wait(m, ask, timeout, () => {
         variable.waiting.delete(ask);
         this.#dropEmpty(name, variable);
@@ -55,6 +64,13 @@ export class Variables implements Extension {
       desireKeys(m, cs, [key]);
       const variable = this.#byName.get(name);
       if (variable?.readings.delete(token) === true) this.#letGoUnread(m, name, variable, key);
+    },
+    "variable-get-ended": (m, _cs, { name, token }) => {
+      const variable = this.#byName.get(name);
+      const reading = variable?.readings.get(token);
+      if (variable === undefined || reading === undefined) return this.#ended.add(token);
+      variable.readings.delete(token);
+      this.#letGoUnread(m, name, variable, reading.key);
     },
     "variable_delete": (m, _cs, { name }) => {
       const variable = this.#byName.get(name);
@@ -97,15 +113,15 @@ export class Variables implements Extension {
     variable.value = value;
     if ("key" in value) hold(m, "variable", name, [value.key]);
     if (old !== null && "key" in old) this.#letGoUnread(m, name, variable, old.key);
-    for (const [ask, client] of variable.waiting) m.reply(ask, this.#read(m, name, value, client));
+    for (const [ask, reader] of variable.waiting) m.reply(ask, this.#read(m, name, value, reader));
     variable.waiting.clear();
     return null;
   }
 
-  #read(m: SchedulerMachine, name: Key, value: Stored, client: ClientId): unknown {
+  #read(m: SchedulerMachine, name: Key, value: Stored, reader: Reader): unknown {
     const record = recordOf(m, value);
-    if (record.type !== "Future") return record;
-    const token = `${client}-${this.#tokens++}`;
+    if (record.type !== "Future" || this.#ended.take(reader.token)) return record;
+    const { client, token = `${client}-${this.#tokens++}` } = reader;
     const variable = this.#variable(name);
     variable.readings.set(token, { key: record.value, client });
     this.#inReading.set(variable, name);
