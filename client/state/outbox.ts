@@ -161,10 +161,12 @@ export class Outbox {
 /** Whether two sets of annotations are equal. Usually they are the same object. */
 function isSame(a: GraphAnnotations, b: GraphAnnotations): boolean {
   if (a === b) return true;
-  if (a.priority !== b.priority || a.retries !== b.retries || a.retry_policy !== b.retry_policy) return false;
-  if (a.timeout !== b.timeout) return false;
-  if (a.allow_other_workers !== b.allow_other_workers || a.own !== b.own) return false;
-  if (a.resources !== b.resources || a.actor !== b.actor) return false;
-  if (a.workers === undefined || b.workers === undefined) return a.workers === b.workers;
-  return a.workers.length === b.workers.length && a.workers.every((name, i) => name === b.workers?.[i]);
+  // No list of names: a task would run with the options of its neighbour for one that is missing there.
+  const names = Object.keys(a) as (keyof GraphAnnotations)[];
+  return names.length === Object.keys(b).length &&
+    names.every((name) => name in b && (a[name] === b[name] || areSameLists(a[name], b[name])));
+}
+
+function areSameLists(a: unknown, b: unknown): boolean {
+  return Array.isArray(a) && Array.isArray(b) && a.length === b.length && a.every((item, i) => item === b[i]);
 }

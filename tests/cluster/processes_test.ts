@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
-import { type Client, LocalCluster, type Submitter } from "../../mod.ts";
+import { type Client, LocalCluster, type Submitter, workerClient } from "../../mod.ts";
 import { waitForFile } from "../../testing/executor_harness.ts";
 import { untilEnded } from "../../testing/processes.ts";
 
@@ -44,6 +44,48 @@ Deno.test("Client.with gives tasks fewer permissions, where they run in processe
   assertMatch(message, /this worker runs tasks in threads.* --executor processes/);
   await Deno.remove(path);
 });
+
+Deno.test("Tasks that are submitted together have each their own permissions", async () => {
+  await using cluster = await LocalCluster.start({ nWorkers: 1, executor: "processes", protocol: "inproc" });
+  await using client = await cluster.connectClient();
+  const mayRead = (_: number) => Deno.permissions.querySync({ name: "read" }).state === "granted";
+  const futures = [client, client.with({ permissions: "none" }), client].map((by, i) =>
+    by.submit(mayRead, i)
+  );
+  assertEquals(await client.gather(futures), [true, false, true]);
+});
+
+const WAITING = {
+  "is used up": { tasksPerProcess: 1, inner: {} },
+  "has other permissions than they need": { tasksPerProcess: undefined, inner: { permissions: "none" } },
+};
+
+for (const [why, { tasksPerProcess, inner }] of Object.entries(WAITING)) {
+  Deno.test(`Tasks can wait for tasks of their own, although the only process ${why}`, async () => {
+    await using cluster = await LocalCluster.start({
+      ...{ nWorkers: 1, threadsPerWorker: 1, executor: "processes", processes: false },
+      ...tasksPerProcess !== undefined && { tasksPerProcess },
+    });
+    await using client = await cluster.connectClient();
+    const parents = client.map(
+      async (x: number, options: object) => {
+        await using own = await workerClient();
+        const child = await own.with(options).submit((y: number) => ({ y, pid: Deno.pid }), x).result();
+        return { ...child, parent: Deno.pid };
+      },
+      [1, 2, 3],
+      [inner, inner, inner],
+    );
+    const results = await client.gather(parents);
+    assertEquals(results.map(({ y, pid, parent }) => [y, pid === parent]), [[1, false], [2, false], [
+      3,
+      false,
+    ]]);
+    // One process is left, whichever that is.
+    const last = await client.submit(() => Deno.pid).result();
+    for (const { parent } of results) if (parent !== last) await untilEnded(parent);
+  });
+}
 
 Deno.test("The permissions of Client.with are not lost on the way", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 0, protocol: "inproc" });

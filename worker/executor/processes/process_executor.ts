@@ -74,6 +74,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   /** What they get if they don't ask for less. */
   #usual: Sandbox;
   readonly #processes: TaskProcess[] = [];
+  /** Processes that gave their place to others while all their tasks wait, as for tasks of their own. */
+  readonly #aside = new Set<TaskProcess>();
   /** Processes that others have replaced, and that have not ended yet. */
   readonly #leaving = new Set<TaskProcess>();
   /** Requests that no process has, in their order, by what they may do. */
@@ -147,7 +149,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   get usage(): ProcessUsage {
     let memory = 0;
     let cpuSeconds = this.#endedSeconds;
-    for (const { usage } of this.#processes) {
+    for (const { usage } of this.#living) {
       memory += usage.memory;
       cpuSeconds += usage.cpuSeconds;
     }
@@ -221,7 +223,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
 
   /** See {@linkcode BaseExecutor.forget}. */
   protected override forget(hashes: readonly FunctionHash[]): void {
-    for (const process of this.#processes) process.forget(hashes);
+    for (const process of this.#living) process.forget(hashes);
   }
 
   /** See {@linkcode Executor.collectGarbage}. */
@@ -235,13 +237,18 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     this.#queues.clear();
     this.#started.promise.catch(() => {}); // Callers that wait see it; there may be none.
     this.#started.reject(new ProcessEndedError("Cannot start an executor: it was closed"));
-    for (const process of this.#processes) process.finish();
-    await Promise.all([...this.#processes, ...this.#leaving].map((process) => process.ended));
+    for (const process of this.#living) process.finish();
+    await Promise.all([...this.#living, ...this.#leaving].map((process) => process.ended));
+  }
+
+  /** All processes that may have tasks. */
+  get #living(): readonly TaskProcess[] {
+    return [...this.#processes, ...this.#aside];
   }
 
   /** Equal permissions have one sandbox, so that their tasks can share a process. */
   #sandboxOf(permissions: Permissions): Sandbox {
-    const known = [this.#default, ...this.#queues.keys(), ...this.#processes.map(({ sandbox }) => sandbox)];
+    const known = [this.#default, ...this.#queues.keys(), ...this.#living.map(({ sandbox }) => sandbox)];
     return known.find((sandbox) => areSame(sandbox.permissions, permissions)) ??
       { name: permissionsText(permissions), permissions, byClient: true };
   }
@@ -252,47 +259,61 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
 
   /** Hands waiting requests to idle processes. */
   #feed(): void {
-    const { tasksPerThread } = this.#options.rules;
     for (const [sandbox, waiting] of [...this.#queues]) {
-      const free = this.#processes.filter((process) =>
-        process.sandbox === sandbox && process.canTake(tasksPerThread)
-      );
-      for (let left = free.length; left > 0 && waiting.length > 0; left--) {
-        const process = free[left - 1] as TaskProcess; // the newest first, as `blame.ts` needs it
-        if (process.load > 0 && waiting[0]?.isAlone) continue;
-        const most = process.isIdle ? process.room : Math.min(tasksPerThread - process.load, process.room);
-        const share = Math.min(
-          Math.ceil(waiting.length / left),
-          most,
-          this.#tasksPerProcess - process.taskCount,
-        );
-        process.run(takeShare(waiting, share));
-      }
+      this.#hand(sandbox, waiting);
+      // One that comes back into its place takes requests at once.
+      if (waiting.length > 0 && this.#makeRoom(sandbox, waiting.length)) this.#hand(sandbox, waiting);
       this.#queues.delete(sandbox);
-      if (waiting.length === 0) continue;
-      this.#queues.set(sandbox, waiting); // behind the others, so that each has its turn
-      this.#makeRoom(sandbox, waiting.length);
+      if (waiting.length > 0) this.#queues.set(sandbox, waiting); // behind the others, so each has its turn
     }
   }
 
-  /** Replaces idle processes with other permissions, if `count` requests need these. */
-  #makeRoom(sandbox: Sandbox, count: number): void {
-    let lacking = count - this.#processes.filter((one) => one.sandbox === sandbox && !one.isReady).length;
-    for (let i = 0; i < this.#processes.length && lacking > 0; i++) {
-      const process = this.#processes[i] as TaskProcess;
-      if (!process.isIdle || process.sandbox === sandbox) continue;
-      this.#exchange(process, sandbox);
-      lacking--;
+  /** Takes as many requests out of `waiting` as processes take. */
+  #hand(sandbox: Sandbox, waiting: Entry[]): void {
+    const { tasksPerThread } = this.#options.rules;
+    const free = this.#processes.filter((process) =>
+      process.sandbox === sandbox && process.canTake(tasksPerThread)
+    );
+    for (let left = free.length; left > 0 && waiting.length > 0; left--) {
+      const process = free[left - 1] as TaskProcess; // the newest first, as `blame.ts` needs it
+      if (process.load > 0 && waiting[0]?.isAlone) continue;
+      const most = process.isIdle ? process.room : Math.min(tasksPerThread - process.load, process.room);
+      const unused = this.#tasksPerProcess - process.taskCount;
+      process.run(takeShare(waiting, Math.min(Math.ceil(waiting.length / left), most, unused)));
     }
   }
 
-  /** Ends an idle process, and starts another in its place. */
+  /** Whether a process may ever get requests of that sandbox. */
+  #suits(process: TaskProcess, sandbox: Sandbox): boolean {
+    return process.sandbox === sandbox && process.taskCount < this.#tasksPerProcess;
+  }
+
+  /** Replaces processes that run nothing and don't suit `count` requests. Returns whether there were any. */
+  #makeRoom(sandbox: Sandbox, count: number): boolean {
+    const coming = this.#processes.filter((one) => one.sandbox === sandbox && !one.isReady).length;
+    if (count <= coming) return false;
+    const useless = this.#processes.filter((one) => one.isResting && !this.#suits(one, sandbox));
+    for (const process of useless.slice(0, count - coming)) this.#exchange(process, sandbox);
+    return useless.length > 0;
+  }
+
+  /** Puts another process in the place of one that runs nothing. That ends when it has no task. */
   #exchange(process: TaskProcess, sandbox: Sandbox): void {
+    const { number } = process;
+    const back = this.#aside.values().find((one) =>
+      one.number === number && this.#suits(one, sandbox) && one.canTake(1) && one.room > 0
+    );
+    if (back === undefined) this.#readyCount--;
+    else this.#aside.delete(back);
+    this.#processes[this.#processes.indexOf(process)] = back ?? this.#startProcess(number, sandbox);
+    if (process.isIdle) this.#dismiss(process);
+    else this.#aside.add(process);
+  }
+
+  #dismiss(process: TaskProcess): void {
     process.finish();
     this.#leaving.add(process);
     this.#endedSeconds += process.usage.cpuSeconds;
-    this.#processes[this.#processes.indexOf(process)] = this.#startProcess(process.number, sandbox);
-    this.#readyCount--;
   }
 
   #enqueue(entry: Entry, isFirst = false): void {
@@ -310,7 +331,9 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
 
   #onProcessOutcomes(process: TaskProcess, outcomes: readonly ExecutionOutcome[]): void {
     if (this.isClosing) return;
-    if (process.isIdle && process.taskCount >= this.#tasksPerProcess) {
+    if (process.isIdle && this.#aside.delete(process)) {
+      this.#dismiss(process);
+    } else if (process.isIdle && process.taskCount >= this.#tasksPerProcess) {
       this.#exchange(process, process.sandbox); // before anybody waits for it
     }
     this.tell(outcomes);
@@ -328,7 +351,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
 
   /** Takes back what waits behind a task that is longer than expected, for other processes. */
   #lookForWaiting(): void {
-    for (const process of this.#processes) {
+    for (const process of this.#living) {
       process.releaseWaiting();
       process.endIfDeaf();
       process.tidy();
@@ -337,26 +360,28 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
 
   #onEnd(process: TaskProcess, end: ProcessEnd): void {
     if (this.#leaving.delete(process) || this.isClosing) return;
-    const at = this.#processes.indexOf(process);
     const reason = describeEnd(end, this.#options);
     const failures = this.#endEntries(process, reason, end);
-    this.#processes.splice(at, 1);
     this.#endedSeconds += process.usage.cpuSeconds;
-    if (end.wasReady) {
-      this.#readyCount--;
-      this.#processes.push(this.#startProcess(process.number, process.sandbox));
-    } else if (this.#countStartFailure(process.sandbox)) {
-      this.#started.reject(new ProcessEndedError(`Cannot start a process for tasks: ${reason}`));
-      for (const entry of this.#queues.get(process.sandbox) ?? []) {
-        failures.push(this.#failure(entry, process.number, reason));
-      }
-      this.#queues.delete(process.sandbox);
-      if (process.sandbox !== this.#default) this.#startMissing();
-    } else {
-      this.#processes.push(this.#startProcess(process.number, process.sandbox));
-    }
-    this.tell(failures);
+    const unstarted = this.#aside.delete(process) ? [] : this.#succeed(process, reason, end);
+    this.tell([...failures, ...unstarted]);
     this.#feed();
+  }
+
+  /** Starts another process in place of one that ended. If none can start, returns the tasks that fail. */
+  #succeed(process: TaskProcess, reason: string, { wasReady }: ProcessEnd): ExecutionOutcome[] {
+    const { number, sandbox } = process;
+    this.#processes.splice(this.#processes.indexOf(process), 1);
+    if (wasReady) this.#readyCount--;
+    if (wasReady || !this.#countStartFailure(sandbox)) {
+      this.#processes.push(this.#startProcess(number, sandbox));
+      return [];
+    }
+    this.#started.reject(new ProcessEndedError(`Cannot start a process for tasks: ${reason}`));
+    const failures = (this.#queues.get(sandbox) ?? []).map((entry) => this.#failure(entry, number, reason));
+    this.#queues.delete(sandbox);
+    if (sandbox !== this.#default) this.#startMissing();
+    return failures;
   }
 
   /** Ends the requests that a process had, or has them run elsewhere. Returns those that failed. */

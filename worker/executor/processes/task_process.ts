@@ -227,7 +227,12 @@ export class TaskProcess {
 
   /** Whether it takes requests, and has none. */
   get isIdle(): boolean {
-    return this.#isReady && !this.#isEnded && this.#endTimer === undefined && this.#entries.size === 0;
+    return this.isResting && this.#entries.size === 0;
+  }
+
+  /** Whether it takes requests, and has only such as gave their place to others. */
+  get isResting(): boolean {
+    return this.#isReady && !this.#isEnded && this.#endTimer === undefined && this.load === 0;
   }
 
   /** Whether it takes another request, if it runs up to `tasksPerThread` at a time. */
