@@ -13,7 +13,7 @@ import { charged, turnOf } from "../rpc/fairness/payer.ts";
 import type { ProgressReport } from "./extensions/diagnostics/progress.ts";
 import type { NewRuns } from "./extensions/diagnostics/task_stream.ts";
 import type { ExtensionRequest } from "./state/requests.ts";
-import { runsFor } from "./onlookers.ts";
+import { progressFor, runsFor } from "./onlookers.ts";
 import type { SchedulerState } from "./state/scheduler_state.ts";
 
 /** Milliseconds between two messages, at least. */
@@ -75,20 +75,24 @@ function refusalOf(reason: string): unknown {
 }
 
 async function open(source: OpenedSource, comm: Comm, signal: AbortSignal, host: FeedHost): Promise<Source> {
-  if (source.kind === "progress") return await openProgress(source, signal, host);
+  if (source.kind === "progress") return await openProgress(source, comm, signal, host);
   const next = source.kind === "counts" ? () => counts(host.state) : await eventsSince(host, comm, signal);
   return { next, [Symbol.asyncDispose]: () => Promise.resolve() };
 }
 
 async function openProgress(
   { keys, complete, by }: OpenedSource & { readonly kind: "progress" },
+  comm: Comm,
   signal: AbortSignal,
   host: FeedHost,
 ): Promise<Source> {
   const id = await host.request({ op: "progress_begin", keys, complete, by }, signal) as number;
   let last: ProgressReport | undefined;
   return {
-    next: async () => last = await host.request({ op: "progress_read", id }, signal) as ProgressReport,
+    next: async () => {
+      last = await host.request({ op: "progress_read", id }, signal) as ProgressReport;
+      return progressFor(comm, last);
+    },
     pause: (milliseconds) =>
       last?.status === null
         ? host.request({ op: "progress_wait", id, seconds: milliseconds / 1000 }, signal)

@@ -9,6 +9,7 @@ import type { Comm } from "../comm/comm.ts";
 import type { TaskRecord } from "../messages/diagnostics.ts";
 import { includes } from "../messages/grant.ts";
 import { isOfTasks } from "../messages/scheduler_worker.ts";
+import type { ProgressReport } from "./extensions/diagnostics/progress.ts";
 
 function mayOnlyLook({ tls }: Comm): boolean {
   const grant = tls?.peer.grant;
@@ -18,6 +19,11 @@ function mayOnlyLook({ tls }: Comm): boolean {
 /** Returns runs of tasks as the peer may see them. */
 export function runsFor(comm: Comm, runs: readonly TaskRecord[]): readonly TaskRecord[] {
   return mayOnlyLook(comm) ? runs.map(({ exception_text: _, ...run }) => run) : runs;
+}
+
+/** Returns a report of progress as the peer may see it. */
+export function progressFor(comm: Comm, report: ProgressReport): ProgressReport {
+  return report.status === "error" && mayOnlyLook(comm) ? { ...report, exception: null } : report;
 }
 
 /** Returns events of one topic, or of all topics by name, as the peer may see them. */

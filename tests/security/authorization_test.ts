@@ -268,6 +268,13 @@ Deno.test("authorization hides from an observer why a task of somebody else fail
   await comm.write([{ op: "report-key", key: failed.key }]);
   assertEquals(typeof await Promise.race([comm.read(), refused]), "string");
   assertEquals(cluster.scheduler.identity().security?.refused.operation, 1);
+
+  for (const [unit, maySee] of [["users", true], ["watchers", false]] as const) {
+    await using feed = await linkAs(cluster, unit);
+    await feed.write({ op: "feed", setup: { progress: [failed.key] }, reply: false });
+    const { status, exception } = await feed.read() as Readonly<Record<string, unknown>>;
+    assertEquals([status, exception !== null], ["error", maySee], unit);
+  }
 });
 
 Deno.test("authorization hides from an observer what tasks of others print, and why they failed", async () => {
