@@ -9,7 +9,7 @@ import type { LinkOptions } from "../comm/link_options.ts";
 import { defaultScheme } from "../comm/plain_text.ts";
 import type { Platform } from "../comm/platform.ts";
 import { schedulerPlace, SchedulerSearch } from "../comm/scheduler_search.ts";
-import { linkOptions, withConfigured } from "../comm/secure.ts";
+import { linkOptions } from "../comm/secure.ts";
 import { applyErrorLength } from "../comm/settings.ts";
 import { startSteadily } from "../comm/steady_start.ts";
 import type { Config } from "../config/config.ts";
@@ -20,7 +20,6 @@ import { timeoutMs } from "../internal/deadline.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import type { Key } from "../messages/common.ts";
 import type { StreamStart } from "../messages/membership.ts";
-import type { Security } from "../security/security.ts";
 import type { ClientOptions } from "./client_options.ts";
 import { clientId, type FirstLink, firstTry, type Registration, type Ticket } from "./register.ts";
 
@@ -45,8 +44,6 @@ export interface SessionTerms {
   readonly registration: Registration;
   /** Options of links. */
   readonly links: LinkOptions;
-  /** Certificates and policy, for a thread. */
-  readonly security: Security;
   /** Whether a thread gives signs of life while the program is busy. */
   readonly hasPulse: boolean;
   /** Milliseconds between heartbeats. */
@@ -83,7 +80,6 @@ export async function openLink(
   const hasTls = links.context !== undefined || links.requireEncryption === true;
   const place = schedulerPlace({ address, schedulerFile }, defaultScheme(hasTls, config), config);
   if (place === undefined) throw wrongArgument("A client needs the address of a scheduler");
-  const own = withConfigured(security, config);
   const largeBytes = config.bytes("distributed.admin.large-graph-warning-threshold") ?? 10e6;
   const isDirect = options.directToWorkers ?? config.boolean("distributed.client.direct-to-workers") ?? true;
   using search = new SchedulerSearch(place, {
@@ -103,7 +99,7 @@ export async function openLink(
   });
   const registration = { name, client, task, reconnectMs, ticket: ticketOf(first.start) };
   const limits = { heartbeatMs, largeBytes };
-  const terms = { registration, links, security: own, hasPulse, ...limits, isDirect, config, platform };
+  const terms = { registration, links, hasPulse, ...limits, isDirect, config, platform };
   return { first, terms };
 }
 

@@ -20,7 +20,7 @@ import type { ConnectionPool } from "../rpc/pool.ts";
 import { patienceWith } from "../rpc/patience.ts";
 import { splitting } from "../rpc/splitting.ts";
 import { handleStream, type OnMessages } from "../rpc/stream.ts";
-import type { Security } from "../security/security.ts";
+import type { TlsContext } from "../security/live/context.ts";
 import { Pulse } from "./pulse/pulse.ts";
 import type { DaskMessages } from "./submit/dask_graph.ts";
 
@@ -84,12 +84,12 @@ export class SchedulerLink {
   /**
    * Has a thread give signs of life while the program is busy. `secret`: proves that they are this client's.
    */
-  startPulse(client: ClientId, secret: string, security: Security): void {
+  startPulse(client: ClientId, secret: string, context: TlsContext | undefined): void {
     if (sharesEventLoop(this.comm.peerInfo)) return; // both are busy at the same time
     const intervalMs = this.#pool.liveness.beatMs(this.comm);
     if (intervalMs === Infinity) return;
-    const task = { scheduler: this.address, client, secret, intervalMs, security };
-    this.#pulse = new Pulse(task, this.#pool, this.#clock);
+    const task = { scheduler: this.address, client, secret, intervalMs };
+    this.#pulse = new Pulse(task, context, this.#pool, this.#clock);
   }
 
   /**

@@ -172,12 +172,12 @@ export class Session implements FutureOwner {
   }
 
   #linkOf({ client, comm, start: { pulse } }: RegisteredLink): SchedulerLink {
-    const { platform: { clock }, security, hasPulse } = this.#parts;
+    const { platform: { clock }, links, hasPulse } = this.#parts;
     const link = new SchedulerLink(comm, this.pool, clock, this.#dask, {
       onUnsendable: (message, error) => this.#onUnsendable(message, error),
       onGone: (reason) => this.#onEnd(link, reason),
     });
-    if (pulse !== undefined && hasPulse) link.startPulse(client, pulse, security);
+    if (pulse !== undefined && hasPulse) link.startPulse(client, pulse, links.context);
     return link;
   }
 

@@ -40,14 +40,16 @@ export async function linkOptions(
   role: TlsRole,
   config: Config = currentConfig(),
 ): Promise<LinkOptions> {
-  const checked = withConfigured(security, config);
-  if (security?.requireEncryption === undefined) warnOfPlainText(checked, config);
   const source: SecuritySource = {
     read: (given = security) => withConfigured(given, reloadConfig(config)),
     files: filesOf(config),
   };
+  const known = withConfigured(security, config);
+  // `config` may be older than its files, and a context notices only changes that come after its start.
+  const checked = asksForTls(known) ? source.read() : known;
+  if (security?.requireEncryption === undefined) warnOfPlainText(checked, config);
   return {
-    context: asksForTls(checked) ? await loadTlsContext(checked, role, source) : undefined,
+    context: asksForTls(known) ? await loadTlsContext(checked, role, source) : undefined,
     requireEncryption: requiresEncryption(checked),
     compression: compressionFrom(config, "distributed.comm.compression"),
     timeout: config.milliseconds("distributed.comm.timeouts.connect"),

@@ -63,6 +63,7 @@ const TICK_MS = 1000;
 interface Made {
   readonly config: Config;
   readonly links: LinkOptions;
+  readonly credentials: Credentials;
   readonly server: Server;
   readonly listener: Listener;
   readonly schedulerAddress: Address;
@@ -109,7 +110,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     this.#options = options;
     this.#made = made;
     this.#platform = platform;
-    this.#credentials = new Credentials(made.links.context);
+    this.#credentials = made.credentials;
     this.address = made.listener.contactAddress;
     this.schedulerAddress = made.schedulerAddress;
     this.finished = this.#finish.promise;
@@ -157,6 +158,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     const wishes = checkAddresses(address, own, links, config);
     using search = new SchedulerSearch(wishes.scheduler, { signal, timeout, links, platform, logger });
     await using stack = new AsyncDisposableStack();
+    const credentials = stack.use(new Credentials(links.context)); // the search may outlast a certificate
     const comm = await search.reach();
     stack.defer(() => comm.abort());
     const self: { shell?: NannyShell } = {}; // set below; peers may send requests before
@@ -172,7 +174,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     );
     const listener = await listenForPeers(server, comm, wishes);
     const schedulerAddress = comm.peerAddress;
-    const made = { config, links, server, listener, schedulerAddress, launch, first, preloads };
+    const made = { config, links, credentials, server, listener, schedulerAddress, launch, first, preloads };
     const shell = stack.use(new NannyShell(address, options, made, platform));
     self.shell = shell;
     await shell.#register(comm, signal);

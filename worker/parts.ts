@@ -9,13 +9,13 @@ import type { LinkOptions } from "../comm/link_options.ts";
 import type { Platform } from "../comm/platform.ts";
 import type { Address } from "../messages/common.ts";
 import type { Server } from "../rpc/server.ts";
+import type { Credentials } from "../security/live/credentials.ts";
 import type { Executor, ProcessUsage, StartExecutor } from "./executor/executor.ts";
 import type { Store } from "./memory/store.ts";
 import type { WorkerMemory } from "./memory/worker_memory.ts";
 import type { WorkerSettings } from "./options.ts";
 import type { WorkerState, WorkerStateOptions } from "./state/worker_state.ts";
 import type { SystemMonitor } from "./system_monitor.ts";
-import type { ClientLinks } from "./task_links.ts";
 import type { Transfers } from "./transfers.ts";
 
 /** Dependencies of a worker, replaced in tests and simulations. Default: the real ones. */
@@ -54,8 +54,8 @@ export interface Made {
   readonly listener: Listener;
   /** What they are told. */
   readonly contact: Address;
-  /** Links of clients in tasks. */
-  readonly clientLinks: ClientLinks;
+  /** Its certificates. */
+  readonly credentials: Credentials;
   /** Counts what is sent and fetched. */
   readonly transfers: Transfers;
   /** Runs tasks. */

@@ -16,6 +16,7 @@ import { Ticks } from "../http/process_metrics.ts";
 import type { Security } from "../security/security.ts";
 import { meter } from "../telemetry/api.ts";
 import { ExportedNumbers } from "../telemetry/exported_numbers.ts";
+import { WorkerCredentials } from "./credentials.ts";
 import type { WorkerHttp } from "./http.ts";
 import type { WorkerOptions } from "./options.ts";
 import { Lifetime, lifetimeOf, type LifetimeOptions } from "./lifetime.ts";
@@ -33,6 +34,12 @@ const REJOIN_MS = 30_000;
 /** Milliseconds between tries that fail at once, for example because the scheduler refuses the worker. */
 const PAUSE_MS = 500;
 
+/** What serves all registrations. */
+interface Lasting {
+  readonly http: WorkerHttp | undefined;
+  readonly credentials: WorkerCredentials;
+}
+
 /** A worker that survives the loss of its scheduler. */
 export class RejoiningWorker {
   /**
@@ -41,7 +48,8 @@ export class RejoiningWorker {
    */
   readonly finished: Promise<void>;
   readonly #address: string | undefined;
-  #options: WorkerOptions;
+  readonly #options: WorkerOptions;
+  readonly #credentials: WorkerCredentials;
   #shell: WorkerShell;
   readonly #parts: WorkerParts;
   readonly #clock: Clock;
@@ -57,9 +65,10 @@ export class RejoiningWorker {
     parts: WorkerParts,
     shell: WorkerShell,
     lifetime: LifetimeOptions,
-    http: WorkerHttp | undefined,
+    { http, credentials }: Lasting,
   ) {
     this.#http = http;
+    this.#credentials = credentials;
     this.#address = address;
     this.#options = options;
     this.#parts = parts;
@@ -87,9 +96,12 @@ export class RejoiningWorker {
     const lifetime = lifetimeOf(options, options.config ?? currentConfig());
     const self: { worker?: RejoiningWorker } = {};
     checkHttpOptions(options);
+    await using stack = new AsyncDisposableStack();
+    const credentials = stack.use(await WorkerCredentials.load(options));
     const http = asksForHttp(options)
       ? await (await import("./http.ts")).WorkerHttp.start(options, () => self.worker?.shell)
       : undefined;
+    stack.defer(() => http?.close());
     const monitor = parts.platform === undefined
       ? new SystemMonitor(
         systemClock,
@@ -97,28 +109,25 @@ export class RejoiningWorker {
         () => self.worker?.shell.numbers.usage ?? processUsage(),
       )
       : undefined;
+    stack.use(monitor);
     const all = {
       ...parts,
       ...http !== undefined && { services: http.services },
       ...monitor !== undefined && { monitor },
     };
-    try {
-      const shell = await startSteadily(
-        (deathTimeout) => WorkerShell.start(address, { ...options, deathTimeout }, all),
-        {
-          clock: parts.platform?.clock ?? systemClock,
-          logger,
-          signal: options.signal,
-          timeout: options.deathTimeout,
-        },
-      );
-      http?.announce(shell.address);
-      return self.worker = new RejoiningWorker(address, options, all, shell, lifetime, http);
-    } catch (error) {
-      monitor?.[Symbol.dispose]();
-      await http?.close();
-      throw error;
-    }
+    const shell = await startSteadily(
+      (deathTimeout) => WorkerShell.start(address, { ...options, deathTimeout }, credentials, all),
+      {
+        clock: parts.platform?.clock ?? systemClock,
+        logger,
+        signal: options.signal,
+        timeout: options.deathTimeout,
+      },
+    );
+    http?.announce(shell.address);
+    self.worker = new RejoiningWorker(address, options, all, shell, lifetime, { http, credentials });
+    stack.move();
+    return self.worker;
   }
 
   /** Whether it ends, or has ended, because its time is over. */
@@ -143,9 +152,8 @@ export class RejoiningWorker {
 
   /** Reads certificates again: see `Worker.reloadSecurity`. */
   async reloadSecurity(security?: Security): Promise<void> {
-    await this.#shell.reloadSecurity(security);
+    await this.#credentials.reload(security);
     await this.#http?.reloadSecurity(security);
-    if (security !== undefined) this.#options = { ...this.#options, security };
   }
 
   /** Leaves the cluster and ends. Idempotent. */
@@ -162,7 +170,7 @@ export class RejoiningWorker {
       this.#lifetime[Symbol.dispose]();
       this.#exporting.dispose();
       this.#parts.monitor?.[Symbol.dispose]();
-      await this.#http?.close();
+      await Promise.all([this.#http?.close(), this.#credentials[Symbol.asyncDispose]()]);
     }
   }
 
@@ -203,14 +211,20 @@ export class RejoiningWorker {
     }
   }
 
-  #startAgain(deathTimeout: number): Promise<WorkerShell> {
+  async #startAgain(deathTimeout: number): Promise<WorkerShell> {
     const { config = currentConfig() } = this.#options;
-    // Certificates, revocation lists and rules may have changed meanwhile.
-    return WorkerShell.start(this.#address, {
-      ...this.#options,
-      config: reloadConfig(config),
-      deathTimeout,
-      signal: this.#end.signal,
-    }, this.#parts);
+    // New certificates may be the reason for the loss. A failure is logged, and the old ones stay.
+    await this.#credentials.own.check().catch(() => {});
+    return await WorkerShell.start(
+      this.#address,
+      {
+        ...this.#options,
+        config: reloadConfig(config),
+        deathTimeout,
+        signal: this.#end.signal,
+      },
+      this.#credentials,
+      this.#parts,
+    );
   }
 }

@@ -9,7 +9,6 @@ import type { Listener } from "../comm/comm.ts";
 import { CommClosed } from "../comm/errors.ts";
 import { type Platform, systemPlatform } from "../comm/platform.ts";
 import { SchedulerSearch } from "../comm/scheduler_search.ts";
-import { linkOptions } from "../comm/secure.ts";
 import { currentConfig } from "../config/load.ts";
 import { getLogger } from "../config/logging.ts";
 import { Deadline } from "../internal/deadline.ts";
@@ -32,8 +31,8 @@ import { linksOf } from "../rpc/links.ts";
 import { ConnectionPool } from "../rpc/pool.ts";
 import { SCHEDULER_PATIENCE } from "../rpc/liveness.ts";
 import { Server } from "../rpc/server.ts";
-import { Credentials } from "../security/live/credentials.ts";
-import type { Security } from "../security/security.ts";
+import type { Credentials } from "../security/live/credentials.ts";
+import type { WorkerCredentials } from "./credentials.ts";
 import { Commands } from "./commands.ts";
 import type { ConsoleLine, ExecutionOutcome, Executor, StartExecutor, Threads } from "./executor/executor.ts";
 import { Diagnostics } from "./diagnostics.ts";
@@ -61,7 +60,7 @@ import { Status } from "./status.ts";
 import { WorkerState } from "./state/worker_state.ts";
 import { TaskSpans } from "./task_spans.ts";
 import { WorkerPlugins } from "./worker_plugins.ts";
-import { ClientLinks, TaskLinkServer } from "./task_links.ts";
+import { TaskLinkServer } from "./task_links.ts";
 import { Transfers } from "./transfers.ts";
 
 const logger = getLogger("distributed.worker");
@@ -108,7 +107,6 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #report: SelfReport;
   readonly #nanny: Address | null;
   readonly #credentials: Credentials;
-  readonly #clientLinks: ClientLinks;
   readonly #transfers: Transfers;
   readonly #heartbeats: Heartbeats;
   readonly #runThreads: RunThreads;
@@ -138,8 +136,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#memory = made.memory;
     this.#pool = new ConnectionPool({ ...links, expect: "worker", scheduler: comm.peerAddress, platform });
     this.#stream = new SchedulerStream(comm, platform.clock, this.#pool.liveness.beatMs(comm));
-    this.#credentials = new Credentials(links.context);
-    this.#clientLinks = made.clientLinks;
+    this.#credentials = made.credentials;
     this.#transfers = made.transfers;
     this.#runThreads = new RunThreads(made.startThreads, platform.clock, made.memory?.limit);
     this.#nanny = parts.nanny ?? null;
@@ -230,15 +227,15 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
    */
   static async start(
     address: string | undefined,
-    options: WorkerOptions = {},
+    options: WorkerOptions,
+    credentials: WorkerCredentials,
     parts: WorkerParts = {},
   ): Promise<WorkerShell> {
     const { platform = systemPlatform } = parts;
     const { config = currentConfig() } = options;
     const startExecutor = parts.startExecutor ?? await chooseExecutor(options, config);
     const settings = workerSettings(options, config);
-    const own = { limits: settings.limits, schedulerSni: options.schedulerSni };
-    const links = { ...await linkOptions(options.security, "worker", config), ...own };
+    const links = { ...credentials.links, limits: settings.limits };
     const wishes = checkAddresses(address, options, links, config);
     const preloads = await preloadPlugins<PluginWorker>(options, config, "distributed.worker", logger);
     const { signal, deathTimeout: timeout } = options;
@@ -279,7 +276,6 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     );
     const listener = await listenForPeers(server, comm, wishes);
     const contact = await contactOf(listener, options);
-    const clientLinks = stack.use(new ClientLinks(options.security, config, links));
     const startThreads: StartExecutor = (given) =>
       startExecutor({
         address: contact,
@@ -290,7 +286,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
         memoryBytes: memory?.limit ?? 0,
         scheduler: comm.peerAddress,
         serveLinks: (answer, permissions) =>
-          new TaskLinkServer(() => clientLinks.options(), answer, permissions),
+          new TaskLinkServer(() => credentials.ofTasks.options(), answer, permissions),
         onConsole: (line) => self.shell?.tellConsole(line),
         ...given,
       });
@@ -303,8 +299,17 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
         onThreads: (threads) => self.shell?.onThreads(threads),
       }),
     );
-    const roles = { platform, settings, links, comm, server, listener, contact };
-    const made = { ...roles, clientLinks, transfers, executor, startThreads, store, memory };
+    const roles = {
+      platform,
+      settings,
+      links,
+      comm,
+      server,
+      listener,
+      contact,
+      credentials: credentials.own,
+    };
+    const made = { ...roles, transfers, executor, startThreads, store, memory };
     const shell = stack.use(new WorkerShell(options, made, parts));
     self.shell = shell;
     // A new deadline: starting the threads took time, too.
@@ -387,12 +392,6 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** Its certificate, its peers' certificates and its refusals; `undefined` without TLS. */
   security(): SecurityFacts | undefined {
     return this.#credentials.facts();
-  }
-
-  /** Reads certificates, keys and revocation lists again: see `Worker.reloadSecurity`. */
-  async reloadSecurity(security?: Security): Promise<void> {
-    await this.#credentials.reload(security);
-    await this.#clientLinks.reload(security);
   }
 
   /** Leaves the cluster and ends, without waiting for running tasks. Idempotent. */
@@ -581,7 +580,6 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     await Promise.all([this.#executor.close(), this.#actors.close(), this.#runThreads.close()]);
     await this.#server.close();
     await this.#pool.close();
-    await Promise.all([this.#credentials.close(), this.#clientLinks[Symbol.asyncDispose]()]);
     await this.#scope.idle();
     await this.#memory?.[Symbol.asyncDispose]();
     if (this.#reason === undefined) this.#finish.resolve();

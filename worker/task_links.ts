@@ -11,6 +11,7 @@ import { knock } from "../comm/knock.ts";
 import type { LinkOptions } from "../comm/link_options.ts";
 import { linkOptions, withConfigured } from "../comm/secure.ts";
 import type { Config } from "../config/config.ts";
+import { reloadConfig } from "../config/load.ts";
 import { messageOf } from "../internal/errors.ts";
 import type { Address } from "../messages/common.ts";
 import { grantText } from "../messages/grant.ts";
@@ -192,7 +193,7 @@ export class ClientLinks implements AsyncDisposable {
   }
 
   get #hasClient(): boolean {
-    return withConfigured(this.#security, this.#config).tlsClientCert !== undefined;
+    return withConfigured(this.#security, reloadConfig(this.#config)).tlsClientCert !== undefined;
   }
 
   async #load(): Promise<LinkOptions> {

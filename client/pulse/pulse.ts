@@ -11,6 +11,7 @@ import { mayLoadPackage } from "../../internal/package_files.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import type { ConnectionPool } from "../../rpc/pool.ts";
+import { TlsContext } from "../../security/live/context.ts";
 import type { PulseTask } from "./thread.ts";
 
 const logger = getLogger("distributed.client");
@@ -23,13 +24,20 @@ const START_AFTER_MS = 1000;
  * program for one that is gone.
  */
 export class Pulse {
-  readonly #task: PulseTask;
+  readonly #task: Omit<PulseTask, "security">;
+  readonly #context: TlsContext | undefined;
   readonly #pool: Pick<ConnectionPool, "call">;
   #stop: () => void;
 
   /** Starts the thread in a while. */
-  constructor(task: PulseTask, pool: Pick<ConnectionPool, "call">, clock: Clock) {
+  constructor(
+    task: Omit<PulseTask, "security">,
+    context: TlsContext | undefined,
+    pool: Pick<ConnectionPool, "call">,
+    clock: Clock,
+  ) {
     this.#task = task;
+    this.#context = context;
     this.#pool = pool;
     this.#stop = clock.timer(START_AFTER_MS, () => this.#start());
   }
@@ -49,9 +57,15 @@ export class Pulse {
       logger.debug(`No signs of life while the program is busy: ${message}`);
       this.#promise(false);
     });
-    this.#stop = () => thread.end();
-    const { security } = this.#task;
-    thread.send({ ...this.#task, security: { ...security } }); // the record may have methods
+    const context = this.#context;
+    // A copy, because the record may have methods.
+    const send = () => thread.send({ ...this.#task, security: { ...context && TlsContext.record(context) } });
+    const unwatch = context?.onChange(send);
+    this.#stop = () => {
+      unwatch?.();
+      thread.end();
+    };
+    send();
     this.#promise(true);
   }
 

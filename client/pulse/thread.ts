@@ -5,6 +5,7 @@
  */
 
 import { connect } from "../../comm/connect.ts";
+import type { LinkOptions } from "../../comm/link_options.ts";
 import { linkOptions } from "../../comm/secure.ts";
 import { Config } from "../../config/config.ts";
 import { setLogLevel } from "../../config/logging.ts";
@@ -16,7 +17,7 @@ import { call } from "../../rpc/call.ts";
 import { RpcError } from "../../rpc/errors.ts";
 import type { Security } from "../../security/security.ts";
 
-/** Data that the thread gets. */
+/** Data that the thread gets, and again whenever the client has other certificates. */
 export interface PulseTask {
   /** The scheduler. */
   readonly scheduler: Address;
@@ -30,12 +31,19 @@ export interface PulseTask {
   readonly security: Security;
 }
 
-/** Gives signs of life until the thread is ended, or the scheduler does not know the client. */
-async function beat({ scheduler, client, secret, intervalMs, security }: PulseTask): Promise<void> {
-  for (;;) {
+/** What the client sent last. */
+let latest: PulseTask | undefined;
+
+/**
+ * Gives signs of life until the thread is ended, or the scheduler does not know the client.
+ *
+ * @throws {SecurityError} If it never could read the certificates. The client then takes its promise back.
+ */
+async function beat(first: PulseTask): Promise<void> {
+  const { scheduler, client, secret, intervalMs } = first;
+  const load = () => linkOptions((latest ?? first).security, "client", new Config());
+  for (let links: LinkOptions = await load();;) {
     try {
-      // Read again for each link, because certificates may have been renewed.
-      const links = await linkOptions(security, "client", new Config());
       await using comm = await connect(scheduler, { ...links, expect: "scheduler" });
       for (;;) {
         await call(comm, SCHEDULER_OPERATIONS.client_pulse, { client, secret, ends: false });
@@ -45,8 +53,13 @@ async function beat({ scheduler, client, secret, intervalMs, security }: PulseTa
       if (error instanceof RpcError) return;
     }
     await systemClock.sleep(intervalMs);
+    links = await load().catch(() => links); // certificates may have been renewed
   }
 }
 
 setLogLevel("distributed", "critical"); // the program's own links tell what is wrong
-runtime.onValue((task) => void beat(task as PulseTask));
+runtime.onValue((value) => {
+  const isFirst = latest === undefined;
+  latest = value as PulseTask;
+  if (isFirst) void beat(latest);
+});

@@ -45,6 +45,8 @@ export interface TlsMaterial {
 
 /** What {@linkcode TlsContext} is made of, read and checked at one time. */
 export interface LoadedContext {
+  /** The record that named it. */
+  readonly security: Security;
   /** Public parts. */
   readonly options: TlsContextOptions;
   /** Secret parts. */
@@ -189,6 +191,11 @@ export class TlsContext implements TlsContextOptions {
   static material(context: TlsContext): TlsMaterial {
     return context.#loaded.material;
   }
+
+  /** The record from which `context` was read last. It may hold a key. */
+  static record(context: TlsContext): Security {
+    return context.#loaded.security;
+  }
 }
 
 const FIELDS = {
@@ -275,7 +282,7 @@ async function load(
     cert: chain.map(certificatePem).join(""),
     key: old?.material.key ?? key,
   };
-  return { options: settings, material, trust, files, digest: digested };
+  return { security: checked, options: settings, material, trust, files, digest: digested };
 }
 
 function certificatePem({ raw }: Certificate): string {

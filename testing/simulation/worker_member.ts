@@ -9,6 +9,7 @@ import type { Address } from "../../messages/common.ts";
 import type { Runtime } from "../../messages/run_spec.ts";
 import { MemoryStore } from "../../worker/memory/memory_store.ts";
 import type { WorkerState } from "../../worker/state/worker_state.ts";
+import { WorkerCredentials } from "../../worker/credentials.ts";
 import { WorkerShell } from "../../worker/shell.ts";
 import { PythonWorkerSpeech } from "./python_worker.ts";
 import type { Role } from "../../simulation/world/role.ts";
@@ -116,9 +117,11 @@ export class WorkerMember {
     const config = runtime === "python" ? this.#setting.pythonConfig : this.#setting.config;
     const { role } = this;
     try {
+      const options = { host, port, name, nthreads, protocol: "tcp", config } as const;
       this.#worker = await WorkerShell.start(
         SCHEDULER_ADDRESS,
-        { host, port, name, nthreads, protocol: "tcp", config },
+        options,
+        await WorkerCredentials.load(options), // without TLS, there is nothing to close
         {
           platform: role.platform,
           makeStore: () => this.store,

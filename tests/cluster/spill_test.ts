@@ -3,6 +3,7 @@ import { Client, Config, Scheduler, Worker } from "../../mod.ts";
 import { deserializeValue } from "../../protocol/values.ts";
 import { LogWatch } from "../../testing/logs.ts";
 import { startRole } from "../../testing/processes.ts";
+import { WorkerCredentials } from "../../worker/credentials.ts";
 import { MemoryStore } from "../../worker/memory/memory_store.ts";
 import type { Store } from "../../worker/memory/store.ts";
 import { WorkerShell } from "../../worker/shell.ts";
@@ -121,7 +122,10 @@ Deno.test("a worker is refused a folder that it may not write to", async () => {
 /** Starts a worker, and returns its store. */
 async function workerWithStore(stack: AsyncDisposableStack, scheduler: string, name: string): Promise<Store> {
   const store = new MemoryStore();
-  stack.use(await WorkerShell.start(scheduler, { nthreads: 1, name }, { makeStore: () => store }));
+  const credentials = stack.use(await WorkerCredentials.load({}));
+  stack.use(
+    await WorkerShell.start(scheduler, { nthreads: 1, name }, credentials, { makeStore: () => store }),
+  );
   return store;
 }
 

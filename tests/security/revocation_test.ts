@@ -19,8 +19,10 @@ import { CommClosed } from "../../comm/errors.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { call } from "../../rpc/call.ts";
 import { SharedLinks } from "../../rpc/shared_links.ts";
+import { LogWatch } from "../../testing/logs.ts";
 import { ManualClock } from "../../testing/manual_clock.ts";
 import { TestCa, type TestPair } from "../../testing/pki/pki.ts";
+import { SilentProxy } from "../../testing/silent_proxy.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -258,6 +260,41 @@ Deno.test("A fingerprint that is added to tls.revoked in the configuration count
   await Deno.writeTextFile(path, yaml(["no fingerprint"]));
   await assertRejects(() => credentials.reload(), SecurityError, "no fingerprint");
   assertEquals(context?.generation, 1);
+});
+
+Deno.test("A fingerprint in tls.revoked counts for a client that begins after the configuration was read", async () => {
+  const folder = await Deno.makeTempDir();
+  await using stack = new AsyncDisposableStack();
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  const security = await (await TestCa.make()).security();
+  const scheduler = stack.use(await Scheduler.start({ host: "127.0.0.1", port: 0, security }));
+  const path = `${folder}/distributed.yaml`;
+  await Deno.writeTextFile(path, "{}");
+  const config = loadConfig({ path, env: {} });
+  const revoked = [fingerprint256(parseCertificate(security.tlsSchedulerCert ?? "").raw)];
+  await Deno.writeTextFile(path, JSON.stringify({ distributed: { comm: { tls: { revoked } } } }));
+  const connect = async () => stack.use(await Client.connect(scheduler.address, { security, config }));
+  await assertRejects(connect, CommAuthError, "revoked");
+});
+
+Deno.test("Worker.reloadSecurity counts also while the worker looks for a scheduler", async () => {
+  const ca = await TestCa.make();
+  const [security, mallory] = [await ca.security(), await ca.issue("mallory")];
+  await using first = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
+  await using proxy = new SilentProxy(first.address);
+  await using worker = await Worker.start(proxy.address, { nthreads: 1, security });
+  using log = new LogWatch();
+  const looking = log.line(/Looking for a scheduler/);
+  proxy.cut();
+  proxy.fallSilent();
+  await looking;
+  await worker.reloadSecurity({ ...security, tlsRevoked: [parseCertificate(mallory.cert).serial] });
+  proxy.cut();
+  await using client = await Client.connect(first.address, { security });
+  await client.submit(() => 1).result();
+  const own = { tlsCaFile: ca.pem, tlsClientCert: mallory.cert, tlsClientKey: mallory.key };
+  const links = await linkOptions(own, "client");
+  await assertRejects(async () => (await dial(worker.address, links)).abort(), CommAuthError);
 });
 
 Deno.test("Client.reloadSecurity ends its links if the scheduler is not trusted any more", async () => {
