@@ -62,6 +62,8 @@ export interface PythonRow {
   readonly order: number;
   /** Pickle of the task, or a task for workers of this package. */
   readonly task: Uint8Array | NativeSpec;
+  /** Out-of-band buffers of its pickle, if it has any. Other tasks may have the same. */
+  readonly buffers?: readonly Uint8Array[];
   /** Its annotations, shared by the tasks that have the same. */
   readonly annotations: Readonly<Record<string, unknown>> | null;
 }

@@ -10,22 +10,28 @@
 
 import { createHash } from "node:crypto";
 import { DENO_TASK, KEEPING_DENO_TASKS } from "../../messages/packed_task.ts";
+import { TASK_PICKLER } from "./shared_parts_source.ts";
 
 /**
- * The function takes a MessagePack list of graphs, and returns a MessagePack list of an answer for each: rows
- * and annotations, or the pickle of an exception. A row is `[key, dependencies, order, task, index of its
- * annotations or -1]`. A task is a pickle; with the annotation `runtime: "deno"` it is a map with the source
- * of a function, its arguments and the places of results in them.
+ * The function takes a MessagePack list of graphs, and returns a MessagePack list of an answer for each:
+ * rows, annotations and buffers, or the pickle of an exception. A row is `[key, dependencies, order, task,
+ * index of its annotations or -1, indexes of its buffers or null]`. A task is a pickle; with the annotation
+ * `runtime: "deno"` it is a map with the source of a function, its arguments and the places of results in
+ * them.
  */
 const SOURCE = `
 ${DENO_TASK}
 ${KEEPING_DENO_TASKS}
+${TASK_PICKLER}
 import asyncio
 import logging
 import msgpack
+import threading
 from numbers import Number
 
 READ = dict(raw=False, use_list=False, strict_map_key=False)
+# Reading a graph imports modules. Those of Dask import each other, which fails in two threads at once.
+IMPORTING = threading.Lock()
 
 def plain(value):
     if isinstance(value, (set, frozenset)):
@@ -41,7 +47,8 @@ def rows_of(graph):
     from distributed.protocol.serialize import deserialize
     from distributed.scheduler import _cull, _materialize_graph
     try:
-        expr = deserialize(dict(graph["header"]), list(graph["frames"]))
+        with IMPORTING:
+            expr = deserialize(dict(graph["header"]), list(graph["frames"]))
     except Exception as error:
         raise RuntimeError(
             "Error during deserialization of the task graph. This frequently occurs if the Scheduler and "
@@ -54,7 +61,7 @@ def rows_of(graph):
         dsk = _cull(dsk, set(graph["keys"]))
     order = dict(graph["order"] or ()) or dask.order.order(dsk=dsk)
     common = pickle.loads(graph["annotations"]) if graph["annotations"] else {}
-    table, known, rows = [], {}, []
+    table, known, rows, pickler = [], {}, [], TaskPickler()
     for key, task in dsk.items():
         found = {name: value(key) if callable(value) else value for name, value in common.items()}
         for name, by_key in by_type.items():
@@ -69,12 +76,12 @@ def rows_of(graph):
             index = known.setdefault(packed, len(table))
             if index == len(table):
                 table.append(packed)
-        made = deno_task(task) if found.get("runtime") == "deno" else pickle.dumps(task)
-        rows.append((key, list(task.dependencies), order.get(key, 0), made, index))
+        made, buffers = (deno_task(task), None) if found.get("runtime") == "deno" else pickler.dumps(task)
+        rows.append((key, list(task.dependencies), order.get(key, 0), made, index, buffers))
     metadata = None
     if graph["metadata"] and any("span" in msgpack.loads(packed, **READ) for packed in table):
         metadata = msgpack.dumps(pickle.loads(graph["metadata"]), default=plain)
-    return {"rows": rows, "annotations": table, "metadata": metadata}
+    return {"rows": rows, "annotations": table, "buffers": pickler.buffers, "metadata": metadata}
 
 def answer(graph):
     from distributed.core import error_message

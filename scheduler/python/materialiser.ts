@@ -34,6 +34,8 @@ const FUNCTION = encodePickle(new PyObject(new PyGlobal("builtins", "eval"), MAT
 interface RawAnswer {
   readonly rows?: readonly (readonly unknown[])[];
   readonly annotations?: readonly Uint8Array[];
+  /** Out-of-band buffers of the pickles of tasks, which several can share. */
+  readonly buffers?: readonly Uint8Array[];
   /** What the client says of its collections; null if no task is in a span. */
   readonly metadata?: Uint8Array | null;
   readonly exception?: Uint8Array;
@@ -89,7 +91,9 @@ function resultOf(graph: PickledGraph, answer: RawAnswer): PythonGraph | FailedG
     unknown
   >[];
   const functions: Record<FunctionHash, Uint8Array> = {};
-  const rows = answer.rows.map((row) => rowOf(row, annotations, functions));
+  // Copied, as the pickles are.
+  const buffers = (answer.buffers ?? []).map((buffer) => buffer.slice());
+  const rows = answer.rows.map((row) => rowOf(row, annotations, buffers, functions));
   return {
     op: "python-graph",
     keys,
@@ -109,10 +113,12 @@ function collectionsIn(packed: Uint8Array): readonly unknown[] {
 }
 
 function rowOf(
-  [key, dependencies, order, task, annotations]: readonly unknown[],
+  [key, dependencies, order, task, annotations, indexes]: readonly unknown[],
   table: readonly Readonly<Record<string, unknown>>[],
+  buffers: readonly Uint8Array[],
   functions: Record<FunctionHash, Uint8Array>,
 ): PythonRow {
+  const own = Array.isArray(indexes) ? indexes.flatMap((index) => buffers[index] ?? []) : [];
   return {
     key: keyFromWire(key) as Key,
     dependencies: keysFromWire(dependencies as readonly unknown[]) ?? [],
@@ -120,6 +126,7 @@ function rowOf(
     // Copied, so that a task does not keep the whole answer in memory.
     task: task instanceof Uint8Array ? task.slice() : nativeSpec(task as RawNativeTask, functions),
     annotations: table[annotations as number] ?? null,
+    ...own.length > 0 && { buffers: own },
   };
 }
 

@@ -216,7 +216,11 @@ function createTask(
   const priority = row.annotations?.["priority"];
   const rank = placeOf(isFinite(priority) ? -priority + 0 : 0).priority(row.order);
   const isPickle = row.task instanceof Uint8Array;
-  const spec = isPickle ? new Pickled({ "pickled-obj": row.task, "compression": [] }, []) : row.task;
+  const spec = isPickle ? pickledTask(row.task, row.buffers) : row.task;
   const group = isPickle ? m.groups.ofName(row.key) : m.groups.ofFunction(row.task[0], row.key);
   return m.addTask(row.key, spec, group, rank, details);
+}
+
+function pickledTask(pickle: Uint8Array, buffers: readonly Uint8Array[] = []): Pickled {
+  return new Pickled({ "pickled-obj": pickle, "compression": buffers.map(() => null) }, buffers);
 }

@@ -3,6 +3,7 @@
 import json
 import sys
 
+import dask
 import dask.array as da
 import dask.bag as db
 import dask.dataframe as dd
@@ -45,11 +46,43 @@ def search():
     return search.fit(x, x[:, 0] > 0.5).best_params_
 
 
+class Table:
+    """Counts how often it is pickled in each process."""
+
+    def __init__(self):
+        self.rows = list(range(5000))
+
+    def __getstate__(self):
+        sys.pickled = getattr(sys, "pickled", 0) + 1
+        return vars(self)
+
+
+def shared(client):
+    """What tasks have in common is pickled for a few of them, however many they are."""
+    table, numbers = Table(), range(50)
+
+    def change(array, i):
+        array[0] += i
+        return int(array[0])
+
+    zeros = np.zeros(5000)
+    blocks = da.arange(50, chunks=1).map_blocks(lambda x: x + table.rows[1], dtype=int) - 1
+    found = [
+        client.gather(client.map(lambda i: table.rows[i], numbers)),
+        client.gather(client.map(lambda own, i: own["t"].rows[i], [{"t": table}] * 50, numbers)),
+        dask.compute(*(dask.delayed(lambda i, own: own.rows[i])(i, own=table) for i in numbers)),
+        blocks.compute().tolist(),
+        client.gather(client.map(change, [zeros] * 50, numbers)),
+    ]
+    pickled = sum(client.run(lambda: getattr(sys, "pickled", 0)).values())
+    return {"shared": [list(one) == list(numbers) for one in found], "few_copies": pickled < 50}
+
+
 def main(address, folder):
     ca, cert, key = (f"{folder}/{name}.pem" for name in ("ca", "cert", "key"))
     security = Security(require_encryption=True, tls_ca_file=ca, tls_client_cert=cert, tls_client_key=key)
-    with Client(address, security=security):
-        results = {"array": array(), **bags(), **dataframe()}
+    with Client(address, security=security) as client:
+        results = {"array": array(), **bags(), **dataframe(), **shared(client)}
         with joblib.parallel_config(backend="dask"):
             results["joblib"] = sum(joblib.Parallel()(joblib.delayed(pow)(i, 2) for i in range(50)))
             results["search"] = search()

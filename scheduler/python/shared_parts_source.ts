@@ -1,0 +1,81 @@
+/**
+ * Python code that pickles the tasks of a graph so that what they have in common is there once.
+ *
+ * Dask's scheduler holds objects, and pickles a task when it sends it. This one holds pickles: a `map` of a
+ * function with a table of 1 MB would take that for each task.
+ *
+ * @module
+ */
+
+/**
+ * Defines `TaskPickler`. Its `dumps` returns the pickle of a task, and the indexes of its out-of-band buffers
+ * in `buffers`. A large function or argument that tasks share becomes such a buffer, which holds its pickle.
+ * Nothing is looked for until a task of the graph is large.
+ */
+export const TASK_PICKLER = `
+import copy
+import pickle as plain_pickle
+
+LARGE = 4096
+ATOMS = {int, float, bool, type(None)}
+
+class SharedPart:
+    def __init__(self, pickled):
+        self.buffer = plain_pickle.PickleBuffer(pickled)
+
+    def __reduce__(self):
+        return plain_pickle.loads, (self.buffer,)
+
+class TaskPickler:
+    def __init__(self):
+        from dask._task_spec import DataNode, NestedContainer, Task, _execute_subgraph
+        from distributed.protocol.pickle import dumps
+        self.pickle, self.Task, self.DataNode, self.Container = dumps, Task, DataNode, NestedContainer
+        self.fused = _execute_subgraph
+        self.has_large = False
+        self.buffers, self.indexes = [], {}
+        # By id. The graph keeps all of these alive, so no id is used twice.
+        self.seen, self.stand_ins = set(), {}
+
+    def dumps(self, task):
+        # Other classes of tasks stay whole: the scheduler reads the barrier of a shuffle.
+        if not self.has_large or not self.is_plain(task):
+            pickled = self.pickle(task)
+            self.has_large = self.has_large or len(pickled) >= LARGE
+            return pickled, None
+        found = []
+        pickled = self.pickle(self.opened(task), buffer_callback=found.append)
+        return pickled, [self.index_of(buffer) for buffer in found]
+
+    def is_plain(self, value):
+        return type(value) in (self.Task, self.DataNode) or isinstance(value, self.Container)
+
+    def index_of(self, buffer):
+        view = buffer.raw()
+        index = self.indexes.setdefault((id(view.obj), view.nbytes), len(self.buffers))
+        if index == len(self.buffers):
+            self.buffers.append(view)
+        return index
+
+    def part(self, value):
+        if type(value) in ATOMS or (type(value) in (str, bytes) and len(value) < LARGE):
+            return value
+        if id(value) not in self.seen:
+            self.seen.add(id(value))
+            return self.opened(value) if self.is_plain(value) else value
+        if id(value) not in self.stand_ins:
+            pickled = self.pickle(value)
+            self.stand_ins[id(value)] = SharedPart(pickled) if len(pickled) >= LARGE else value
+        return self.stand_ins[id(value)]
+
+    def opened(self, node):
+        if type(node) is self.DataNode:
+            return self.DataNode(node.key, self.part(node.value))
+        args = list(map(self.part, node.args))
+        if node.func is self.fused and args[0] is node.args[0]:
+            args[0] = {key: self.part(inner) for key, inner in args[0].items()}
+        own = copy.copy(node)
+        own.func, own.args = self.part(node.func), tuple(args)
+        own.kwargs = {name: self.part(value) for name, value in node.kwargs.items()}
+        return own
+`;
