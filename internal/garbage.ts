@@ -95,7 +95,8 @@ export function collectIfQuick(): boolean {
   return true;
 }
 
-function collectAtOnce(): void {
+/** Frees garbage before it returns, however long that takes. */
+export function collectAtOnce(): void {
   const begun = systemClock.now();
   if (collect === undefined) {
     setFlagsFromString("--expose-gc"); // for contexts that are made from now on

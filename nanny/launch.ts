@@ -43,7 +43,9 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
     needed: ["net", "read"],
     withheld: ["run"],
     known: knownNeeds(options, config),
-    given: [...options.denoFlags ?? [], ...await executorFlags(options, config)],
+    // Not beside all permissions: with a limited `run`, Deno starts nothing while LD_LIBRARY_PATH is set.
+    least: await executorFlags(options, config),
+    given: options.denoFlags ?? [],
   });
   const env = guarded(await environmentOf(options, config));
   return { flags, env, preparation: preparationOf(options, config) };

@@ -26,6 +26,8 @@ export interface FlagsOptions {
   readonly withheld?: readonly Permission[];
   /** What the process is known to need of permissions that are limited, as far as this process has it. */
   readonly known?: readonly KnownNeed[];
+  /** Flags for limited permissions that it needs. They are left out if it gets all. */
+  readonly least?: readonly string[];
   /** Flags from the user, which count more, such as `--allow-read=/data` or `--v8-flags=…`. */
   readonly given?: readonly string[];
 }
@@ -39,11 +41,13 @@ export interface FlagsOptions {
  * `given`.
  */
 export async function ownFlags(
-  { needed, withheld = [], known = [], given = [] }: FlagsOptions,
+  { needed, withheld = [], known = [], least = [], given: wished = [] }: FlagsOptions,
 ): Promise<string[]> {
   const own = await Promise.all(ALL.map((kind) => isWhole(kind)));
+  const isLimited = ALL.some((kind) => wished.some((flag) => names(flag, kind)));
+  if (own.every(Boolean) && !isLimited) return ["--allow-all", ...wished];
+  const given = [...wished, ...least];
   const isNamed = (kind: Permission) => given.some((flag) => names(flag, kind));
-  if (own.every(Boolean) && !ALL.some(isNamed)) return ["--allow-all", ...given];
   const flags = ALL.filter((kind, i) => own[i] === true && !withheld.includes(kind) && !isNamed(kind));
   const missing = needed.filter((kind) => !flags.includes(kind) && !isNamed(kind));
   if (missing.length > 0) {

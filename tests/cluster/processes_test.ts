@@ -55,6 +55,23 @@ Deno.test("Tasks that are submitted together have each their own permissions", a
   assertEquals(await client.gather(futures), [true, false, true]);
 });
 
+Deno.test({
+  name: "A task in a process goes on after SIGTERM, which supervisors send to all processes of a worker",
+  ignore: Deno.build.os === "windows",
+  fn: async () => {
+    await using cluster = await LocalCluster.start({
+      nWorkers: 1,
+      executor: "processes",
+      protocol: "inproc",
+    });
+    await using client = await cluster.connectClient();
+    const pid = () => client.with({ pure: false }).submit(() => Deno.pid).result();
+    const before = await pid();
+    Deno.kill(before, "SIGTERM");
+    assertEquals(await pid(), before);
+  },
+});
+
 const WAITING = {
   "is used up": { tasksPerProcess: 1, inner: {} },
   "has other permissions than they need": { tasksPerProcess: undefined, inner: { permissions: "none" } },

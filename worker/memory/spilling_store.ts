@@ -10,7 +10,7 @@ import type { Clock } from "../../internal/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import type { Scope } from "../../internal/scope.ts";
 import { KeyTable } from "../../internal/key_table.ts";
-import { TextMap } from "../../internal/text_map.ts";
+import { TextMap, TextSet } from "../../internal/text_map.ts";
 import { bytesText } from "../../internal/units.ts";
 import { noteDropped } from "../../internal/shared_memory.ts";
 import type { Key } from "../../messages/common.ts";
@@ -58,6 +58,8 @@ export class SpillingStore implements Store {
   readonly #large = new KeyTable<Key, Serialized>();
   /** Results on disk. Those that were read again are in memory as well. */
   readonly #spilled = new KeyTable<Key, Spilled>();
+  /** Keys of these. */
+  readonly #readBack = new TextSet<Key>();
   /** Results that are being read. */
   readonly #reading = new TextMap<Key, Promise<Serialized | undefined>>();
   /** See {@linkcode Store.traffic}. */
@@ -137,6 +139,7 @@ export class SpillingStore implements Store {
     if (spilled === undefined) return;
     if (value === undefined) this.#disk -= spilled.nbytes;
     this.#spilled.delete(key);
+    this.#readBack.delete(key);
     this.#reading.delete(key);
     spilled.free();
   }
@@ -177,6 +180,7 @@ export class SpillingStore implements Store {
       if (this.#reading.get(key) !== reading) return value; // deleted meanwhile
       this.#reading.delete(key);
       this.#large.set(key, value);
+      this.#readBack.add(key);
       this.#memory += value.nbytes;
       this.#disk -= value.nbytes;
       if (this.#memory > this.#parts.target) this.evict(0);
@@ -207,9 +211,21 @@ export class SpillingStore implements Store {
    */
   evict(nbytes: number): void {
     this.#excess = Math.max(this.#excess, nbytes);
-    if (this.#isWriting || this.#parts.clock.now() < this.#retryAt) return;
+    if (this.#isWriting) return;
+    if (this.#parts.clock.now() < this.#retryAt) return this.#dropWritten();
     this.#isWriting = true; // before: with nothing to write, it ends at once
     if (!this.#parts.scope.add((signal) => this.#write(signal))) this.#isWriting = false;
+  }
+
+  /** While nothing can be written, those results can still leave that were read from the disk. */
+  #dropWritten(): void {
+    for (const key of this.#readBack) {
+      if (this.#memory <= this.#parts.target && this.#excess === 0) break;
+      const value = this.#large.get(key);
+      assert(value !== undefined, "A result was read back, and is not in memory");
+      this.#drop(key, value);
+    }
+    this.#excess = 0;
   }
 
   async #write(signal: AbortSignal): Promise<void> {
@@ -261,10 +277,9 @@ export class SpillingStore implements Store {
   }
 
   async #writeBatch(batch: readonly (readonly [Key, Serialized])[]): Promise<void> {
-    const folder = this.#folder ??= await this.#parts.openFolder();
     const values = batch.map(([, value]) => value);
     const begun = this.#parts.clock.now();
-    const written = await folder.write(values);
+    const written = await this.#writeValues(values);
     this.#count(this.traffic.written, values, begun);
     for (const [i, [key, value]] of batch.entries()) {
       const spilled = written[i];
@@ -278,6 +293,17 @@ export class SpillingStore implements Store {
     }
   }
 
+  async #writeValues(values: readonly Serialized[]): Promise<Spilled[]> {
+    try {
+      if (this.#folder !== undefined) return await this.#folder.write(values);
+    } catch (error) {
+      if (!(error instanceof Deno.errors.NotFound)) throw error;
+      await this[Symbol.asyncDispose](); // somebody removed it, such as a cleaner of temporary files
+    }
+    this.#folder = await this.#parts.openFolder();
+    return await this.#folder.write(values);
+  }
+
   #count(traffic: Traffic, values: readonly Serialized[], begun: number): void {
     for (const { nbytes } of values) traffic.bytes += nbytes;
     traffic.count += values.length;
@@ -288,6 +314,7 @@ export class SpillingStore implements Store {
   #drop(key: Key, value: Serialized): void {
     assert(this.#spilled.has(key), "A result leaves memory, and is not on disk");
     this.#large.delete(key);
+    this.#readBack.delete(key);
     this.#memory -= value.nbytes;
     noteDropped(value.nbytes);
     this.#disk += value.nbytes;

@@ -111,6 +111,32 @@ Deno.test("SpillingStore writes others when the disk has no room for the oldest 
   assertEquals(store.nbytes, { memory: 9000, disk: 2000 });
 });
 
+Deno.test("SpillingStore lets results go that were read back, also while the disk is full", async () => {
+  await using fixture = new Fixture(20_000);
+  const { store, scope } = fixture;
+  for (let i = 0; i < 16; i++) {
+    store.set(key(i), valueOf(2000, i));
+    await scope.idle();
+  }
+  assertEquals(store.nbytes, { memory: 12_000, disk: 20_000 });
+  for (let i = 0; i < 10; i++) (await store.take([key(i)]))[Symbol.dispose]();
+  assertEquals(store.nbytes, { memory: 12_000, disk: 20_000 });
+});
+
+Deno.test("SpillingStore makes another folder if its own was removed", async () => {
+  await using fixture = new Fixture();
+  const { store, scope } = fixture;
+  store.set(key("a"), valueOf(11_000, 1));
+  await scope.idle();
+  await Deno.remove(`${fixture.parent}/dask-scratch-space`, { recursive: true });
+  store.set(key("b"), valueOf(11_000, 2));
+  await scope.idle();
+  await removeLeftOvers(fixture.parent); // the new one has its lock
+  assertEquals([store.nbytes.memory, fixture.files().length], [0, 1]);
+  using held = await store.take([key("a"), key("b")]);
+  assertEquals([held.values, fixture.lost], [[[key("b"), valueOf(11_000, 2)]], ["a"]]);
+});
+
 Deno.test("SpillingStore still writes after there was nothing to write", async () => {
   await using fixture = new Fixture();
   const { store, scope } = fixture;

@@ -190,6 +190,7 @@ async function folderFor({ directory, temporaryDirectory }: MemorySettings): Pro
 
 /** Makes a folder now, so that a wrong path fails the start, and not the first result that goes to disk. */
 async function made(path: string): Promise<string> {
+  await removeLeftOvers(path).catch(() => {}); // they may fill the disk; a failure is told at the next look
   try {
     await Deno.mkdir(path, { recursive: true });
     await Deno.remove(await Deno.makeTempDir({ dir: path })); // it may be there, and belong to somebody else

@@ -67,6 +67,13 @@ Deno.test("A task that was freed is not taken back again when the worker pauses"
   assertEquals(state.executingTask("x" as Key), undefined);
 });
 
+Deno.test("A pause leaves a task its thread while it may be reading its inputs", () => {
+  const state = make();
+  feed(state, compute("x"), succeeded("x", { start: 1, stop: 1.001 })); // the thread is fed ahead
+  feed(state, compute("reads", { x: [] }), compute("behind", { x: [] }));
+  assertInstructions(feed(state, simple("pause")), [{ op: "withdraw", key: "behind" }]);
+});
+
 Deno.test("A task whose input is being made here waits for that, and begins at once", () => {
   const state = make();
   feed(state, compute("x"));

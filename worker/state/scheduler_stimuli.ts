@@ -28,11 +28,14 @@ import { sendAddKeys } from "./transitions_gather.ts";
 // _handle_acquire_replicas.
 const REPLICA_PRIORITY = [1] as const;
 
-/** Starts nothing new. Ours: also takes back tasks that were handed out and have not begun. */
+/** Starts nothing new. Ours: also takes back tasks that were handed out ahead, and have not begun. */
 export function pause(m: WorkerMachine): void {
   if (!m.running) return;
   m.running = false;
+  let threads = m.feedAhead.atOnce;
   for (const ts of m.executing) {
+    // To read its inputs from disk may be what takes the memory. It would begin that anew after each pause.
+    if (threads-- > 0 && ts.dependencies.length > 0) continue;
     if (ts.state === State.EXECUTING) m.instructions.push({ op: "withdraw", key: ts.key });
   }
 }

@@ -19,7 +19,7 @@ import { planMoves, type RebalanceLimits } from "./rebalance.ts";
 
 /** Seconds after which missing copies are asked for again. */
 const RENEW = 2;
-/** Seconds after which copies that did not come are given up. */
+/** Seconds without a new copy after which the missing ones are given up. */
 const PATIENCE = 30;
 const LATE = `no copy came within ${PATIENCE} s. See the logs of the workers, or try again`;
 
@@ -164,6 +164,7 @@ export class Copies implements Extension {
   #look(m: SchedulerMachine, order: Order): void {
     for (const [ts, receivers] of order.receivers) {
       for (const ws of receivers) {
+        if (ts.whoHas.has(ws)) order.until = m.now + PATIENCE;
         if (ts.whoHas.has(ws) || m.workers.get(ws.address) !== ws) receivers.delete(ws);
       }
       const isThere = receivers.size === 0;

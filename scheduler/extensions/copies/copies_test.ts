@@ -65,6 +65,18 @@ Deno.test("Copies gives up what nobody fetches", () => {
   assertEquals(fixture.machine.requests.size, 0);
 });
 
+Deno.test("Copies waits for as long as copies come", () => {
+  const fixture = new ExtensionFixture();
+  const keys = ["x", "y", "z"];
+  fixture.compute(...keys);
+  const ask = fixture.ask("replicate", { keys });
+  for (const key of keys) {
+    for (let i = 0; i < 10; i++) fixture.pass(2);
+    fetched(fixture, key);
+  }
+  assertEquals(fixture.answers.get(ask), null);
+});
+
 Deno.test("Copies moves results from workers that hold much to those that hold little", () => {
   const fixture = new ExtensionFixture(LIMITS);
   fixture.compute("a", "b", "c", "d");

@@ -17,6 +17,7 @@ import type { CurrentTask } from "../current_task.ts";
 import { isReschedule } from "../reschedule.ts";
 import { DecodedLists } from "./decoded_lists.ts";
 import { type Batch, Job, JobFacts, LoadedFunction } from "./job.ts";
+import { LeftGarbage } from "./left_garbage.ts";
 import { callImportedBy, type TaskFunction } from "./load_function.ts";
 import { nameCure } from "./missing_import.ts";
 import { nameWorkerFlag } from "./missing_permission.ts";
@@ -106,6 +107,7 @@ export class TaskLoop<Large> {
   readonly #functions = new Map<FunctionHash, LoadedFunction>();
   readonly #outcomes: OutcomeBatch<Large>;
   readonly #spans = RunSpans.open();
+  readonly #garbage: LeftGarbage;
   /** Only where tasks keep a state. */
   readonly #series: Series | undefined;
   #firstLetter: Letter | undefined = undefined;
@@ -152,6 +154,7 @@ export class TaskLoop<Large> {
     this.#outcomes = new OutcomeBatch(parts.large);
     this.#slots = parts.slots;
     this.#rules = parts.rules;
+    this.#garbage = new LeftGarbage(parts.rules.garbageBytes);
     this.#series = parts.rules.keepsState ? new Series() : undefined;
     const { loopChecks, tasksPerThread } = parts.rules;
     this.#texts = !loopChecks ? undefined : tasksPerThread > 1 ? SHARED_CHECKS : CHECKS;
@@ -371,6 +374,7 @@ export class TaskLoop<Large> {
         continue;
       }
       if (this.#outcomes.size > 0 && (job.fn === undefined || job.fn.longest > BATCH_MS)) this.flush();
+      this.#garbage.before(job.fn?.longest ?? 0);
       this.#begin(job);
       if (this.#seceded.size > 0) this.#noteHeld(job);
       if (job.fn?.isImmediate !== true) this.#needsLoop = true;

@@ -15,6 +15,10 @@ import type { GivenPermissions } from "./missing_permission.ts";
 const HEAP_BYTES_DEFAULT = 2 * 2 ** 30;
 /** Milliseconds that a task has to end by itself after it was told to. */
 const GRACE_MS_DEFAULT = 1000;
+/** Part of the memory limit that garbage of earlier tasks may take, in all threads together. */
+const GARBAGE_SHARE = 1 / 8;
+/** Bytes of it that a thread may have in any case: young objects alone can take as much. */
+const GARBAGE_BYTES_MIN = 48 * 2 ** 20;
 
 /** How tasks run; the same in all threads of a worker. */
 export interface TaskRules {
@@ -32,6 +36,8 @@ export interface TaskRules {
   readonly validate: boolean;
   /** Whether tasks need what those before them have left, so that they can't run again. */
   readonly keepsState: boolean;
+  /** Bytes of garbage from which on a thread collects it between two tasks; 0 for never. */
+  readonly garbageBytes: number;
   /** Characters that messages of errors can have. */
   readonly errorLength: number;
   /** How threads look at their stacks, if they do. */
@@ -42,6 +48,7 @@ export interface TaskRules {
 
 /** Fills in defaults. */
 export function rulesOf(options: ExecutorOptions): TaskRules {
+  const { memoryBytes = 0, nthreads } = options;
   return {
     worker: options.address ?? "" as Address,
     scheduler: options.scheduler ?? "" as Address,
@@ -50,6 +57,7 @@ export function rulesOf(options: ExecutorOptions): TaskRules {
     grace: options.grace ?? GRACE_MS_DEFAULT,
     validate: options.validate ?? false,
     keepsState: options.keepsState ?? false,
+    garbageBytes: memoryBytes && Math.max(memoryBytes * GARBAGE_SHARE / nthreads, GARBAGE_BYTES_MIN),
     errorLength: messageMax,
     sampling: options.sampling,
   };

@@ -29,8 +29,9 @@ for (const name of ["localStorage", "sessionStorage", "caches", "location"]) {
   Reflect.deleteProperty(globalThis, name);
 }
 
-// A terminal sends this to all processes: the worker gets it, too, and may let tasks finish.
+// A terminal or a supervisor sends these to all processes. The worker gets them, too, and says what to do.
 Deno.addSignalListener("SIGINT", () => {});
+if (Deno.build.os !== "windows") Deno.addSignalListener("SIGTERM", () => {});
 
 const { rules, memoryBytes, ownHost } = JSON.parse(Deno.args[0] ?? "") as EntryArguments;
 if (ownHost !== undefined) {
