@@ -431,7 +431,8 @@ export function parseRetireWorkers(message: RawMessage): RetireWorkers {
   const cause = optional(message, "stimulus_id", isText);
   return {
     op: "retire_workers",
-    workers: optional(message, "workers", listOf(isName)),
+    // Python's `SpecCluster` sends its own names, such as numbers. Dask passes over what is no address.
+    workers: optional<unknown[]>(message, "workers", Array.isArray)?.filter(isName),
     names: optional(message, "names", listOf(isWorkerName))?.map((name) => canonicalForm(name) ?? ""),
     n: optional(message, "n", isInteger),
     target: optional(message, "target", isInteger),

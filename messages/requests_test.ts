@@ -208,7 +208,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   ],
   retire_workers: [
     {
-      workers: or(undefined, kind(same(["a"]), ["a", [1]])),
+      workers: or(undefined, kind([...same(["a"]), [[0, "a", ["b", 1]], ["a"]], [[1], []]], ["a", 1])),
       names: or(undefined, kind([[[0, "b"], ["\u00010", "b"]]], ["a", [null]])),
       n: or(undefined, INTEGER),
       target: or(undefined, INTEGER),

@@ -212,3 +212,10 @@ Deno.test("Dask's own scheduler restarts our worker by its nanny", async () => {
   assertEquals(stdout.trim(), '[3, 1, ["OK"], [null, "running", "OK", "OK"]]', stderr);
   assertEquals((await nanny.ended).code, 0, nanny.stderr);
 });
+
+Deno.test("Python's SpecCluster scales down on our scheduler", async () => {
+  const [scheduler, address] = await ourScheduler(["--protocol", "tcp"]);
+  await using _ = scheduler;
+  const { code, stdout, stderr } = await runToEnd({ command: python("scaling.py", address) });
+  assertEquals([code, stdout], [0, "2\n1\n"], stderr);
+});
