@@ -159,6 +159,7 @@ export class SchedulerShell {
       materialise: (graphs, worker, signal) => materialise(graphs, worker, pool, signal),
       deliver: performer.clientSays,
       onWait: (client, count) => performer.handle([{ op: "graphs-wait", client, count }]),
+      onMaking: (worker, isMaking) => performer.handle([{ op: "making-graphs", worker, isMaking }]),
       noWorkersTimeout: settings.state.noWorkersTimeout ?? Infinity,
       clock,
     });

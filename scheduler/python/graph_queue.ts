@@ -36,7 +36,9 @@ export interface GraphQueueHost {
   deliver(client: ClientId, messages: readonly ClientMessage[]): void;
   /** Called when graphs of a client begin to wait for a Python worker, and with 0 when they no longer do. */
   onWait(client: ClientId, graphs: number): void;
-  /** Seconds that a graph waits for one before it fails (`no-workers-timeout`); can be `Infinity`. */
+  /** Called when a worker is asked for the tasks of graphs, and when it has no more to make. */
+  onMaking(worker: Address, isMaking: boolean): void;
+  /** Seconds that a graph waits for a worker before it fails (`no-workers-timeout`); can be `Infinity`. */
   readonly noWorkersTimeout: number;
   /** Measures them. */
   readonly clock: Clock;
@@ -155,7 +157,7 @@ export class GraphQueue {
       const request = { worker, isRetired: false, isSuspect: tries > 0, end: Promise.withResolvers<void>() };
       tried.add(worker);
       tries++;
-      this.#requests.add(request);
+      this.#begin(request);
       try {
         return await this.#host.materialise(graphs, worker, signal);
       } catch (error) {
@@ -163,8 +165,7 @@ export class GraphQueue {
         else if (request.isRetired) tries--;
         else hasEndedTwo = graphs.length > 1 && tries > 1;
       } finally {
-        this.#requests.delete(request);
-        request.end.resolve();
+        this.#end(request);
       }
     }
     if (hasEndedTwo) return await this.#oneByOne(client, graphs, signal, tried);
@@ -172,6 +173,18 @@ export class GraphQueue {
       refusal ?? "each ended meanwhile, or lost its link"
     }`;
     return graphs.map(({ keys }) => ({ op: "failed-graph", keys, exception, traceback: null }));
+  }
+
+  #begin(request: GraphRequest): void {
+    this.#requests.add(request);
+    this.#host.onMaking(request.worker, true);
+  }
+
+  #end(request: GraphRequest): void {
+    this.#requests.delete(request);
+    request.end.resolve();
+    const hasMore = this.#requests.values().some(({ worker }) => worker === request.worker);
+    if (!hasMore) this.#host.onMaking(request.worker, false);
   }
 
   /** Waits until a Python worker joins, or the signal is aborted. Returns whether that took too long. */

@@ -3,11 +3,71 @@ import { CommClosed } from "../../comm/errors.ts";
 import { systemClock } from "../../internal/clock.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import type { PickledGraph } from "../../messages/python_graph.ts";
+import { Serialized } from "../../protocol/serialized.ts";
+import { ManualClock } from "../../testing/manual_clock.ts";
 import type { ClientMessage } from "../state/stimulus.ts";
 import { decodeError } from "../../protocol/remote_error.ts";
-import { GraphQueue } from "./graph_queue.ts";
+import { GraphQueue, type GraphQueueHost } from "./graph_queue.ts";
 
 const [ALICE, BOB] = ["alice", "bob"] as [ClientId, ClientId];
+const [ONE, TWO, THREE] = [1, 2, 3].map((port) => `tls://10.0.0.1:${port}`) as [Address, Address, Address];
+
+function graphOf(key: string, more: Partial<PickledGraph> = {}): PickledGraph {
+  const graph = { op: "pickled-graph", keys: [key], expression: new Serialized({}, []), order: null };
+  return { ...graph, ...more } as unknown as PickledGraph;
+}
+
+/** A request that lasts until a test ends it. */
+interface HeldRequest {
+  readonly worker: Address;
+  readonly signal: AbortSignal;
+  answer(): void;
+  endWorker(): void;
+}
+
+/** A scheduler whose workers answer when a test says so. It chooses the first one that was not tried. */
+class HeldHost implements GraphQueueHost {
+  readonly queue: GraphQueue = new GraphQueue(this);
+  readonly clock = new ManualClock();
+  readonly noWorkersTimeout = Infinity;
+  readonly requests: HeldRequest[] = [];
+  readonly delivered: string[] = [];
+  readonly making = new Set<Address>();
+  #change = Promise.withResolvers<void>();
+
+  chooseWorker(tried: ReadonlySet<Address>): Address | undefined {
+    return [ONE, TWO, THREE].find((worker) => !tried.has(worker));
+  }
+
+  materialise(graphs: readonly PickledGraph[], worker: Address, signal: AbortSignal): Promise<never[]> {
+    const { promise, resolve, reject } = Promise.withResolvers<never[]>();
+    signal.addEventListener("abort", () => reject(signal.reason));
+    this.requests.push({
+      worker,
+      signal,
+      answer: () => resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys }) as never)),
+      endWorker: () => reject(new CommClosed(worker, "Link was closed by the peer")),
+    });
+    return promise;
+  }
+
+  deliver(_client: ClientId, messages: readonly ClientMessage[]): void {
+    this.delivered.push(...messages.map(({ op }) => op));
+    this.#change.resolve();
+  }
+
+  onWait(): void {}
+
+  onMaking(worker: Address, isMaking: boolean): void {
+    if (isMaking) this.making.add(worker);
+    else this.making.delete(worker);
+    this.#change.resolve();
+  }
+
+  async until(isReached: () => boolean): Promise<void> {
+    while (!isReached()) await (this.#change = Promise.withResolvers()).promise;
+  }
+}
 
 Deno.test("A graph that ends the workers which make its tasks takes no other with it", async () => {
   const asked: string[] = [];
@@ -23,11 +83,12 @@ Deno.test("A graph that ends the workers which make its tasks takes no other wit
     },
     deliver: (_client, messages) => delivered.resolve(messages),
     onWait: () => {},
+    onMaking: () => {},
     noWorkersTimeout: Infinity,
     clock: systemClock,
   });
-  const graphs = ["one", "deadly", "two"].map((key) => ({ op: "pickled-graph", keys: [key] }));
-  queue.receive(ALICE, graphs as unknown as PickledGraph[]);
+  const graphs = ["one", "deadly", "two"].map((key) => graphOf(key));
+  queue.receive(ALICE, graphs);
   const found: unknown[] = (await delivered.promise).map((
     message,
   ) => [message.op, "keys" in message && message.keys]);
@@ -61,6 +122,7 @@ Deno.test("A graph that ends workers takes no graph of another client with it, i
       if (delivered.size === 2) all.resolve();
     },
     onWait: () => {},
+    onMaking: () => {},
     noWorkersTimeout: Infinity,
     clock: systemClock,
   });
@@ -69,8 +131,8 @@ Deno.test("A graph that ends workers takes no graph of another client with it, i
     queue.workerJoined();
   };
   startWorker();
-  queue.receive(ALICE, [{ op: "pickled-graph", keys: ["deadly"] } as unknown as PickledGraph]);
-  queue.receive(BOB, [{ op: "pickled-graph", keys: ["good"] } as unknown as PickledGraph]);
+  queue.receive(ALICE, [graphOf("deadly")]);
+  queue.receive(BOB, [graphOf("good")]);
   await all.promise;
   assertEquals(Object.fromEntries(delivered), { alice: "failed-graph", bob: "python-graph" });
   assertEquals(asked, [["deadly", "good"], ["deadly"], ["deadly"], ["good"]]);
@@ -84,10 +146,11 @@ Deno.test("A graph that no Python worker came for in time fails as Dask's tasks 
     materialise: () => Promise.reject(new Error("nobody is there")),
     deliver: (_client, messages) => delivered.resolve(messages),
     onWait: (_client, graphs) => waits.push(graphs),
+    onMaking: () => {},
     noWorkersTimeout: 0.01,
     clock: systemClock,
   });
-  queue.receive(ALICE, [{ op: "pickled-graph", keys: ["x"] } as unknown as PickledGraph]);
+  queue.receive(ALICE, [graphOf("x")]);
   const [message] = await delivered.promise;
   assert(message?.op === "failed-graph" && message.exception instanceof Uint8Array);
   const { name, message: text } = decodeError(message.exception);
@@ -109,10 +172,11 @@ Deno.test("A graph does not fail because workers are retired, however many", asy
     },
     deliver: (_client, messages) => delivered.resolve(messages),
     onWait: () => {},
+    onMaking: () => {},
     noWorkersTimeout: Infinity,
     clock: systemClock,
   });
-  queue.receive(ALICE, [{ op: "pickled-graph", keys: ["x"] } as unknown as PickledGraph]);
+  queue.receive(ALICE, [graphOf("x")]);
   assertEquals((await delivered.promise).map(({ op }) => op), ["python-graph"]);
 });
 
@@ -135,11 +199,12 @@ Deno.test("Graphs go on with the next Python worker after all that there were ha
       alive = [later];
       setTimeout(() => queue.workerJoined());
     },
+    onMaking: () => {},
     noWorkersTimeout: Infinity,
     clock: { ...systemClock, timer: (_, callback) => systemClock.timer(0, callback) },
   });
-  const graphs = ["x", "y"].map((key) => ({ op: "pickled-graph", keys: [key] }));
-  queue.receive(ALICE, graphs as unknown as PickledGraph[]);
+  const graphs = ["x", "y"].map((key) => graphOf(key));
+  queue.receive(ALICE, graphs);
   assertEquals((await delivered.promise).map(({ op }) => op), ["python-graph", "python-graph"]);
 });
 
@@ -156,6 +221,7 @@ Deno.test("A graph does not wait for another Python worker if the only one has c
     },
     deliver: (_client, messages) => delivered.resolve(messages),
     onWait: (_client, graphs) => delivered.reject(new Error(`${graphs} graphs wait`)),
+    onMaking: () => {},
     noWorkersTimeout: Infinity,
     clock: {
       ...systemClock,
@@ -166,7 +232,21 @@ Deno.test("A graph does not wait for another Python worker if the only one has c
       },
     },
   });
-  queue.receive(ALICE, [{ op: "pickled-graph", keys: ["x"] } as unknown as PickledGraph]);
+  queue.receive(ALICE, [graphOf("x")]);
   assertEquals((await delivered.promise).map(({ op }) => op), ["python-graph"]);
   assertEquals([tries, pauses], [2, [1000]]);
+});
+
+Deno.test("GraphQueue says that a worker makes graphs until its last request has ended", async () => {
+  const host = new HeldHost();
+  for (const client of [ALICE, BOB]) host.queue.receive(client, [graphOf(client)]);
+  assertEquals([...host.making], [ONE]);
+  host.requests[0]?.answer();
+  await host.until(() => host.delivered.length === 1);
+  assertEquals([...host.making], [ONE]);
+  host.requests[1]?.endWorker();
+  await host.until(() => host.requests.length === 3);
+  assertEquals([...host.making], [TWO]);
+  host.queue.forget(BOB);
+  await host.until(() => host.making.size === 0);
 });

@@ -321,7 +321,7 @@ export class SchedulerMachine {
   /** Whether no task waits or runs, nor a graph that will be tasks. */
   get isIdle(): boolean {
     if (this.queuedCount > 0 || this.stranded.graphs.size > 0 || this.pauses.size > 0) return false;
-    for (const ws of this.workers.values()) if (ws.processing.size > 0) return false;
+    for (const ws of this.workers.values()) if (ws.processing.size > 0 || ws.isMakingGraphs) return false;
     return true;
   }
 

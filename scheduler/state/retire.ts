@@ -317,7 +317,7 @@ export function workersToClose(m: SchedulerMachine, options: DownscaleOptions): 
   for (const ws of candidates) {
     if (n === undefined && ws.processing.size > 0) break;
     if (total - chosen.length - 1 < minimum) break;
-    if (hasActors(ws)) continue;
+    if (ws.isMakingGraphs || hasActors(ws)) continue;
     limit -= ws.memoryLimit;
     if (ws.memoryLimit === 0) unlimited--;
     const isWanted = chosen.length < (n ?? 0);

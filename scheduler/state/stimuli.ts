@@ -96,6 +96,11 @@ export function handleStimulus(m: SchedulerMachine, stimulus: SingleStimulus, no
       return m.extensions.ask(m, stimulus.request, stimulus.ask);
     case "graphs-wait":
       return noteGraphs(m, stimulus);
+    case "making-graphs": {
+      const ws = m.workers.get(stimulus.worker);
+      if (ws !== undefined) ws.isMakingGraphs = stimulus.isMaking;
+      return;
+    }
     case "forget":
       m.waits.delete(stimulus.ask);
       m.freeWaits.delete(stimulus.ask);

@@ -264,6 +264,16 @@ export interface GraphsWait {
   readonly count: number;
 }
 
+/** A Python worker makes the tasks of graphs, or no longer. */
+export interface MakingGraphs {
+  /** Kind. */
+  readonly op: "making-graphs";
+  /** Address of the worker. */
+  readonly worker: Address;
+  /** Whether it does. */
+  readonly isMaking: boolean;
+}
+
 /** Time has passed: handles deadlines that are due. */
 export interface Tick {
   /** Kind. */
@@ -293,4 +303,5 @@ export type SchedulerStimulus =
   | Request
   | Forget
   | GraphsWait
+  | MakingGraphs
   | Tick;

@@ -179,6 +179,8 @@ export class WorkerState {
   claims: Claims<TaskState> | null = null;
   /** Its registration. */
   readonly info: WorkerInfo;
+  /** Whether it makes the tasks of a Python client's graph. That is work, though it is no task. */
+  isMakingGraphs = false;
   /** Whether it has left. */
   hasLeft = false;
   /** Messages to be sent. Owned by `Outbox`. */

@@ -125,5 +125,6 @@ function wantedWorkers(m: SchedulerMachine, seconds: number): number {
     m.waits.values().some(({ among }) => among === null) ? 1 : 0,
     workers.length === 0 && waiting > 0 ? Math.max(byWork, 1) : byWork,
   );
+  // Workers that can't be closed are wanted, too, such as one that makes the tasks of a graph.
   return wanted >= workers.length ? wanted : workers.length - workersToClose(m, {}).length;
 }

@@ -97,3 +97,23 @@ Deno.test("Inquiries wants a worker for a graph that has no tasks yet, as only P
   fixture.now += 100;
   assertEquals([isEnded(), fixture.answer("adaptive_target")], [true, 0]);
 });
+
+Deno.test("Inquiries keeps a worker that makes the tasks of a graph, and counts that as work", () => {
+  const fixture = new ExtensionFixture({ idleTimeout: 60 });
+  const answers = () => [
+    fixture.answer("adaptive_target"),
+    fixture.answer("workers_to_close"),
+    fixture.answer("workers_to_close", { target: 0 }),
+    fixture.answer("check_idle") !== null,
+  ];
+  const isEnded = () => fixture.handle({ op: "tick" }).events.some(({ event }) => event === "idle");
+  fixture.handle({ op: "making-graphs", worker: A, isMaking: true });
+  fixture.now += 100;
+  assertEquals([isEnded(), answers()], [false, [1, [B], [B], false]]);
+  fixture.handle({ op: "making-graphs", worker: A, isMaking: false });
+  assertEquals(answers(), [0, [A, B], [A, B], true]);
+  fixture.handle({ op: "making-graphs", worker: A, isMaking: true });
+  fixture.handle({ op: "remove-worker", worker: A, stimulusId: "s" });
+  assertEquals(answers(), [0, [B], [B], true]);
+  fixture.handle({ op: "making-graphs", worker: A, isMaking: false }); // its request ends after it
+});
