@@ -62,9 +62,18 @@ export interface StreamsHost extends InboxHost {
   workerPlugins(runtime: Runtime): PluginBytes;
 }
 
+/** A client that has left, and stays registered until its `fire-and-forget` is delivered. */
+interface DepartedClient {
+  /** Identity of its certificate; null without TLS. */
+  readonly owner: string | null;
+  /** Resolves when it is no longer registered. */
+  readonly removed: Promise<void>;
+}
+
 /** Serves the streams of a scheduler. */
 export class Streams {
   readonly #host: StreamsHost;
+  readonly #departed = new Map<ClientId, DepartedClient>();
 
   constructor(host: StreamsHost) {
     this.#host = host;
@@ -76,9 +85,15 @@ export class Streams {
    */
   async serveClient(request: RegisterClient, comm: Comm): Promise<void> {
     const { client, versions } = request;
-    const { peers, backlogs, platform: { ids }, log } = this.#host;
+    const { peers, graphs, backlogs, platform: { ids }, log } = this.#host;
     const unfit = tooOld(versions);
     if (unfit !== undefined) throw new MessageError(unfit);
+    const departed = this.#departed.get(client);
+    if (departed?.owner === ownerOf(comm)) {
+      // Python's clients come back under their name, and give up if they are refused or have to wait.
+      graphs.forget(client);
+      await departed.removed;
+    }
     const seconds = Math.min(request.reconnect ?? 0, this.#host.clientTtl);
     const mayReturn = seconds > 0 && comm.receivedBytes !== undefined; // a link within a process can't break
     const peer = clientPeer(comm, backlogs, ids.uuid(), mayReturn);
@@ -98,7 +113,7 @@ export class Streams {
         if (isBroken && mayReturn) this.#suspendClient(client);
         else await this.#removeClient(client, comm);
       }
-      if (isRegistered) await peer.stream.close();
+      if (isRegistered) await Promise.all([peer.stream.close(), this.#departed.get(client)?.removed]);
     }
   }
 
@@ -166,10 +181,25 @@ export class Streams {
     await comm.write([{ op: "stream-start", error, id: this.#host.id } satisfies StreamStart]);
   }
 
-  /** Releases what a client wanted, bit by bit if it is much, then forgets the client. */
+  /**
+   * A client has left. Tasks that it fired may still wait for their graphs, and need what it wants: it is
+   * then released after them. Its link does not wait for that.
+   */
   async #removeClient(client: ClientId, comm: Comm, saidGoodbye = false): Promise<void> {
-    const { peers, graphs, performer, state } = this.#host;
+    const { peers, graphs, performer } = this.#host;
     peers.clients.delete(client);
+    const delivered = performer.isStopped ? undefined : graphs.unattended(client);
+    if (delivered === undefined) return await this.#releaseClient(client, comm, saidGoodbye);
+    const removed = delivered.then(async () => {
+      await this.#releaseClient(client, comm, saidGoodbye);
+      this.#departed.delete(client);
+    });
+    this.#departed.set(client, { owner: ownerOf(comm), removed });
+  }
+
+  /** Releases what a client wanted, bit by bit if it is much, then forgets the client. */
+  async #releaseClient(client: ClientId, comm: Comm, saidGoodbye: boolean): Promise<void> {
+    const { graphs, performer, state } = this.#host;
     graphs.forget(client);
     const wanted = () => performer.isStopped ? [] : state.wantedBy(client, PART_SIZE);
     for (let keys = wanted(); keys.length === PART_SIZE; keys = wanted()) {

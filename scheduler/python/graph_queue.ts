@@ -46,8 +46,13 @@ export interface GraphQueueHost {
 
 /** Messages of a client that were not passed to the state machine yet. */
 interface Mailbox {
+  /** Those that wait for the graphs among them. */
+  taken: readonly ClientStreamMessage[];
+  /** Those that came since. */
   messages: ClientStreamMessage[];
   readonly gone: AbortController;
+  /** Resolves when all are delivered, or dropped. */
+  readonly end: PromiseWithResolvers<void>;
 }
 
 /** What a worker is asked for. */
@@ -76,7 +81,8 @@ export class GraphQueue {
     if (mailbox !== undefined) {
       mailbox.messages.push(...messages);
     } else if (messages.some(isPickled)) {
-      const opened = { messages: [...messages], gone: new AbortController() };
+      const end = Promise.withResolvers<void>();
+      const opened = { taken: [], messages: [...messages], gone: new AbortController(), end };
       this.#mailboxes.set(client, opened);
       void this.#empty(client, opened);
     } else {
@@ -95,9 +101,22 @@ export class GraphQueue {
     for (const request of this.#requests) request.isRetired ||= request.worker === worker;
   }
 
+  /**
+   * If a `fire-and-forget` of a client waits, returns when all its messages are delivered or dropped; else
+   * undefined.
+   */
+  unattended(client: ClientId): Promise<void> | undefined {
+    const mailbox = this.#mailboxes.get(client);
+    if (mailbox === undefined) return undefined;
+    const isFired = [...mailbox.taken, ...mailbox.messages].some(({ op }) => op === "fire-and-forget");
+    return isFired ? mailbox.end.promise : undefined;
+  }
+
   /** A client left: what it said and was not delivered is dropped. */
   forget(client: ClientId): void {
-    this.#mailboxes.get(client)?.gone.abort();
+    const mailbox = this.#mailboxes.get(client);
+    mailbox?.gone.abort();
+    mailbox?.end.resolve();
     this.#mailboxes.delete(client);
   }
 
@@ -109,7 +128,7 @@ export class GraphQueue {
   async #empty(client: ClientId, mailbox: Mailbox): Promise<void> {
     const { gone: { signal } } = mailbox;
     while (mailbox.messages.length > 0) {
-      const messages = mailbox.messages;
+      const messages = mailbox.taken = mailbox.messages;
       mailbox.messages = [];
       const graphs = await this.#materialise(client, messages.filter(isPickled), signal);
       if (signal.aborted) return;
@@ -120,6 +139,7 @@ export class GraphQueue {
       );
     }
     this.#mailboxes.delete(client);
+    mailbox.end.resolve();
   }
 
   /** Returns the tasks of graphs, or failures. Never throws. `tried`: workers that ended over them. */

@@ -250,3 +250,17 @@ Deno.test("GraphQueue says that a worker makes graphs until its last request has
   host.queue.forget(BOB);
   await host.until(() => host.making.size === 0);
 });
+
+Deno.test("GraphQueue.unattended ends when all is delivered, and only a fire-and-forget that waits has one", async () => {
+  const host = new HeldHost();
+  const { queue, requests } = host;
+  queue.receive(ALICE, [graphOf("x")]);
+  assertEquals([queue.unattended(ALICE), queue.unattended(BOB)], [undefined, undefined]);
+  queue.receive(ALICE, [graphOf("y"), { op: "fire-and-forget", keys: ["y" as Key] }]);
+  const delivered = queue.unattended(ALICE)?.then(() => [...host.delivered]);
+  requests[0]?.answer();
+  await host.until(() => requests.length === 2);
+  requests[1]?.answer();
+  assertEquals(await delivered, ["python-graph", "python-graph", "fire-and-forget"]);
+  assertEquals(queue.unattended(ALICE), undefined);
+});

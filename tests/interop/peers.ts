@@ -219,3 +219,10 @@ Deno.test("Python's SpecCluster scales down on our scheduler", async () => {
   const { code, stdout, stderr } = await runToEnd({ command: python("scaling.py", address) });
   assertEquals([code, stdout], [0, "2\n1\n"], stderr);
 });
+
+Deno.test("Python's fire_and_forget runs on our scheduler after its client has left, and leaves nothing", async () => {
+  const [scheduler, address] = await ourScheduler(["--protocol", "tcp"]);
+  await using _ = scheduler;
+  const { code, stdout, stderr } = await runToEnd({ command: python("unattended.py", address) });
+  assertEquals([code, stdout], [0, "7\nforgotten\n"], stderr);
+});
