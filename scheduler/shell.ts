@@ -155,7 +155,7 @@ export class SchedulerShell {
       },
     }, platform);
     this.#graphs = new GraphQueue({
-      chooseWorker: (tried) => state.leastBusy("python", tried),
+      chooseWorker: (tried) => state.leastBusy("python", tried, clock.time()),
       materialise: (graphs, worker, signal) => materialise(graphs, worker, pool, signal),
       deliver: performer.clientSays,
       onWait: (client, count) => performer.handle([{ op: "graphs-wait", client, count }]),

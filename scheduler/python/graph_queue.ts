@@ -12,6 +12,7 @@ import type { FailedGraph, PickledGraph, PythonGraph } from "../../messages/pyth
 import type { Clock } from "../../internal/clock.ts";
 import { orAborted } from "../../internal/deadline.ts";
 import { messageOf } from "../../internal/errors.ts";
+import { sum } from "../../internal/sum.ts";
 import { pickleError } from "../../protocol/remote_error.ts";
 import { NoWorkerError } from "../state/errors.ts";
 import type { ClientMessage } from "../state/stimulus.ts";
@@ -21,6 +22,12 @@ const TRIES = 3;
 
 /** Seconds after which a worker that closed a link, and is still there, is asked again. */
 const LOST_LINK_SECONDS = 1;
+
+/** Seconds without an answer after which a second worker is asked for a few calls. */
+const SLOW_SECONDS = 1;
+
+/** Maximum size of graphs that may be made twice. */
+const FEW = { calls: 1000, bytes: 2 ** 20 };
 
 /** What a {@linkcode GraphQueue} needs from its scheduler. */
 export interface GraphQueueHost {
@@ -63,6 +70,13 @@ interface GraphRequest {
   readonly isSuspect: boolean;
   readonly end: PromiseWithResolvers<void>;
 }
+
+/** Asks a worker for the tasks of certain graphs, which counts as a try. Throws if it does not give them. */
+type Ask = (
+  worker: Address,
+  isSuspect: boolean,
+  signal: AbortSignal,
+) => Promise<readonly (PythonGraph | FailedGraph)[]>;
 
 /** The messages of all Python clients that wait. */
 export class GraphQueue {
@@ -153,6 +167,22 @@ export class GraphQueue {
     let tries = Math.min(tried.size, 1);
     let refusal: string | undefined;
     let hasEndedTwo = false;
+    const ask: Ask = async (worker, isSuspect, signal) => {
+      const request = { worker, isRetired: false, isSuspect, end: Promise.withResolvers<void>() };
+      tried.add(worker);
+      tries++;
+      this.#begin(request);
+      try {
+        return await this.#host.materialise(graphs, worker, signal);
+      } catch (error) {
+        if (!(error instanceof CommClosed)) refusal = messageOf(error);
+        else if (request.isRetired) tries--;
+        else hasEndedTwo = graphs.length > 1 && tries > 1;
+        throw error;
+      } finally {
+        this.#end(request);
+      }
+    };
     while (tries < TRIES && !hasEndedTwo && !signal.aborted) {
       // A suspect has a worker without others, so that it is clear which of them ends it.
       const suspects = tries === 0 ? [] : [...this.#requests].filter(({ isSuspect }) => isSuspect);
@@ -174,18 +204,11 @@ export class GraphQueue {
         if (isLate) return graphs.map((graph) => this.#nobodyCame(graph));
         continue;
       }
-      const request = { worker, isRetired: false, isSuspect: tries > 0, end: Promise.withResolvers<void>() };
-      tried.add(worker);
-      tries++;
-      this.#begin(request);
       try {
-        return await this.#host.materialise(graphs, worker, signal);
-      } catch (error) {
-        if (!(error instanceof CommClosed)) refusal = messageOf(error);
-        else if (request.isRetired) tries--;
-        else hasEndedTwo = graphs.length > 1 && tries > 1;
-      } finally {
-        this.#end(request);
+        if (tries === 0 && areFewCalls(graphs)) return await this.#askTwoIfSlow(worker, tried, ask, signal);
+        return await ask(worker, tries > 0, signal);
+      } catch {
+        // `ask` has noted why.
       }
     }
     if (hasEndedTwo) return await this.#oneByOne(client, graphs, signal, tried);
@@ -193,6 +216,28 @@ export class GraphQueue {
       refusal ?? "each ended meanwhile, or lost its link"
     }`;
     return graphs.map(({ keys }) => ({ op: "failed-graph", keys, exception, traceback: null }));
+  }
+
+  /**
+   * Asks a worker, and one more if that takes long: a task may hold Python's lock there. Returns the first
+   * answer. Throws if all that were asked have failed.
+   */
+  async #askTwoIfSlow(
+    worker: Address,
+    tried: ReadonlySet<Address>,
+    ask: Ask,
+    signal: AbortSignal,
+  ): Promise<readonly (PythonGraph | FailedGraph)[]> {
+    const answered = new AbortController();
+    const either = AbortSignal.any([signal, answered.signal]);
+    const first = ask(worker, false, either);
+    const slow = Promise.withResolvers<undefined>();
+    const stop = this.#host.clock.timer(SLOW_SECONDS * 1000, () => slow.resolve(undefined));
+    const made = await Promise.race([first, slow.promise]).finally(stop);
+    if (made !== undefined) return made;
+    const other = this.#host.chooseWorker(tried);
+    if (other === undefined) return await first;
+    return await Promise.any([first, ask(other, false, either)]).finally(() => answered.abort());
   }
 
   #begin(request: GraphRequest): void {
@@ -238,4 +283,14 @@ export class GraphQueue {
 
 function isPickled(message: ClientStreamMessage): message is PickledGraph {
   return message.op === "pickled-graph";
+}
+
+/**
+ * Whether graphs are surely small. Only those of `submit` and `map` come with an order, and have a task for
+ * each key. A few bytes of a collection can be millions of tasks.
+ */
+function areFewCalls(graphs: readonly PickledGraph[]): boolean {
+  return graphs.every(({ order }) => order !== null) &&
+    sum(graphs, ({ keys }) => keys.length) <= FEW.calls &&
+    sum(graphs, ({ expression }) => expression.nbytes) <= FEW.bytes;
 }

@@ -264,3 +264,53 @@ Deno.test("GraphQueue.unattended ends when all is delivered, and only a fire-and
   assertEquals(await delivered, ["python-graph", "python-graph", "fire-and-forget"]);
   assertEquals(queue.unattended(ALICE), undefined);
 });
+
+/** What `submit` sends. */
+const CALL = graphOf("x", { order: { ["x" as Key]: 0 } });
+
+Deno.test("GraphQueue asks one more worker for a few calls that get no answer, and takes the first", async () => {
+  for (const first of [0, 1]) {
+    const host = new HeldHost();
+    const { queue, requests, clock } = host;
+    queue.receive(ALICE, [CALL]);
+    assertEquals([...clock.timers.values()], [1000]);
+    clock.expire();
+    await host.until(() => requests.length === 2);
+    requests[first]?.answer();
+    await host.until(() => host.delivered.length > 0 && host.making.size === 0);
+    assertEquals([requests.map(({ worker }) => worker), host.delivered], [[ONE, TWO], ["python-graph"]]);
+    assertEquals([requests[1 - first]?.signal.aborted, clock.timers.size], [true, 0]);
+  }
+});
+
+Deno.test("GraphQueue asks no second worker for calls that are answered, nor for what may be large", async () => {
+  const host = new HeldHost();
+  host.queue.receive(ALICE, [CALL]);
+  host.requests[0]?.answer();
+  await host.until(() => host.delivered.length > 0);
+  assertEquals([host.requests.length, host.clock.timers.size], [1, 0]);
+  const heavy = { ...CALL, expression: new Serialized({}, [new Uint8Array(2 ** 20)]) };
+  for (const graphs of [[CALL, graphOf("collection")], [heavy, heavy], Array(1001).fill(CALL)]) {
+    const { queue, clock } = new HeldHost();
+    queue.receive(ALICE, graphs);
+    assertEquals(clock.timers.size, 0);
+    queue.close();
+  }
+});
+
+Deno.test("GraphQueue counts the second worker among the three that a graph may end", async () => {
+  const host = new HeldHost();
+  const { queue, requests, clock } = host;
+  queue.receive(ALICE, [CALL]);
+  clock.expire();
+  await host.until(() => requests.length === 2);
+  requests[0]?.endWorker();
+  await host.until(() => !host.making.has(ONE));
+  assertEquals(requests[1]?.signal.aborted, false);
+  requests[1]?.endWorker();
+  await host.until(() => requests.length === 3);
+  assertEquals(clock.timers.size, 0);
+  requests[2]?.endWorker();
+  await host.until(() => host.delivered.length > 0);
+  assertEquals([requests.length, host.delivered], [3, ["failed-graph"]]);
+});

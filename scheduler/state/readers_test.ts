@@ -206,12 +206,12 @@ Deno.test("SchedulerState.members names the workers of a runtime, with their nan
 Deno.test("SchedulerState.leastBusy finds the worker of a runtime with fewest tasks, but for some", () => {
   const { state } = mixedCluster();
   const least = (runtime: "deno" | "python", ...others: Address[]) =>
-    state.leastBusy(runtime, new Set(others));
+    state.leastBusy(runtime, new Set(others), 0);
   assertEquals([least("deno"), least("deno", A), least("deno", A, B)], [A, B, undefined]);
   assertEquals([least("python"), least("python", NOBODY)], [NOBODY, undefined]);
   const fixture = busyCluster();
   fixture.client(ALICE, updateGraph([["more", ["x"], "g"]], { workers: [A] }));
-  assertEquals(fixture.state.leastBusy("deno", new Set()), B);
+  assertEquals(fixture.state.leastBusy("deno", new Set(), 0), B);
 });
 
 Deno.test("SchedulerState.leastBusy finds a worker that is about to leave only if there is no other", () => {
@@ -221,8 +221,17 @@ Deno.test("SchedulerState.leastBusy finds a worker that is about to leave only i
   fixture.client(ALICE, updateGraph([["z"]], { workers: [A] }));
   fixture.finish("z", 100); // B is told to take it, and A stays until then
   fixture.state.retire({ workers: [A] }, fixture.now++);
-  assertEquals(fixture.state.leastBusy("deno", new Set()), B);
-  assertEquals(fixture.state.leastBusy("deno", new Set([B])), A);
+  assertEquals(fixture.state.leastBusy("deno", new Set(), 0), B);
+  assertEquals(fixture.state.leastBusy("deno", new Set([B]), 0), A);
+});
+
+Deno.test("SchedulerState.leastBusy finds a worker that is late only if there is no other", () => {
+  const fixture = new SchedulerFixture();
+  for (const address of [A, B]) fixture.addWorker(address); // a second apart
+  const heard = fixture.state.workers.get(B)?.lastSeen ?? 0;
+  fixture.client(ALICE, updateGraph([["x"]], { workers: [B] }));
+  const least = (now: number, ...others: Address[]) => fixture.state.leastBusy("deno", new Set(others), now);
+  assertEquals([least(heard), least(heard, B), least(heard + 10)], [B, A, A]);
 });
 
 Deno.test("SchedulerState.runningFor finds what runs now for keys, also behind what waits", () => {

@@ -42,7 +42,7 @@ import { State, type StateName } from "./task_state.ts";
 import { fillSlots, runTransitions } from "./transitions.ts";
 import { validateMachine } from "./validate.ts";
 import { answerWaits, waitDeadline } from "./waits.ts";
-import { handleWorker } from "./worker_stimuli.ts";
+import { handleWorker, isLate } from "./worker_stimuli.ts";
 import { factsOf, type WorkerFacts, type WorkerState } from "./worker_state.ts";
 
 /** Returns the machine of a {@linkcode SchedulerState}, for tests and checks that look inside. */
@@ -258,13 +258,15 @@ export class SchedulerState {
 
   /**
    * Returns the address of the least busy worker of a runtime that is not among `others`. One that pauses or
-   * is about to leave is taken only if there is no other.
+   * is about to leave is taken only if there is no other. Next to last come those that are late with their
+   * heartbeat at `now`: a task may hold Python's lock.
    */
-  leastBusy(runtime: Runtime, others: ReadonlySet<Address>): Address | undefined {
+  leastBusy(runtime: Runtime, others: ReadonlySet<Address>, now: number): Address | undefined {
     const left = this.#workersOf(runtime).filter(({ address }) => !others.has(address));
     const running = left.filter(({ status }) => status === "running");
+    const punctual = running.filter((ws) => !isLate(this.#machine, ws, now));
     let found: WorkerState | undefined;
-    for (const ws of running.length > 0 ? running : left) {
+    for (const ws of [punctual, running].find(({ length }) => length > 0) ?? left) {
       if (found === undefined || ws.busy < found.busy) found = ws;
     }
     return found?.address;

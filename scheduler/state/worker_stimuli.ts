@@ -287,8 +287,8 @@ function longRunning(m: SchedulerMachine, ws: WorkerState, message: LongRunning)
 }
 
 /** Whether a worker should have given a sign of life by now. */
-function isLate(m: SchedulerMachine, { lastSeen }: WorkerState): boolean {
-  return m.now - lastSeen > LATE * heartbeatInterval(m.workers.size);
+export function isLate(m: SchedulerMachine, { lastSeen }: WorkerState, now: number): boolean {
+  return now - lastSeen > LATE * heartbeatInterval(m.workers.size);
 }
 
 /**
@@ -309,7 +309,7 @@ function fetchFailed(m: SchedulerMachine, ws: WorkerState, { worker, keys, reaso
   }
   if (missing.length === 0) return;
   // One that is busy or gone is no fault of the network. The reader asks again, and then more is known.
-  if (holder !== undefined && isLate(m, holder)) return;
+  if (holder !== undefined && isLate(m, holder, m.now)) return;
   const isHolder = holder !== undefined && missing.some((key) => m.tasks.get(key)?.whoHas.has(holder));
   if (isHolder && holder !== ws && m.reach.add(ws, holder, reason, m.now)) {
     m.tell({ event: "worker-unreachable", worker: holder.address, reason });
