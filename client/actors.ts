@@ -338,8 +338,9 @@ export class RemoteActor {
 
   #lost(worker: Address, method: string, cause?: Error): Error {
     if (isReleased(this.#future)) return this.#disposed();
-    // The client is closing, so the scheduler has taken the actor away.
-    if (this.#future.status === "cancelled") return this.#session.errorOf(stateOf(this.#future));
+    // The scheduler takes the actor away from a client that closes.
+    const isClosing = this.#session.status === "closed" && this.#future.status === "cancelled";
+    if (isClosing) return this.#session.errorOf(stateOf(this.#future));
     this.#isLost = true;
     return new ActorLostError(this.key, worker, method, cause && { cause });
   }

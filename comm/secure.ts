@@ -6,7 +6,7 @@
 
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/errors.ts";
-import { currentConfig, filesOf, reloadConfig, tellOnce } from "../config/load.ts";
+import { currentConfig, filesOf, freshConfig, reloadConfig, tellOnce } from "../config/load.ts";
 import { getLogger } from "../config/logging.ts";
 import { sharedMemory } from "../internal/shared_memory.ts";
 import { SHARD_BYTES } from "../protocol/payload.ts";
@@ -40,17 +40,29 @@ export async function linkOptions(
   role: TlsRole,
   config: Config = currentConfig(),
 ): Promise<LinkOptions> {
+  const hasTls = asksForTls(withConfigured(security, config));
+  // `config` may be older than its files, and a context notices only changes that come after its start.
+  const current = hasTls ? freshConfig(config) : config;
+  const checked = withConfigured(security, current);
+  if (security?.requireEncryption === undefined) warnOfPlainText(checked, current);
   const source: SecuritySource = {
     read: (given = security) => withConfigured(given, reloadConfig(config)),
-    files: filesOf(config),
+    files: filesOf(current),
   };
-  const known = withConfigured(security, config);
-  // `config` may be older than its files, and a context notices only changes that come after its start.
-  const checked = asksForTls(known) ? source.read() : known;
-  if (security?.requireEncryption === undefined) warnOfPlainText(checked, config);
   return {
-    context: asksForTls(known) ? await loadTlsContext(checked, role, source) : undefined,
+    context: hasTls ? await loadTlsContext(checked, role, source) : undefined,
     requireEncryption: requiresEncryption(checked),
+    ...linkSettings(role, config),
+  };
+}
+
+/**
+ * Returns the options of links that have nothing to do with TLS.
+ *
+ * @throws {ConfigError} If a setting can't be used.
+ */
+export function linkSettings(role: TlsRole, config: Config): LinkOptions {
+  return {
     compression: compressionFrom(config, "distributed.comm.compression"),
     timeout: config.milliseconds("distributed.comm.timeouts.connect"),
     silenceTimeout: silenceTimeout(config),

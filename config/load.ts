@@ -7,6 +7,7 @@
 
 import { checkStrictKeys, uselessSettings } from "./check.ts";
 import { Config } from "./config.ts";
+import { ConfigError } from "./errors.ts";
 import { type Kind, PATH, RECORD } from "../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../internal/options.ts";
 import { runtime } from "../internal/runtime.ts";
@@ -83,6 +84,23 @@ const loadedWith = new WeakMap<Config, LoadOptions>();
 export function reloadConfig(config: Config): Config {
   const options = loadedWith.get(config);
   return options === undefined ? config : loadConfig(options);
+}
+
+/**
+ * As {@linkcode reloadConfig}, but returns `config` itself if one of its files is gone or can't be used: what
+ * that said must not get lost.
+ */
+export function freshConfig(config: Config): Config {
+  try {
+    const fresh = reloadConfig(config);
+    const files = filesOf(fresh);
+    return filesOf(config).every((file) => files.includes(file)) ? fresh : config;
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    const logger = getLogger("distributed.security");
+    tellOnce(`Going on with the configuration as it was: ${error.message}`, (line) => logger.warning(line));
+    return config;
+  }
 }
 
 /** How another process of this package gets the same configuration. It is plain data, and may have keys. */

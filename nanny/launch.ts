@@ -44,7 +44,7 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
     withheld: ["run"],
     known: knownNeeds(options, config),
     // Not beside all permissions: with a limited `run`, Deno starts nothing while LD_LIBRARY_PATH is set.
-    least: await executorFlags(options, config),
+    unlessAll: await executorFlags(options, config),
     given: options.denoFlags ?? [],
   });
   const env = guarded(await environmentOf(options, config));

@@ -26,8 +26,8 @@ export interface FlagsOptions {
   readonly withheld?: readonly Permission[];
   /** What the process is known to need of permissions that are limited, as far as this process has it. */
   readonly known?: readonly KnownNeed[];
-  /** Flags for limited permissions that it needs. They are left out if it gets all. */
-  readonly least?: readonly string[];
+  /** Flags for limited permissions that it needs, unless it gets all. */
+  readonly unlessAll?: readonly string[];
   /** Flags from the user, which count more, such as `--allow-read=/data` or `--v8-flags=…`. */
   readonly given?: readonly string[];
 }
@@ -41,13 +41,13 @@ export interface FlagsOptions {
  * `given`.
  */
 export async function ownFlags(
-  { needed, withheld = [], known = [], least = [], given: wished = [] }: FlagsOptions,
+  { needed, withheld = [], known = [], unlessAll = [], given = [] }: FlagsOptions,
 ): Promise<string[]> {
   const own = await Promise.all(ALL.map((kind) => isWhole(kind)));
-  const isLimited = ALL.some((kind) => wished.some((flag) => names(flag, kind)));
-  if (own.every(Boolean) && !isLimited) return ["--allow-all", ...wished];
-  const given = [...wished, ...least];
-  const isNamed = (kind: Permission) => given.some((flag) => names(flag, kind));
+  const namesSome = given.some((flag) => [...ALL, "import" as const].some((kind) => names(flag, kind)));
+  if (own.every(Boolean) && await isWhole("import") && !namesSome) return ["--allow-all", ...given];
+  const named = [...given, ...unlessAll];
+  const isNamed = (kind: Permission) => named.some((flag) => names(flag, kind));
   const flags = ALL.filter((kind, i) => own[i] === true && !withheld.includes(kind) && !isNamed(kind));
   const missing = needed.filter((kind) => !flags.includes(kind) && !isNamed(kind));
   if (missing.length > 0) {
@@ -60,7 +60,7 @@ export async function ownFlags(
   }
   const limited = ALL.filter((kind) => !flags.includes(kind) && !withheld.includes(kind) && !isNamed(kind));
   const parts = await Promise.all(limited.map((kind) => partOf(kind, known)));
-  return [...flags.map((kind) => `--allow-${kind}`), ...parts.flat(), ...given];
+  return [...flags.map((kind) => `--allow-${kind}`), ...parts.flat(), ...named];
 }
 
 /** The flag for those parts of a permission that this process has. */
@@ -75,7 +75,7 @@ async function partOf(kind: Permission, known: readonly KnownNeed[]): Promise<st
 }
 
 /** Whether this process may do something without any limits. Never asks for it. */
-async function isWhole(name: Permission): Promise<boolean> {
+async function isWhole(name: Permission | "import"): Promise<boolean> {
   const { state, partial } = await Deno.permissions.query({ name });
   return state === "granted" && !partial;
 }
@@ -83,7 +83,7 @@ async function isWhole(name: Permission): Promise<boolean> {
 const SHORT: Readonly<Record<string, Permission>> = { R: "read", W: "write", N: "net", E: "env", S: "sys" };
 
 /** Whether a flag allows or denies a kind of permission, or is for all of them. */
-function names(flag: string, kind: Permission): boolean {
+function names(flag: string, kind: Permission | "import"): boolean {
   const [name = ""] = flag.split("=", 1);
   if (/^(?:-A|--allow-all|-P|--permission-set)$/.test(name)) return true;
   return name === `--allow-${kind}` || name === `--deny-${kind}` || SHORT[name.slice(1)] === kind;

@@ -24,6 +24,12 @@ Deno.test("ownFlags passes on what a process has without limits, and what the us
   const cases: readonly (readonly [readonly string[], string, string])[] = [
     [["--allow-net", "--allow-read", "--allow-run"], wanted, "--allow-read --allow-net"],
     [["--allow-all"], wanted, "--allow-all"],
+    [["--allow-all"], `{ needed: ["net"], unlessAll: ["--allow-run=deno"] }`, "--allow-all"],
+    [
+      ["-RWNES", "--allow-run", "--allow-ffi", "--allow-import=jsr.io"],
+      `{ needed: ["net"], withheld: ["run"], unlessAll: ["--allow-run=deno"] }`,
+      "--allow-read --allow-write --allow-net --allow-env --allow-sys --allow-ffi --allow-run=deno",
+    ],
     [
       ["--allow-all"],
       `{ needed: ["net"], given: ["--allow-net=h"] }`,

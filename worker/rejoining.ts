@@ -192,6 +192,8 @@ export class RejoiningWorker {
     const end = this.#clock.now() + limit;
     const level = lost instanceof Restarted ? "info" : "warning";
     logger[level](`Looking for a scheduler for ${limit / 1000} s, to register as a new worker`);
+    // New certificates may be the reason for the loss. A failure is logged, and the old ones stay.
+    await this.#credentials.reload(undefined).catch(() => {});
     for (let cause: unknown = lost;;) {
       try {
         return await this.#startAgain(Math.max(end - this.#clock.now(), 1));
@@ -211,11 +213,9 @@ export class RejoiningWorker {
     }
   }
 
-  async #startAgain(deathTimeout: number): Promise<WorkerShell> {
+  #startAgain(deathTimeout: number): Promise<WorkerShell> {
     const { config = currentConfig() } = this.#options;
-    // New certificates may be the reason for the loss. A failure is logged, and the old ones stay.
-    await this.#credentials.own.check().catch(() => {});
-    return await WorkerShell.start(
+    return WorkerShell.start(
       this.#address,
       {
         ...this.#options,

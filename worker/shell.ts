@@ -8,6 +8,7 @@
 import type { Listener } from "../comm/comm.ts";
 import { CommClosed } from "../comm/errors.ts";
 import { type Platform, systemPlatform } from "../comm/platform.ts";
+import { linkSettings } from "../comm/secure.ts";
 import { SchedulerSearch } from "../comm/scheduler_search.ts";
 import { currentConfig } from "../config/load.ts";
 import { getLogger } from "../config/logging.ts";
@@ -235,7 +236,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     const { config = currentConfig() } = options;
     const startExecutor = parts.startExecutor ?? await chooseExecutor(options, config);
     const settings = workerSettings(options, config);
-    const links = { ...credentials.links, limits: settings.limits };
+    const links = { ...credentials.links, ...linkSettings("worker", config), limits: settings.limits };
     const wishes = checkAddresses(address, options, links, config);
     const preloads = await preloadPlugins<PluginWorker>(options, config, "distributed.worker", logger);
     const { signal, deathTimeout: timeout } = options;

@@ -11,7 +11,7 @@ import { knock } from "../comm/knock.ts";
 import type { LinkOptions } from "../comm/link_options.ts";
 import { linkOptions, withConfigured } from "../comm/secure.ts";
 import type { Config } from "../config/config.ts";
-import { reloadConfig } from "../config/load.ts";
+import { freshConfig } from "../config/load.ts";
 import { messageOf } from "../internal/errors.ts";
 import type { Address } from "../messages/common.ts";
 import { grantText } from "../messages/grant.ts";
@@ -157,7 +157,7 @@ export class TaskLinkServer implements LinkServer {
  * else with the worker's own. They are kept up to date as the worker's are.
  */
 export class ClientLinks implements AsyncDisposable {
-  readonly #config: Config;
+  #config: Config;
   readonly #own: LinkOptions;
   #security: Security | undefined;
   #client: LinkOptions | undefined;
@@ -193,7 +193,7 @@ export class ClientLinks implements AsyncDisposable {
   }
 
   get #hasClient(): boolean {
-    return withConfigured(this.#security, reloadConfig(this.#config)).tlsClientCert !== undefined;
+    return withConfigured(this.#security, this.#config).tlsClientCert !== undefined;
   }
 
   async #load(): Promise<LinkOptions> {
@@ -210,6 +210,7 @@ export class ClientLinks implements AsyncDisposable {
   async reload(security: Security | undefined): Promise<void> {
     await this.#loading;
     this.#security = security ?? this.#security;
+    if (this.#own.context !== undefined) this.#config = freshConfig(this.#config);
     if (this.#hasClient) return await this.#credentials?.reload(security);
     await this.#credentials?.close();
     this.#client = this.#credentials = undefined;

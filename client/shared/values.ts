@@ -13,6 +13,7 @@ import type { Key } from "../../messages/common.ts";
 import type { SharedRecord } from "../../messages/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
+import { RpcError } from "../../rpc/errors.ts";
 import { type Future, isFuture } from "../futures/future.ts";
 import {
   askWithin,
@@ -115,8 +116,17 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     try {
       return await askWithin(this.#host, operation, request, options, `variable "${name}"`);
     } catch (error) {
-      if (token !== undefined) this.#host.say({ op: "variable-get-ended", name, token });
+      const wasAnswered = error instanceof RpcError || isTimeOver((error as Error | undefined)?.cause);
+      if (token !== undefined && !wasAnswered) this.#giveUp(name, token);
       throw error;
+    }
+  }
+
+  #giveUp(name: Key, token: string): void {
+    try {
+      this.#host.say({ op: "variable-get-ended", name, token });
+    } catch (error) {
+      unlessClosed(error);
     }
   }
 

@@ -45,7 +45,7 @@ export interface TlsMaterial {
 
 /** What {@linkcode TlsContext} is made of, read and checked at one time. */
 export interface LoadedContext {
-  /** The record that named it. */
+  /** A record by which the same is loaded again. */
   readonly security: Security;
   /** Public parts. */
   readonly options: TlsContextOptions;
@@ -192,7 +192,7 @@ export class TlsContext implements TlsContextOptions {
     return context.#loaded.material;
   }
 
-  /** The record from which `context` was read last. It may hold a key. */
+  /** A record by which another thread loads what `context` has now. It may hold a key. */
   static record(context: TlsContext): Security {
     return context.#loaded.security;
   }
@@ -282,7 +282,8 @@ async function load(
     cert: chain.map(certificatePem).join(""),
     key: old?.material.key ?? key,
   };
-  return { security: checked, options: settings, material, trust, files, digest: digested };
+  const kept = old && { [fields.cert]: material.cert, [fields.key]: material.key };
+  return { security: { ...checked, ...kept }, options: settings, material, trust, files, digest: digested };
 }
 
 function certificatePem({ raw }: Certificate): string {

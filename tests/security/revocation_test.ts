@@ -275,6 +275,15 @@ Deno.test("A fingerprint in tls.revoked counts for a client that begins after th
   await Deno.writeTextFile(path, JSON.stringify({ distributed: { comm: { tls: { revoked } } } }));
   const connect = async () => stack.use(await Client.connect(scheduler.address, { security, config }));
   await assertRejects(connect, CommAuthError, "revoked");
+
+  // What a file said stays if it is broken or gone.
+  const knowing = loadConfig({ env: { DASK_CONFIG: folder } });
+  for (const spoil of [() => Deno.writeTextFile(path, "{"), () => Deno.remove(path)]) {
+    await spoil();
+    const later = async () =>
+      stack.use(await Client.connect(scheduler.address, { security, config: knowing }));
+    await assertRejects(later, CommAuthError, "revoked");
+  }
 });
 
 Deno.test("Worker.reloadSecurity counts also while the worker looks for a scheduler", async () => {

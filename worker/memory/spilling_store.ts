@@ -58,7 +58,7 @@ export class SpillingStore implements Store {
   readonly #large = new KeyTable<Key, Serialized>();
   /** Results on disk. Those that were read again are in memory as well. */
   readonly #spilled = new KeyTable<Key, Spilled>();
-  /** Keys of these. */
+  /** Keys of the results that are in both places. */
   readonly #readBack = new TextSet<Key>();
   /** Results that are being read. */
   readonly #reading = new TextMap<Key, Promise<Serialized | undefined>>();

@@ -84,6 +84,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   readonly #startFailures = new Map<Sandbox, number>();
   readonly #started = Promise.withResolvers<void>();
   readonly #timer: ReturnType<typeof setInterval>;
+  /** Number of processes aside, for each thread, that is warned of next. */
+  #manyAside = 8;
   #readyCount = 0;
   /** Processor time of processes that have ended. */
   #endedSeconds = 0;
@@ -307,7 +309,18 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     else this.#aside.delete(back);
     this.#processes[this.#processes.indexOf(process)] = back ?? this.#startProcess(number, sandbox);
     if (process.isIdle) this.#dismiss(process);
-    else this.#aside.add(process);
+    else this.#setAside(process);
+  }
+
+  /** Their number has no limit: the tasks that they wait for would never run. */
+  #setAside(process: TaskProcess): void {
+    const { size } = this.#aside.add(process);
+    if (size < this.#manyAside * this.nthreads) return;
+    this.#manyAside *= 2;
+    logger.warning(
+      `${size} more processes hold tasks that wait with a client, each with 50 MB or more. Let fewer tasks ` +
+        "wait at a time, or raise --tasks-per-process",
+    );
   }
 
   #dismiss(process: TaskProcess): void {

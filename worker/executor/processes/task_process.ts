@@ -230,7 +230,7 @@ export class TaskProcess {
     return this.isResting && this.#entries.size === 0;
   }
 
-  /** Whether it takes requests, and has only such as gave their place to others. */
+  /** Whether it takes requests, and runs none: all that it has are waiting, and have seceded. */
   get isResting(): boolean {
     return this.#isReady && !this.#isEnded && this.#endTimer === undefined && this.load === 0;
   }
