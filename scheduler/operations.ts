@@ -132,7 +132,11 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     get_task_prefix_states: () => state.prefixStates(),
     gather: ({ keys }, { peerInfo }, signal) =>
       host.gatherer.gather(keys, isPython(peerInfo) ? PYTHON_SERIALIZERS : null, signal),
-    scatter: (request, _comm, signal) => host.scatterRelay.scatter(request, signal),
+    scatter: async (request, _comm, signal) => {
+      const keys = await host.scatterRelay.scatter(request, signal);
+      host.graphs.keep(request.client, keys);
+      return keys;
+    },
     actor_execute: (request, _comm, signal) => relayCalls(host, request, signal),
     update_data: (message) => updateData(host, message),
     retry: ({ keys }, comm) => {
@@ -275,6 +279,7 @@ function updateData(host: OperationHost, message: UpdateData): null {
   }
   const { number: _, ...values } = message; // it counts only on the client's own stream
   host.performer.clientSays(message.client, [values]);
+  host.graphs.keep(message.client, Object.keys(values.who_has) as Key[]);
   return null;
 }
 

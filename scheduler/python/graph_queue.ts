@@ -13,9 +13,11 @@ import type { Clock } from "../../internal/clock.ts";
 import { orAborted } from "../../internal/deadline.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
+import { TextSet } from "../../internal/text_map.ts";
 import { pickleError } from "../../protocol/remote_error.ts";
 import { NoWorkerError } from "../state/errors.ts";
 import type { ClientMessage } from "../state/stimulus.ts";
+import { ComingGraphs } from "./coming_graphs.ts";
 
 /** Number of workers that are asked before a graph fails. */
 const TRIES = 3;
@@ -54,7 +56,7 @@ export interface GraphQueueHost {
 /** Messages of a client that were not passed to the state machine yet. */
 interface Mailbox {
   /** Those that wait for the graphs among them. */
-  taken: readonly ClientStreamMessage[];
+  taken: ClientStreamMessage[];
   /** Those that came since. */
   messages: ClientStreamMessage[];
   readonly gone: AbortController;
@@ -83,6 +85,7 @@ export class GraphQueue {
   readonly #host: GraphQueueHost;
   readonly #mailboxes = new Map<ClientId, Mailbox>();
   readonly #requests = new Set<GraphRequest>();
+  readonly #coming = new ComingGraphs();
   #arrival = Promise.withResolvers<void>();
 
   constructor(host: GraphQueueHost) {
@@ -92,6 +95,7 @@ export class GraphQueue {
   /** Takes messages of a client. They are delivered at once if there is nothing to wait for. */
   receive(client: ClientId, messages: readonly ClientStreamMessage[]): void {
     const mailbox = this.#mailboxes.get(client);
+    for (const message of messages) if (isPickled(message)) this.#coming.add(client, message);
     if (mailbox !== undefined) {
       mailbox.messages.push(...messages);
     } else if (messages.some(isPickled)) {
@@ -126,11 +130,26 @@ export class GraphQueue {
     return isFired ? mailbox.end.promise : undefined;
   }
 
+  /** A client has scattered these keys again. Its releases that still wait meant the values before. */
+  keep(client: ClientId, keys: readonly Key[]): void {
+    const mailbox = this.#mailboxes.get(client);
+    if (mailbox === undefined) return;
+    const kept = new TextSet(keys);
+    const without = (message: ClientStreamMessage) =>
+      message.op === "client-releases-keys"
+        ? { ...message, keys: message.keys.filter((key) => !kept.has(key)) }
+        : message;
+    mailbox.taken = mailbox.taken.map(without);
+    mailbox.messages = mailbox.messages.map(without);
+  }
+
   /** A client left: what it said and was not delivered is dropped. */
   forget(client: ClientId): void {
     const mailbox = this.#mailboxes.get(client);
-    mailbox?.gone.abort();
-    mailbox?.end.resolve();
+    if (mailbox === undefined) return;
+    mailbox.gone.abort();
+    mailbox.end.resolve();
+    for (const graph of [...mailbox.taken, ...mailbox.messages].filter(isPickled)) this.#coming.delete(graph);
     this.#mailboxes.delete(client);
   }
 
@@ -142,18 +161,38 @@ export class GraphQueue {
   async #empty(client: ClientId, mailbox: Mailbox): Promise<void> {
     const { gone: { signal } } = mailbox;
     while (mailbox.messages.length > 0) {
-      const messages = mailbox.taken = mailbox.messages;
+      const pickled = (mailbox.taken = mailbox.messages).filter(isPickled);
       mailbox.messages = [];
-      const graphs = await this.#materialise(client, messages.filter(isPickled), signal);
+      const graphs = await this.#materialise(client, pickled, signal);
+      const made = new Map(pickled.map((graph, i) => [graph, graphs[i] as PythonGraph | FailedGraph]));
+      while (mailbox.taken.length > 0 && !signal.aborted) {
+        const needed = this.#deliverReady(client, mailbox, made);
+        if (needed.length > 0) await Promise.all(needed);
+      }
       if (signal.aborted) return;
-      let next = 0;
-      this.#host.deliver(
-        client,
-        messages.map((message) => isPickled(message) ? graphs[next++] as PythonGraph : message),
-      );
     }
     this.#mailboxes.delete(client);
     mailbox.end.resolve();
+  }
+
+  /** Delivers what was taken, up to a graph that needs those of other clients. Returns the ends of these. */
+  #deliverReady(
+    client: ClientId,
+    mailbox: Mailbox,
+    made: ReadonlyMap<PickledGraph, PythonGraph | FailedGraph>,
+  ): readonly Promise<void>[] {
+    const ready: ClientMessage[] = [];
+    let needed: readonly Promise<void>[] = [];
+    for (const message of mailbox.taken) {
+      const graph = isPickled(message) ? made.get(message) : undefined;
+      if (isPickled(message) && graph?.op === "python-graph") needed = this.#coming.neededBy(message, graph);
+      if (needed.length > 0) break;
+      ready.push(graph ?? message as ClientMessage);
+    }
+    const delivered = mailbox.taken.splice(0, ready.length);
+    if (ready.length > 0) this.#host.deliver(client, ready);
+    for (const graph of delivered.filter(isPickled)) this.#coming.delete(graph);
+    return needed;
   }
 
   /** Returns the tasks of graphs, or failures. Never throws. `tried`: workers that ended over them. */

@@ -21,7 +21,7 @@ function graphOf(key: string, more: Partial<PickledGraph> = {}): PickledGraph {
 interface HeldRequest {
   readonly worker: Address;
   readonly signal: AbortSignal;
-  answer(): void;
+  answer(...dependencies: string[]): void;
   endWorker(): void;
 }
 
@@ -32,6 +32,7 @@ class HeldHost implements GraphQueueHost {
   readonly noWorkersTimeout = Infinity;
   readonly requests: HeldRequest[] = [];
   readonly delivered: string[] = [];
+  readonly keys: string[] = [];
   readonly making = new Set<Address>();
   #change = Promise.withResolvers<void>();
 
@@ -45,7 +46,8 @@ class HeldHost implements GraphQueueHost {
     this.requests.push({
       worker,
       signal,
-      answer: () => resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys }) as never)),
+      answer: (...dependencies) =>
+        resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys, rows: [{ dependencies }] }) as never)),
       endWorker: () => reject(new CommClosed(worker, "Link was closed by the peer")),
     });
     return promise;
@@ -53,6 +55,7 @@ class HeldHost implements GraphQueueHost {
 
   deliver(_client: ClientId, messages: readonly ClientMessage[]): void {
     this.delivered.push(...messages.map(({ op }) => op));
+    this.keys.push(...messages.map((message) => "keys" in message ? String(message.keys) : ""));
     this.#change.resolve();
   }
 
@@ -79,7 +82,7 @@ Deno.test("A graph that ends the workers which make its tasks takes no other wit
       const keys = graphs.flatMap(({ keys }) => keys);
       asked.push(keys.join(" "));
       if (keys.includes("deadly" as Key)) throw new CommClosed(worker, "Link was closed by the peer");
-      return Promise.resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys }) as never));
+      return Promise.resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys, rows: [] }) as never));
     },
     deliver: (_client, messages) => delivered.resolve(messages),
     onWait: () => {},
@@ -115,7 +118,7 @@ Deno.test("A graph that ends workers takes no graph of another client with it, i
         if (own === together) startWorker();
         throw new CommClosed(worker, "Link was closed by the peer");
       }
-      return graphs.map(({ keys }) => ({ op: "python-graph", keys }) as never);
+      return graphs.map(({ keys }) => ({ op: "python-graph", keys, rows: [] }) as never);
     },
     deliver: (client, messages) => {
       delivered.set(client, messages.map(({ op }) => op).join());
@@ -165,7 +168,7 @@ Deno.test("A graph does not fail because workers are retired, however many", asy
     chooseWorker: () => `tls://10.0.0.1:${++workers}` as Address,
     materialise: (graphs, worker) => {
       if (workers > 5) {
-        return Promise.resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys }) as never));
+        return Promise.resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys, rows: [] }) as never));
       }
       queue.workerRetired(worker);
       throw new CommClosed(worker, "Link was closed by the peer");
@@ -188,7 +191,7 @@ Deno.test("Graphs go on with the next Python worker after all that there were ha
     chooseWorker: (tried) => alive.find((worker) => worker !== undefined && !tried.has(worker)),
     materialise: (graphs, worker) => {
       if (worker === later) {
-        return Promise.resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys }) as never));
+        return Promise.resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys, rows: [] }) as never));
       }
       alive = alive.filter((other) => other !== worker);
       throw new CommClosed(worker, "Link was closed by the peer");
@@ -217,7 +220,7 @@ Deno.test("A graph does not wait for another Python worker if the only one has c
     chooseWorker: (tried) => tried.has(worker) ? undefined : worker,
     materialise: (graphs) => {
       if (++tries === 1) return Promise.reject(new CommClosed(worker, "Link was closed by the peer"));
-      return Promise.resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys }) as never));
+      return Promise.resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys, rows: [] }) as never));
     },
     deliver: (_client, messages) => delivered.resolve(messages),
     onWait: (_client, graphs) => delivered.reject(new Error(`${graphs} graphs wait`)),
@@ -313,4 +316,34 @@ Deno.test("GraphQueue counts the second worker among the three that a graph may 
   requests[2]?.endWorker();
   await host.until(() => host.delivered.length > 0);
   assertEquals([requests.length, host.delivered], [3, ["failed-graph"]]);
+});
+
+for (const doesLeave of [false, true]) {
+  const until = doesLeave ? "its client has left" : "that is delivered";
+  Deno.test(`A graph that takes a Future of another client's earlier graph waits until ${until}`, async () => {
+    const host = new HeldHost();
+    host.queue.receive(ALICE, [graphOf("large")]);
+    host.queue.receive(BOB, [graphOf("small")]);
+    host.queue.receive("carol" as ClientId, [graphOf("other")]);
+    const [large, small, other] = host.requests;
+    small?.answer("large");
+    other?.answer();
+    await host.until(() => host.keys.length > 0);
+    assertEquals(host.keys, ["other"]);
+    if (doesLeave) host.queue.forget(ALICE);
+    else large?.answer("small"); // a later graph is not waited for
+    await host.until(() => host.keys.includes("small"));
+    assertEquals(host.keys, doesLeave ? ["other", "small"] : ["other", "large", "small"]);
+  });
+}
+
+Deno.test("A release that waits behind a graph does not free a value that was scattered since", async () => {
+  const host = new HeldHost();
+  const release = { op: "client-releases-keys", keys: ["again", "old"] as Key[] } as const;
+  host.queue.receive(ALICE, [graphOf("a"), release]);
+  host.queue.receive(ALICE, [release]);
+  host.queue.keep(ALICE, ["again" as Key]);
+  host.requests[0]?.answer();
+  await host.until(() => host.keys.length === 3);
+  assertEquals(host.keys, ["a", "old", "old"]);
 });

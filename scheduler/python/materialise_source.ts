@@ -40,6 +40,12 @@ def plain(value):
         return value.item()
     return repr(value)
 
+def key_part(value):
+    # ("x", numpy.int64(0)) is the key ("x", 0).
+    if isinstance(value, Number) and hasattr(value, "item"):
+        return value.item()
+    raise TypeError(f"{value!r} can't be part of a key")
+
 def rows_of(graph):
     import dask.order
     from dask._expr import LLGExpr
@@ -52,7 +58,8 @@ def rows_of(graph):
     except Exception as error:
         raise RuntimeError(
             "Error during deserialization of the task graph. This frequently occurs if the Scheduler and "
-            "Client have different environments. For more information, see "
+            "Client have different environments. Here any Python worker reads graphs for the scheduler, so "
+            "each needs the modules of all tasks. For more information, see "
             "https://docs.dask.org/en/stable/deployment-considerations.html#consistent-software-environments"
         ) from error
     materialize = keeping_deno_tasks(_materialize_graph)
@@ -86,14 +93,15 @@ def rows_of(graph):
 def answer(graph):
     from distributed.core import error_message
     try:
-        return rows_of(graph)
+        return msgpack.dumps(rows_of(graph), default=key_part)
     except Exception as error:
         failure = error_message(error)
         traceback = failure["traceback"]
-        return {"exception": failure["exception"].data, "traceback": traceback and traceback.data}
+        return msgpack.dumps({"exception": failure["exception"].data, "traceback": traceback and traceback.data})
 
 def work(graphs):
-    return msgpack.dumps([answer(graph) for graph in msgpack.loads(graphs, **READ)])
+    answers = [answer(graph) for graph in msgpack.loads(graphs, **READ)]
+    return b"".join([msgpack.Packer().pack_array_header(len(answers)), *answers])
 
 async def make_tasks_of_graphs(graphs):
     # Off the worker's event loop, and off Dask's single thread for such work: modules of the graph may use that.

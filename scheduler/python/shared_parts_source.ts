@@ -10,18 +10,42 @@
 /**
  * Defines `TaskPickler`. Its `dumps` returns the pickle of a task, and the indexes of its out-of-band buffers
  * in `buffers`. A large function or argument that tasks share becomes such a buffer, which holds its pickle.
- * Nothing is looked for until a task of the graph is large.
+ * A task stays whole if such a part has an object in common with the rest of it. Nothing is looked for until
+ * a task of the graph is large.
  */
 export const TASK_PICKLER = `
 import copy
+import functools
+import io
+import types
 import pickle as plain_pickle
 
 LARGE = 4096
 ATOMS = {int, float, bool, type(None)}
 
+# One of these is as good as its copy. Functions that are pickled by value count by their globals.
+WITHOUT_IDENTITY = (str, bytes, tuple, frozenset, type, types.ModuleType, types.CodeType, types.FunctionType,
+                    types.BuiltinFunctionType, plain_pickle.PickleBuffer)
+
+def objects_in(value):
+    """What the pickle of a value holds, by id; with the globals of functions that are pickled by value."""
+    import cloudpickle
+    pickler = cloudpickle.Pickler(io.BytesIO(), protocol=5, buffer_callback=lambda buffer: None)
+    pickler.dump(value)
+    held = {
+        key: one for key, (_, one) in pickler.memo.copy().items()
+        if not isinstance(one, WITHOUT_IDENTITY) and type(one).__module__ != "numpy.dtypes"
+    }
+    return {**held, **pickler.globals_ref}
+
 class SharedPart:
-    def __init__(self, pickled):
+    def __init__(self, pickled, value):
+        self.value = value
         self.buffer = plain_pickle.PickleBuffer(pickled)
+
+    @functools.cached_property
+    def objects(self):
+        return objects_in(self.value)
 
     def __reduce__(self):
         return plain_pickle.loads, (self.buffer,)
@@ -36,6 +60,8 @@ class TaskPickler:
         self.buffers, self.indexes = [], {}
         # By id. The graph keeps all of these alive, so no id is used twice.
         self.seen, self.stand_ins = set(), {}
+        # The shared parts of the task at hand.
+        self.used = {}
 
     def dumps(self, task):
         # Other classes of tasks stay whole: the scheduler reads the barrier of a shuffle.
@@ -44,8 +70,20 @@ class TaskPickler:
             self.has_large = self.has_large or len(pickled) >= LARGE
             return pickled, None
         found = []
-        pickled = self.pickle(self.opened(task), buffer_callback=found.append)
+        self.used = {}
+        opened = self.opened(task)
+        if self.used and self.is_entangled(opened):
+            opened = task
+        pickled = self.pickle(opened, buffer_callback=found.append)
         return pickled, [self.index_of(buffer) for buffer in found]
+
+    def is_entangled(self, opened):
+        # An object that is in two pickles would be two objects on the worker.
+        try:
+            groups = [objects_in(opened), *(part.objects for part in self.used.values())]
+        except Exception:  # only Dask's own pickler can write it
+            return True
+        return any(not a.keys().isdisjoint(b.keys()) for i, a in enumerate(groups) for b in groups[:i])
 
     def is_plain(self, value):
         return type(value) in (self.Task, self.DataNode) or isinstance(value, self.Container)
@@ -65,8 +103,11 @@ class TaskPickler:
             return self.opened(value) if self.is_plain(value) else value
         if id(value) not in self.stand_ins:
             pickled = self.pickle(value)
-            self.stand_ins[id(value)] = SharedPart(pickled) if len(pickled) >= LARGE else value
-        return self.stand_ins[id(value)]
+            self.stand_ins[id(value)] = SharedPart(pickled, value) if len(pickled) >= LARGE else value
+        stand_in = self.stand_ins[id(value)]
+        if stand_in is not value:
+            self.used[id(value)] = stand_in
+        return stand_in
 
     def opened(self, node):
         if type(node) is self.DataNode:

@@ -2,6 +2,7 @@
 
 import json
 import sys
+import types
 
 import dask
 import dask.array as da
@@ -65,7 +66,10 @@ def shared(client):
         array[0] += i
         return int(array[0])
 
-    zeros = np.zeros(5000)
+    def position(row, own):
+        return own.rows.index(row)  # by identity
+
+    zeros, nodes = np.zeros(5000), types.SimpleNamespace(rows=[object() for _ in range(2000)])
     blocks = da.arange(50, chunks=1).map_blocks(lambda x: x + table.rows[1], dtype=int) - 1
     found = [
         client.gather(client.map(lambda i: table.rows[i], numbers)),
@@ -73,6 +77,8 @@ def shared(client):
         dask.compute(*(dask.delayed(lambda i, own: own.rows[i])(i, own=table) for i in numbers)),
         blocks.compute().tolist(),
         client.gather(client.map(change, [zeros] * 50, numbers)),
+        client.gather(client.map(position, nodes.rows[:50], own=nodes, pure=False)),
+        client.get({("n", i): i for i in numbers} | {"all": (list, [("n", i) for i in np.arange(50)])}, "all"),
     ]
     pickled = sum(client.run(lambda: getattr(sys, "pickled", 0)).values())
     return {"shared": [list(one) == list(numbers) for one in found], "few_copies": pickled < 50}

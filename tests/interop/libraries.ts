@@ -29,7 +29,7 @@ Deno.test("dask.array, dask.bag, dask.dataframe, joblib and scikit-learn run on 
     distinct: 100,
     sorted: [99, 98],
     merge: [100, 4950],
-    shared: Array(5).fill(true),
+    shared: Array(7).fill(true),
     few_copies: true,
     joblib: 40425,
     search: { C: 1, kernel: "linear" },
