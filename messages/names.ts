@@ -6,6 +6,8 @@
  */
 
 import { type Kind, listOf, text, whole } from "../internal/kinds.ts";
+import { MARK } from "../protocol/keys.ts";
+import { isMarker } from "../protocol/plain_data.ts";
 import { KEY_MAX } from "./keys.ts";
 
 /** Maximum length of the name of a client or worker, which is part of ids and of log lines. */
@@ -123,10 +125,13 @@ const DEPTH_MAX = 20;
 
 function isJson(value: unknown, depth: number): boolean {
   if (value === null || typeof value === "boolean" || Number.isFinite(value)) return true;
-  if (typeof value === "string") return value.isWellFormed();
+  if (typeof value === "string") return value.isWellFormed() && !value.startsWith(MARK);
   if (depth === DEPTH_MAX) return false;
   if (Array.isArray(value)) return Array.from(value).every((item) => isJson(item, depth + 1));
-  return isPlainRecord(value) && Object.values(value).every((item) => isJson(item, depth + 1));
+  return isPlainRecord(value) &&
+    Object.entries(value).every(([name, item]) =>
+      !isMarker(name) && isJson(name, 0) && isJson(item, depth + 1)
+    );
 }
 
 function isPlainRecord(value: unknown): value is Readonly<Record<string, unknown>> {

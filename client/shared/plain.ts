@@ -4,6 +4,7 @@
  * @module
  */
 
+import { MARK } from "../../protocol/keys.ts";
 import { TEXT_BYTES } from "../../protocol/message.ts";
 import { isMarker } from "../../protocol/plain_data.ts";
 import { SerializationError, shownPath } from "../../protocol/serialized.ts";
@@ -62,6 +63,7 @@ function copyOf(value: PlainValue): PlainValue {
 
 function checkText(text: string, path: string): void {
   if (!text.isWellFormed()) throw refused(path, "the text has half of a surrogate pair");
+  if (text.startsWith(MARK)) throw refused(path, "a text that begins with U+0001 would be taken for a key");
   if (text.length <= TEXT_BYTES / 3) return; // no character has more bytes in UTF-8
   const bytes = new TextEncoder().encode(text).byteLength;
   if (bytes > TEXT_BYTES) {

@@ -7,7 +7,7 @@
 import { wrongArgument } from "../../internal/errors.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
-import { keyText } from "../../protocol/keys.ts";
+import { keyText, MARK } from "../../protocol/keys.ts";
 import { type Future, keyOfFuture } from "../futures/future.ts";
 import { type PathStep, pathText, replaceFutures, type ReplaceOptions } from "./structure.ts";
 
@@ -81,13 +81,19 @@ export function referenceTo(
  * @throws {TypeError} If the path can't be sent.
  */
 export function referenceAt(key: Key, path: readonly PathStep[]): Reference { // hot: per input
-  if (!path.every(isSendable)) throw refused(keyText(key), path, "its path has half of a surrogate pair");
+  if (!path.every(isSendable)) {
+    throw refused(
+      keyText(key),
+      path,
+      "a name in its path has half of a surrogate pair, or begins with U+0001",
+    );
+  }
   return [key, ...path];
 }
 
 /** Unlike names in data, those on the way to a Future are part of a message, which is UTF-8. */
 function isSendable(step: PathStep): boolean {
-  return typeof step === "number" || step.isWellFormed();
+  return typeof step === "number" || (step.isWellFormed() && !step.startsWith(MARK));
 }
 
 function refused(key: string, path: readonly PathStep[], reason: string): TypeError {

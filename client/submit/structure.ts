@@ -6,6 +6,7 @@
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { keepSpecimen } from "../../internal/specimens.ts";
+import { isIndex } from "../../protocol/msgpack_containers.ts";
 import { isPlainPrototype } from "../../protocol/plain_data.ts";
 import { type Future, isFuture } from "../futures/future.ts";
 
@@ -248,11 +249,18 @@ function isInSet(node: Node): boolean {
 
 function pathTo(node: Node, index: number): PathStep[] {
   const path = new Array<PathStep>(node.depth + 1);
-  path[node.depth] = node.parts.names?.[index] ?? index;
+  path[node.depth] = stepOf(node, index);
   for (let at = node; at.parent !== undefined; at = at.parent) {
-    path[at.parent.depth] = at.parent.parts.names?.[at.index] ?? at.index;
+    path[at.parent.depth] = stepOf(at.parent, at.index);
   }
   return path;
+}
+
+/** Elements of a sparse array are listed by name, and are still found by number. */
+function stepOf({ container, parts }: Node, index: number): PathStep {
+  const name = parts.names?.[index];
+  if (name === undefined) return index;
+  return Array.isArray(container) && isIndex(name) ? Number(name) : name;
 }
 
 /** Returns a shallow copy of the same class. */

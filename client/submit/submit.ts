@@ -100,7 +100,7 @@ export interface SubmitHost extends StreamHost, CancellationHost {
     row: TaskRow,
     annotations: GraphAnnotations,
     inputs: readonly KeyState[],
-    signal?: AbortSignal,
+    canceller?: object,
   ): KeyState;
   /** Takes back the registration of Futures that were never made. */
   release(states: readonly KeyState[]): void;
@@ -290,7 +290,10 @@ export class TaskSubmitter {
     const before = hasOptions || !this.#host.knownTasks.isEmpty ? this.#host.get(key) : undefined;
     const annotations = this.#host.spans?.mark(fn.name, this.#annotations) ?? this.#annotations;
     const inherited = inheritedSignal(inputs);
-    const state = this.#host.submit(fn, row, annotations, inputs, this.#cancellation?.signal ?? inherited);
+    const signal = this.#cancellation?.signal ?? inherited;
+    // Futures of one task can have inputs with other signals: then each needs a want of its own.
+    const isApart = signal !== undefined && inputs.length > 0 && this.#host.get(key) !== undefined;
+    const state = this.#host.submit(fn, row, annotations, inputs, isApart ? {} : signal);
     if (hasOptions || before !== undefined) {
       const content = args instanceof Pickled ? pickleOf(args) : args;
       const token = isNamed ? taskToken(fn.hash, content, references) : undefined;

@@ -128,7 +128,11 @@ export function checkTaskOptions(options: TaskOptions, what = "Client.with"): vo
 export function mergeOptions(options: TaskOptions, own: TaskOptions): TaskOptions {
   const given = Object.entries(own).filter(([, value]) => value !== undefined);
   const copied = given.map(([name, value]) => [name, COPIED.includes(name) ? copyOf(value) : value]);
-  return { ...options, ...Object.fromEntries(copied) };
+  const merged: TaskOptions = { ...options, ...Object.fromEntries(copied) };
+  const { retries } = own;
+  if (typeof retries !== "object") return merged;
+  // Not as plain data: a policy can name classes.
+  return { ...merged, retries: { ...retries, ...retries.errors && { errors: [...retries.errors] } } };
 }
 
 const COPIED: readonly string[] = ["workers", "resources", "permissions", "annotations"];

@@ -151,10 +151,12 @@ class Uses {
       case "VariableDeclarator":
         return this.#isDeclarationReading(node);
       case "AssignmentExpression":
-        return this.#isTargetOther(node["left"]) &&
-          (node["operator"] === "=" || /^(\?\?|&&|\|\|)=$/.test(String(node["operator"]))
-            ? this.areReading(asNode(node["right"]))
-            : this.#onlyReads(node["right"]));
+        if (!this.#isTargetOther(node["left"])) return false;
+        if (node["operator"] === "=") return this.areReading(asNode(node["right"]));
+        // The value of `x ??= y` may be `x`.
+        return /^(\?\?|&&|\|\|)=$/.test(String(node["operator"]))
+          ? childrenOf(node).every((child) => this.areReading(child))
+          : this.#onlyReads(node["right"]);
       case "UpdateExpression":
         return this.#isTargetOther(node["argument"]);
       case "UnaryExpression":

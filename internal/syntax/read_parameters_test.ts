@@ -39,6 +39,8 @@ Deno.test("findReadParameters leaves out what is changed, handed on or unknown",
     const source of [
       "(a) => a.sort()",
       "(a) => a.fill(0)",
+      "(a) => (a ??= []).sort()",
+      "(a) => { const b = a ||= []; b[0] = 1; }",
       "(a) => { a[0] = 1; }",
       "(a) => { a[0]++; }",
       "(a) => { a[0] += 1; }",

@@ -11,6 +11,7 @@ import { assert, assertTask } from "../../internal/assert.ts";
 import { carryInputs, isToBeCarried } from "./carried_inputs.ts";
 import type { ClientState } from "./client_state.ts";
 import type { SchedulerMachine } from "./machine.ts";
+import { spanOfTask } from "./spans.ts";
 import type { TaskFailure } from "./task_details.ts";
 import { State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -43,7 +44,7 @@ export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): v
     resource_restrictions: ts.resources,
     actor: ts.isActor,
     annotations: ts.annotations,
-    span_id: ts.group.span?.id ?? null,
+    span_id: spanOfTask(m, ts)?.id ?? null,
     inputs: needed.length === 0 ? NO_INPUTS : inputsFor(m, ts, needed, ws),
     inline_result: ts.whoWants.size > 0 || isToBeCarried(m, ts),
   };

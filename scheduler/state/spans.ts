@@ -85,7 +85,7 @@ export function joinSpans(
   for (const ts of tasks) {
     const annotation = ts.annotations["span"];
     if (annotation === undefined || !isSpan(annotation)) continue;
-    const span = ts.group.span ??= spanOf(m, annotation);
+    const span = ts.group.function === null ? ts.group.span ??= spanOf(m, annotation) : spanOf(m, annotation);
     if (span.id !== annotation.ids.at(-1)) {
       ts.annotations = { ...ts.annotations, span: { name: span.name, ids: span.ids } };
     }
@@ -94,6 +94,13 @@ export function joinSpans(
     span.collections.push(...collections.slice(0, COLLECTIONS_MAX - span.collections.length));
     assert(span.collections.length <= COLLECTIONS_MAX, "A span keeps more than there is room for");
   }
+}
+
+/** Returns the span of a task. The group of a function has all of its tasks, whatever their spans. */
+export function spanOfTask(m: SchedulerMachine, ts: TaskState): Span | null { // hot: per task
+  if (m.spans.size === 0 || ts.group.function === null) return ts.group.span;
+  const annotation = ts.annotations["span"];
+  return isSpan(annotation) ? m.spans.get(annotation.ids.at(-1) as string) ?? null : null;
 }
 
 function spanOf(m: SchedulerMachine, annotation: SpanAnnotation): Span {

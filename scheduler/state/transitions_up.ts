@@ -7,6 +7,7 @@
 import type { TaskFinished } from "../../messages/worker_scheduler.ts";
 import { assert, assertTask } from "../../internal/assert.ts";
 import { noteSmallResult } from "./carried_inputs.ts";
+import { spanOfTask } from "./spans.ts";
 import { InputsTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { computeAgain, findDetour } from "./detour.ts";
@@ -134,7 +135,7 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
     prefix.runs.add(stop - start);
     prefix.waits.add(secondsBetween(ts.readyAt, tickOf(m.now)) - (stop - start)); // by one clock
   }
-  if (ts.group.span !== null) ts.group.span.addResult(finished);
+  spanOfTask(m, ts)?.addResult(finished);
   ws.progressAt = m.now;
   noteWarm(ws, ts);
   m.turns.ended(ts);

@@ -203,7 +203,7 @@ export interface ThreadsChanged {
   readonly stimulus_id: string;
 }
 
-/** Start no new tasks or transfers. Tasks that have not begun are withdrawn, unless they may be reading inputs. */
+/** Start no new tasks or transfers. Withdraws tasks that have not begun, unless they may read inputs now. */
 export interface Pause {
   /** Operation. */
   readonly op: "pause";

@@ -41,9 +41,11 @@ export class ReadArguments {
     if (copiedBytes < PARSER_BYTES) {
       for (const { byteLength } of lent) copiedBytes += byteLength;
     }
-    if (copiedBytes < PARSER_BYTES) return args.map(ownValue);
-    const indices = this.#indices ??= await readArgumentsOf(fn);
-    return args.map((arg, i) => indices.includes(i) ? arg : ownValue(arg));
+    const indices = copiedBytes < PARSER_BYTES ? [] : this.#indices ??= await readArgumentsOf(fn);
+    // A result that stands in several places is one object in all of them.
+    const copied = new Set(args.filter((arg, i) => isLent(arg) && !indices.includes(i)));
+    const copies = new Map(Array.from(copied, (arg) => [arg, ownValue(arg)]));
+    return args.map((arg) => copies.get(arg) ?? arg);
   }
 }
 

@@ -275,6 +275,7 @@ export class TaskProcess {
    */
   runningFor(entry: Entry): number | undefined {
     if (!entry.hasBegun) {
+      if (!this.#isReady) return undefined;
       const running = this.#entries.values().filter((one) => !this.#seceded.has(one));
       if (!running.take(this.#tasksPerThread).some((one) => one === entry)) return undefined;
       this.#noteBegun(entry, this.#progressAt);
@@ -507,6 +508,7 @@ export class TaskProcess {
       case "ready":
         this.#timeOrigin = report.timeOrigin;
         this.#isReady = true;
+        this.#progressAt = performance.now(); // what it was given begins now
         return () => listener.onReady(this);
       case "out-of-memory":
         return () => {}; // of threads; a process does not survive it

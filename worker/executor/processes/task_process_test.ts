@@ -11,7 +11,7 @@ import { Entry, TaskProcess } from "./task_process.ts";
 const SANDBOX = { name: "none", permissions: {}, byClient: false };
 
 /** Starts a process whose reports the test makes: in a real one, two threads race to write them. */
-async function startPlayed(keepsState = false) {
+async function startPlayed(keepsState = false, isReady = true) {
   const written: Uint8Array[] = [];
   const takenBack: Entry[] = [];
   const status = Promise.withResolvers<unknown>();
@@ -59,7 +59,7 @@ async function startPlayed(keepsState = false) {
     await closed.promise;
     return written;
   };
-  await report(reportParcel({ op: "ready", timeOrigin: 0 }));
+  if (isReady) await report(reportParcel({ op: "ready", timeOrigin: 0 }));
   return { process, run, report, takenBack, end };
 }
 
@@ -101,4 +101,14 @@ Deno.test("TaskProcess asks for requests that have ended only if they can run ag
     for (let look = 0; look < 20; look++) process.releaseWaiting();
     assertEquals((await end()).slice(1), withdrawParcel([slot], !keepsState));
   }
+});
+
+Deno.test("TaskProcess counts no time for a task while the process starts", async () => {
+  const { process, run, report, end } = await startPlayed(false, false);
+  const entry = run("a");
+  assertEquals(process.runningFor(entry), undefined);
+  const before = performance.now();
+  await report(reportParcel({ op: "ready", timeOrigin: 0 }));
+  assertEquals([typeof process.runningFor(entry), entry.since >= before], ["number", true]);
+  await end();
 });
