@@ -30,6 +30,14 @@ Deno.test("functionBody makes a body of kind source and its SHA-256", () => {
   assertEquals(decodeMsgpack(body), { kind: "source", name: "add", source: add.toString(), ...facts });
 });
 
+Deno.test("functionBody takes a function with a long table in it", () => {
+  assertEquals(call(of(`(i) => Math.abs([${"-1,".repeat(200_000)}][i])`), 7), 1);
+});
+
+Deno.test("functionBody refuses `escape`, which is more likely the program's own than the global", () => {
+  assertEquals(refusal(of("(text) => escape(text)")).variable, "escape");
+});
+
 Deno.test("functionBody parses a function once", () => {
   const fn = (x: number) => x;
   assertStrictEquals(functionBody(fn), functionBody(fn));
@@ -288,6 +296,7 @@ Deno.test("functionBody leaves out the helper by which esbuild keeps names, and 
     compiled.split("\n").map((line) => line.length),
   );
   assertEquals(loadFunction(body)(7), 35);
+  assertEquals(call(of('(x) => { const f = __name(((y) => 2 * y), "f"); return f(x) }'), 7), 14);
   assertEquals(refusal(of("() => __name")).variable, "__name");
 });
 

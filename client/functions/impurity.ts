@@ -39,7 +39,7 @@ export function findImpurity(fn: SyntaxNode, globals: ReadonlySet<string>): stri
   for (let node = stack.pop(); node !== undefined; node = stack.pop()) {
     const use = impureUse(node, globals);
     if (use !== undefined) return use;
-    stack.push(...childrenOf(node));
+    for (const child of childrenOf(node)) stack.push(child); // a table has too many to spread
   }
   return undefined;
 }

@@ -19,7 +19,8 @@ export const NAME_KEEPER = "__name";
 export function withoutKeptNames(source: string, node: SyntaxNode, offset: number): string {
   let text = source;
   const blank = (start: number, end: number): void => {
-    text = text.slice(0, start - offset) + " ".repeat(end - start) + text.slice(end - offset);
+    text = text.slice(0, start - offset) + text.slice(start - offset, end - offset).replace(/./g, " ") +
+      text.slice(end - offset);
   };
   const visit = (value: unknown): void => {
     if (Array.isArray(value)) return value.forEach(visit);
@@ -29,6 +30,8 @@ export function withoutKeptNames(source: string, node: SyntaxNode, offset: numbe
     const [kept, name] = Array.isArray(at["arguments"]) ? at["arguments"].map(asNode) : [];
     if (callee?.["name"] === NAME_KEEPER && kept !== undefined && name?.type === "Literal") {
       blank(callee.start, callee.end);
+      // The argument may stand in brackets of its own.
+      blank(source.indexOf("(", callee.end - offset) + offset + 1, kept.start);
       blank(kept.end, at.end - 1);
     }
     for (const field in at) visit(at[field]);

@@ -60,12 +60,27 @@ function visit(node: SyntaxNode, found: (readonly [offset: number, kind: StopPoi
   for (const child of childrenOf(node)) if (child !== body) visit(child, found, end);
   if (length !== undefined) found.push([length.end, StopPoint.afterExpression]);
   if (body === undefined) return;
-  if (!isLoop && body.end === end && endsForGood(body)) return visit(body, found, end);
+  if (!isLoop && body.end === end && endsForGood(body)) return visitOperands(body, found, end);
   const isBlock = body.type === "BlockStatement";
   if (isBlock) found.push([body.start + 1, StopPoint.inBlock]);
   else found.push([body.start, isLoop ? StopPoint.beforeStatement : StopPoint.beforeExpression]);
   visit(body, found, end);
   if (!isBlock) found.push([body.end, isLoop ? StopPoint.afterStatement : StopPoint.afterExpression]);
+}
+
+/** As {@linkcode visit}, for a body whose end must stay as it is: its first operand gets the check. */
+function visitOperands(
+  body: SyntaxNode,
+  found: (readonly [offset: number, kind: StopPoint])[],
+  around: number,
+): void {
+  let value = body;
+  while (value.type === "AssignmentExpression") value = asNode(value["right"]) as SyntaxNode;
+  const first = asNode(value["test"] ?? value["left"]);
+  if (first === undefined || first.type === "PrivateIdentifier") return visit(body, found, around);
+  found.push([first.start, StopPoint.beforeExpression]);
+  visit(body, found, around);
+  found.push([first.end, StopPoint.afterExpression]);
 }
 
 /**

@@ -32,6 +32,7 @@ const ENDLESS: readonly string[] = [
   "() => { const fib = (n) => n < 2 ? n : fib(n - 1) + fib(n - 2); return fib(90) }",
   "() => { const fib = (n) => { return n < 2 ? n : fib(n - 1) + fib(n - 2) }; return fib(90) }",
   "() => { function fib(n) { return n < 2 ? n : fib(n - 1) + fib(n - 2) } return fib(90) }",
+  "() => { let leaves = 0; const walk = (n) => n > 0 ? walk(n - 1) + walk(n - 1) : leaves++\nwalk(90) }",
   "function fib(n = 90) { return n < 2 ? n : fib(n - 1) + fib(n - 2) }",
   "() => { class A { m(n) { return n < 2 ? n : this.m(n - 1) + this.m(n - 2) } } return new A().m(90) }",
   "() => { const o = { get x() { return this.n-- > 0 ? this.x + this.x : 1 }, n: 0 }; for (;;) o.x }",

@@ -2,7 +2,7 @@
  * Global names in an executor thread: those that JavaScript, the Web and Deno define there.
  *
  * Some are left out on purpose: names that the thread itself uses (`postMessage`, `close`, `require`), and
- * names that are more likely a variable that was not passed (`name`, `location`).
+ * names that are more likely a variable that was not passed (`name`, `location`, `escape`).
  *
  * @module
  */
@@ -23,9 +23,9 @@ SuppressedError Symbol SyntaxError Temporal TextDecoder TextDecoderStream TextEn
 TransformStreamDefaultController TypeError URIError URL URLPattern URLSearchParams Uint16Array Uint32Array Uint8Array
 Uint8ClampedArray WeakMap WeakRef WeakSet WebAssembly WebSocket Worker WritableStream WritableStreamDefaultController
 WritableStreamDefaultWriter atob btoa caches clearImmediate clearInterval clearTimeout console createImageBitmap crypto
-decodeURI decodeURIComponent encodeURI encodeURIComponent escape eval fetch global globalThis isFinite isNaN navigator
+decodeURI decodeURIComponent encodeURI encodeURIComponent eval fetch global globalThis isFinite isNaN navigator
 parseFloat parseInt performance process queueMicrotask reportError self setImmediate setInterval setTimeout structuredClone
-undefined unescape
+undefined
 `;
 
 /** Global names of an executor thread. */

@@ -132,7 +132,8 @@ class Writes {
     if (callee?.type !== "MemberExpression") return false;
     const [name, object] = [nameOf(callee), asNode(callee["object"])];
     if (CHAINED.has(name)) return this.#isMade(object);
-    return COPIERS.has(name) || isOfObject(callee) || (name === "from" && this.#isMaker(object));
+    if (isOfObject(callee)) return this.#declarationsOf("Object") === 0;
+    return COPIERS.has(name) || (name === "from" && this.#isMaker(object));
   }
 
   #isMaker(node: SyntaxNode | undefined): boolean {

@@ -72,6 +72,7 @@ Deno.test("changesNothing is false for whatever may change an argument", () => {
       "class A { filter() { return t; } } new A().filter().pop()",
       "({ from: () => t }).from().pop()",
       "t.sort().pop()",
+      "const Object = { values: (x) => x }; Object.values(t).pop()",
       "new TextEncoder().encodeInto(k, t)",
     ],
     ...["t.reduce((sum, row) => (sum.x += row.x, sum))", "arguments[0].x = 1", "import('a').then(k)"],

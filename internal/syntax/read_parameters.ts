@@ -8,6 +8,7 @@
  * @module
  */
 
+import { namesInPattern } from "./free_variables.ts";
 import { asNode, childrenOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
 
 /** Properties of typed arrays whose values are numbers. */
@@ -49,7 +50,7 @@ const READERS: ReadonlyMap<string, number> = new Map([
 ]);
 
 /** Objects whose functions read their arguments, and keep none of them. */
-const READING_OBJECTS: ReadonlySet<string> = new Set(["Math", "Number"]);
+const READING_OBJECTS: ReadonlyMap<string, object> = new Map(Object.entries({ Math, Number }));
 
 /** Classes that copy the numbers of a typed array, by `from`, and all but `Array` by `new`. */
 const COPIERS: ReadonlySet<string> = new Set([
@@ -96,9 +97,11 @@ class Uses {
   /** The parameter, and constants that are parts of the same memory. */
   readonly #names: Set<string>;
   readonly #globals: ReadonlySet<string>;
+  readonly #fn: SyntaxNode;
 
   constructor(fn: SyntaxNode, name: string, globals: ReadonlySet<string>) {
     this.#globals = globals;
+    this.#fn = fn;
     this.#names = new Set([name]);
     while (this.#addParts(fn));
   }
@@ -124,7 +127,7 @@ class Uses {
   #isArray(node: SyntaxNode | undefined): boolean {
     if (node?.type === "Identifier") return this.#names.has(String(node["name"]));
     if (node?.type !== "CallExpression") return false;
-    const callee = asNode(node["callee"]);
+    const callee = withoutChain(node["callee"]);
     return callee?.type === "MemberExpression" && nameOf(callee) === "subarray" &&
       this.#isArray(asNode(callee["object"]));
   }
@@ -244,8 +247,8 @@ class Uses {
       return most !== undefined && this.#onlyReads(object) &&
         args.every((arg, i) => this.areReading(arg) && (i > 0 || most === 0 || this.#takesAtMost(arg, most)));
     }
-    const owner = this.#globalOf(object);
-    const isReading = READING_OBJECTS.has(owner) || (COPIERS.has(owner) && nameOf(callee) === "from");
+    const isReading = this.#isReadingFunction(callee) ||
+      (COPIERS.has(this.#globalOf(object)) && nameOf(callee) === "from");
     return this.areReading(callee) &&
       args.every((arg, i) => isReading && i === 0 ? this.#onlyReads(arg) : this.areReading(arg));
   }
@@ -260,19 +263,39 @@ class Uses {
 
   /** Whether a callback gets no more than `most` arguments to see. */
   #takesAtMost(callback: SyntaxNode, most: number): boolean {
-    if (callback.type === "MemberExpression") {
-      return READING_OBJECTS.has(this.#globalOf(asNode(callback["object"])));
-    }
+    if (callback.type === "MemberExpression") return this.#isReadingFunction(callback);
     if (callback.type !== "ArrowFunctionExpression" && callback.type !== "FunctionExpression") return false;
     const params = nodesOf(callback["params"]);
     return params.length <= most && params.every(({ type }) => type !== "RestElement");
   }
 
+  /** `Math.max` and the like, but not what is inherited, as `Number.call`, or added by a program. */
+  #isReadingFunction(member: SyntaxNode): boolean {
+    const owner = READING_OBJECTS.get(this.#globalOf(asNode(member["object"])));
+    return owner !== undefined &&
+      Object.getOwnPropertyDescriptor(owner, nameOf(member))?.enumerable === false;
+  }
+
   /** Name of a global; empty if the expression is something else. */
   #globalOf(node: SyntaxNode | undefined): string {
     const name = node?.type === "Identifier" ? String(node["name"]) : "";
-    return this.#globals.has(name) ? name : "";
+    return this.#globals.has(name) && !declaredIn(this.#fn).has(name) ? name : "";
   }
+}
+
+const declared = new WeakMap<SyntaxNode, ReadonlySet<string>>();
+
+/** Returns the names that any scope of a function declares. One may be a global in another scope. */
+function declaredIn(fn: SyntaxNode): ReadonlySet<string> {
+  const known = declared.get(fn);
+  if (known !== undefined) return known;
+  const names = new Set(
+    nodesIn(fn)
+      .flatMap((node) => [asNode(node["id"]), asNode(node["param"]), ...nodesOf(node["params"])])
+      .flatMap((pattern) => pattern === undefined ? [] : [...namesInPattern(pattern)]),
+  );
+  declared.set(fn, names);
+  return names;
 }
 
 /** Returns the member in `(a?.b)`: a call of it still has `a` as `this`. */

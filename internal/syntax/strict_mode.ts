@@ -14,6 +14,9 @@ const ASSIGNING: ReadonlySet<string> = new Set([
   "ForOfStatement",
 ]);
 
+/** Methods of arrays that write to the elements which an object has. */
+const MOVING = /^(copyWithin|fill|reverse|shift|sort|splice|unshift)$/;
+
 /** Describes the first such code in a function; undefined if there is none. */
 export function findStrictDifference(fn: SyntaxNode): string | undefined {
   /** @param owner The function that gives `this` and `arguments` to `node`. */
@@ -89,12 +92,23 @@ function changesParameters(fn: SyntaxNode): boolean {
   const parameters = nodesOf(fn["params"]);
   if (parameters.length === 0 || parameters.some(({ type }) => type !== "Identifier")) return false;
   const names = new Set(["arguments", ...parameters.map((parameter) => parameter["name"])]);
+  const lists = new Set<unknown>(["arguments"]);
+  for (const node of nodesIn(fn)) { // var args = arguments
+    if (asNode(node["init"])?.["name"] === "arguments") lists.add(asNode(node["id"])?.["name"] ?? "");
+  }
   return nodesIn(fn).some((node) => {
+    if (lists.has(movedBy(node)?.["name"])) return true;
     const target = targetOf(node);
     if (target === undefined) return false;
-    return asNode(target["object"])?.["name"] === "arguments" ||
+    return lists.has(asNode(target["object"])?.["name"]) ||
       [...namesInPattern(target)].some((name) => names.has(name));
   }) || redeclares(fn, names);
+}
+
+/** Returns `x` if a node is `[].shift.call(x)` or the like. */
+function movedBy(node: SyntaxNode): SyntaxNode | undefined {
+  const method = asNode(asNode(node["callee"])?.["object"]);
+  return method !== undefined && MOVING.test(nameOf(method)) ? nodesOf(node["arguments"])[0] : undefined;
 }
 
 /** Returns what a node assigns to, if anything. */
