@@ -241,7 +241,7 @@ export class Session implements FutureOwner {
     row: TaskRow,
     annotations: GraphAnnotations,
     inputs: readonly KeyState[] = [],
-    canceller?: object,
+    canceller?: AbortSignal,
   ): KeyState {
     if (annotations.retry_policy !== undefined) {
       this.refusePython('runs failed tasks again at once, after all errors: give "retries" as a number');

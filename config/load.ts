@@ -87,14 +87,24 @@ export function reloadConfig(config: Config): Config {
 }
 
 /**
- * As {@linkcode reloadConfig}, but returns `config` itself if one of its files is gone or can't be used: what
- * that said must not get lost.
+ * As {@linkcode reloadConfig}, for the start of a role: what a file said stays if it is gone. If one can't be
+ * used, returns `config` itself.
  */
 export function freshConfig(config: Config): Config {
   try {
     const fresh = reloadConfig(config);
     const files = filesOf(fresh);
-    return filesOf(config).every((file) => files.includes(file)) ? fresh : config;
+    const gone = filesOf(config).filter((file) => !files.includes(file));
+    if (gone.length === 0) return fresh;
+    const layers = [...fresh.layers];
+    let at = 0;
+    for (const layer of config.layers) {
+      if (gone.includes(layer.source)) layers.splice(at++, 0, layer);
+      else at = Math.max(at, layers.findIndex(({ source }) => source === layer.source) + 1);
+    }
+    const kept = new Config(layers, fresh.unread);
+    loadedWith.set(kept, loadedWith.get(fresh) as LoadOptions);
+    return kept;
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     const logger = getLogger("distributed.security");

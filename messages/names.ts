@@ -116,7 +116,7 @@ export const OWN_ANNOTATIONS: Kind = {
     if (meant !== undefined) return `one with ${JSON.stringify(meant)}`;
     return isJson(value, 0)
       ? `one of ${JSON.stringify(value).length} characters`
-      : "one that is too deep, or that JSON would change";
+      : "one that is too deep, that JSON would change, or with U+0001 first in a text or a name like __Set__";
   },
 };
 

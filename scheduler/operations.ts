@@ -134,7 +134,7 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
       host.gatherer.gather(keys, isPython(peerInfo) ? PYTHON_SERIALIZERS : null, signal),
     scatter: async (request, _comm, signal) => {
       const keys = await host.scatterRelay.scatter(request, signal);
-      host.graphs.keep(request.client, keys);
+      host.graphs.dropReleasesOf(request.client, keys);
       return keys;
     },
     actor_execute: (request, _comm, signal) => relayCalls(host, request, signal),
@@ -279,7 +279,7 @@ function updateData(host: OperationHost, message: UpdateData): null {
   }
   const { number: _, ...values } = message; // it counts only on the client's own stream
   host.performer.clientSays(message.client, [values]);
-  host.graphs.keep(message.client, Object.keys(values.who_has) as Key[]);
+  host.graphs.dropReleasesOf(message.client, Object.keys(values.who_has) as Key[]);
   return null;
 }
 

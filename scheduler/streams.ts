@@ -188,7 +188,7 @@ export class Streams {
   async #removeClient(client: ClientId, comm: Comm, saidGoodbye = false): Promise<void> {
     const { peers, graphs, performer } = this.#host;
     peers.clients.delete(client);
-    const delivered = performer.isStopped ? undefined : graphs.unattended(client);
+    const delivered = performer.isStopped ? undefined : graphs.whenFiredAreDelivered(client);
     if (delivered === undefined) return await this.#releaseClient(client, comm, saidGoodbye);
     const removed = delivered.then(async () => {
       await this.#releaseClient(client, comm, saidGoodbye);

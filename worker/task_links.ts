@@ -198,7 +198,9 @@ export class ClientLinks implements AsyncDisposable {
 
   async #load(): Promise<LinkOptions> {
     if (this.#client !== undefined) return this.#client;
-    if (this.#own.context === undefined || !this.#hasClient) return this.#own;
+    if (this.#own.context === undefined) return this.#own;
+    this.#config = freshConfig(this.#config);
+    if (!this.#hasClient) return this.#own;
     const { schedulerSni } = this.#own;
     const own = await linkOptions(this.#security, "client", this.#config);
     const links = this.#client = { ...own, schedulerSni };

@@ -248,7 +248,8 @@ export class ClientState {
     for (const input of inputs) {
       if (!this.has(input)) return this.#refuse(key, reasonByInput(input.key, input.reason));
     }
-    if (this.#isShared(key, canceller)) return;
+    // Futures of one task can have inputs with other signals: then each needs a want of its own.
+    if (this.#isShared(key, canceller, canceller !== undefined && inputs.length > 0)) return;
     // Of two tasks with one key, the first can be refused, and the second not. Numbers tell them apart.
     if (this.#isCancelling && this.#keys.get(key)?.last === this.#outbox.last) this.#outbox.endGraph();
     this.#outbox.addTask(fn, row, annotations, this.#functions.has(fn.hash));
@@ -284,7 +285,7 @@ export class ClientState {
   }
 
   /** Adds a Future to a want that was made in this turn. Returns false if the key has to be asked for. */
-  #isShared(key: Key, canceller: object | undefined): boolean { // hot: per task
+  #isShared(key: Key, canceller: object | undefined, needsOwn = false): boolean { // hot: per task
     if (canceller !== this.#canceller) {
       this.#canceller = canceller;
       this.#outbox.endGraph();
@@ -292,6 +293,11 @@ export class ClientState {
     }
     const want = this.#isCancelling ? undefined : this.#keys.get(key)?.wants.at(-1);
     if (want === undefined || want.since <= this.#fence) return false;
+    if (needsOwn) {
+      this.#outbox.endGraph();
+      this.#fence = this.#outbox.last;
+      return false;
+    }
     assert(want.futures > 0, "A want without Futures gets another one");
     want.futures++;
     this.#wanted = want;

@@ -100,7 +100,7 @@ export interface SubmitHost extends StreamHost, CancellationHost {
     row: TaskRow,
     annotations: GraphAnnotations,
     inputs: readonly KeyState[],
-    canceller?: object,
+    signal?: AbortSignal,
   ): KeyState;
   /** Takes back the registration of Futures that were never made. */
   release(states: readonly KeyState[]): void;
@@ -291,9 +291,7 @@ export class TaskSubmitter {
     const annotations = this.#host.spans?.mark(fn.name, this.#annotations) ?? this.#annotations;
     const inherited = inheritedSignal(inputs);
     const signal = this.#cancellation?.signal ?? inherited;
-    // Futures of one task can have inputs with other signals: then each needs a want of its own.
-    const isApart = signal !== undefined && inputs.length > 0 && this.#host.get(key) !== undefined;
-    const state = this.#host.submit(fn, row, annotations, inputs, isApart ? {} : signal);
+    const state = this.#host.submit(fn, row, annotations, inputs, signal);
     if (hasOptions || before !== undefined) {
       const content = args instanceof Pickled ? pickleOf(args) : args;
       const token = isNamed ? taskToken(fn.hash, content, references) : undefined;

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { TextMap } from "../../internal/text_map.ts";
+import { TextMap, TextSet } from "../../internal/text_map.ts";
 import type { ClientId, Key } from "../../messages/common.ts";
 import type { PickledGraph, PythonGraph } from "../../messages/python_graph.ts";
 
@@ -39,14 +39,16 @@ export class ComingGraphs {
     coming.end.resolve();
   }
 
-  /** Returns the ends of the earlier graphs of other clients that have a task which `made` takes. */
+  /** Returns the ends of other clients' earlier graphs that have a task which `made` takes and lacks. */
   neededBy(graph: PickledGraph, made: PythonGraph): Promise<void>[] {
     const own = this.#graphs.get(graph);
     if (own === undefined || this.#graphs.size === 1) return [];
     const needed = new Set<Coming>();
+    let brought: TextSet<Key> | undefined;
     const look = (key: Key) => {
       const other = this.#byKey.get(key);
-      if (other !== undefined && other.client !== own.client && other.number < own.number) needed.add(other);
+      if (other === undefined || other.client === own.client || other.number > own.number) return;
+      if (!(brought ??= new TextSet(made.rows.map(({ key }) => key))).has(key)) needed.add(other);
     };
     made.keys.forEach(look);
     for (const { dependencies } of made.rows) dependencies.forEach(look);

@@ -1,6 +1,6 @@
 /**
  * Messages of Python clients, in order. A graph has to be turned into tasks by a Python worker first; what
- * its client says after it waits until then. Other clients are not affected.
+ * its client says after it waits until then. Other clients go on, unless they take its Futures.
  *
  * @module
  */
@@ -123,7 +123,7 @@ export class GraphQueue {
    * If a `fire-and-forget` of a client waits, returns when all its messages are delivered or dropped; else
    * undefined.
    */
-  unattended(client: ClientId): Promise<void> | undefined {
+  whenFiredAreDelivered(client: ClientId): Promise<void> | undefined {
     const mailbox = this.#mailboxes.get(client);
     if (mailbox === undefined) return undefined;
     const isFired = [...mailbox.taken, ...mailbox.messages].some(({ op }) => op === "fire-and-forget");
@@ -131,7 +131,7 @@ export class GraphQueue {
   }
 
   /** A client has scattered these keys again. Its releases that still wait meant the values before. */
-  keep(client: ClientId, keys: readonly Key[]): void {
+  dropReleasesOf(client: ClientId, keys: readonly Key[]): void {
     const mailbox = this.#mailboxes.get(client);
     if (mailbox === undefined) return;
     const kept = new TextSet(keys);

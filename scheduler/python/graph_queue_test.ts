@@ -47,7 +47,11 @@ class HeldHost implements GraphQueueHost {
       worker,
       signal,
       answer: (...dependencies) =>
-        resolve(graphs.map(({ keys }) => ({ op: "python-graph", keys, rows: [{ dependencies }] }) as never)),
+        resolve(
+          graphs.map(({ keys }) =>
+            ({ op: "python-graph", keys, rows: [{ key: "own", dependencies }] }) as never
+          ),
+        ),
       endWorker: () => reject(new CommClosed(worker, "Link was closed by the peer")),
     });
     return promise;
@@ -258,14 +262,17 @@ Deno.test("GraphQueue.unattended ends when all is delivered, and only a fire-and
   const host = new HeldHost();
   const { queue, requests } = host;
   queue.receive(ALICE, [graphOf("x")]);
-  assertEquals([queue.unattended(ALICE), queue.unattended(BOB)], [undefined, undefined]);
+  assertEquals([queue.whenFiredAreDelivered(ALICE), queue.whenFiredAreDelivered(BOB)], [
+    undefined,
+    undefined,
+  ]);
   queue.receive(ALICE, [graphOf("y"), { op: "fire-and-forget", keys: ["y" as Key] }]);
-  const delivered = queue.unattended(ALICE)?.then(() => [...host.delivered]);
+  const delivered = queue.whenFiredAreDelivered(ALICE)?.then(() => [...host.delivered]);
   requests[0]?.answer();
   await host.until(() => requests.length === 2);
   requests[1]?.answer();
   assertEquals(await delivered, ["python-graph", "python-graph", "fire-and-forget"]);
-  assertEquals(queue.unattended(ALICE), undefined);
+  assertEquals(queue.whenFiredAreDelivered(ALICE), undefined);
 });
 
 /** What `submit` sends. */
@@ -322,18 +329,18 @@ for (const doesLeave of [false, true]) {
   const until = doesLeave ? "its client has left" : "that is delivered";
   Deno.test(`A graph that takes a Future of another client's earlier graph waits until ${until}`, async () => {
     const host = new HeldHost();
-    host.queue.receive(ALICE, [graphOf("large")]);
+    host.queue.receive(ALICE, [graphOf("large", { keys: ["large", "own"] as Key[] })]);
     host.queue.receive(BOB, [graphOf("small")]);
     host.queue.receive("carol" as ClientId, [graphOf("other")]);
     const [large, small, other] = host.requests;
     small?.answer("large");
-    other?.answer();
+    other?.answer("own"); // which it brings itself
     await host.until(() => host.keys.length > 0);
     assertEquals(host.keys, ["other"]);
     if (doesLeave) host.queue.forget(ALICE);
     else large?.answer("small"); // a later graph is not waited for
     await host.until(() => host.keys.includes("small"));
-    assertEquals(host.keys, doesLeave ? ["other", "small"] : ["other", "large", "small"]);
+    assertEquals(host.keys, doesLeave ? ["other", "small"] : ["other", "large,own", "small"]);
   });
 }
 
@@ -342,7 +349,7 @@ Deno.test("A release that waits behind a graph does not free a value that was sc
   const release = { op: "client-releases-keys", keys: ["again", "old"] as Key[] } as const;
   host.queue.receive(ALICE, [graphOf("a"), release]);
   host.queue.receive(ALICE, [release]);
-  host.queue.keep(ALICE, ["again" as Key]);
+  host.queue.dropReleasesOf(ALICE, ["again" as Key]);
   host.requests[0]?.answer();
   await host.until(() => host.keys.length === 3);
   assertEquals(host.keys, ["a", "old", "old"]);

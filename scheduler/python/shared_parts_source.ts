@@ -15,8 +15,12 @@
  */
 export const TASK_PICKLER = `
 import copy
+import datetime
+import dis
+import enum
 import functools
 import io
+import re
 import types
 import pickle as plain_pickle
 
@@ -25,18 +29,41 @@ ATOMS = {int, float, bool, type(None)}
 
 # One of these is as good as its copy. Functions that are pickled by value count by their globals.
 WITHOUT_IDENTITY = (str, bytes, tuple, frozenset, type, types.ModuleType, types.CodeType, types.FunctionType,
-                    types.BuiltinFunctionType, plain_pickle.PickleBuffer)
+                    types.BuiltinFunctionType, plain_pickle.PickleBuffer, enum.Enum, re.Pattern, range,
+                    datetime.timezone, datetime.timedelta, datetime.date)
+
+@functools.lru_cache(1024)
+def may_set_globals(code):
+    return (
+        not {"globals", "__globals__", "eval", "exec"}.isdisjoint(code.co_names)
+        or any(step.opname in ("STORE_GLOBAL", "DELETE_GLOBAL") for step in dis.get_instructions(code))
+        or any(may_set_globals(inner) for inner in code.co_consts if isinstance(inner, types.CodeType))
+    )
+
+def have_in_common(a, b):
+    (held_a, read_a, set_a), (held_b, read_b, set_b) = a, b
+    are_apart = held_a.keys().isdisjoint(held_b.keys())
+    return not (are_apart and set_a.isdisjoint(read_b) and set_b.isdisjoint(read_a))
 
 def objects_in(value):
-    """What the pickle of a value holds, by id; with the globals of functions that are pickled by value."""
+    """What the pickle of a value holds, by id; the globals of its functions; those that they may set."""
     import cloudpickle
     pickler = cloudpickle.Pickler(io.BytesIO(), protocol=5, buffer_callback=lambda buffer: None)
     pickler.dump(value)
+    every = [one for _, one in pickler.memo.copy().values()]
     held = {
-        key: one for key, (_, one) in pickler.memo.copy().items()
+        id(one): one for one in every
         if not isinstance(one, WITHOUT_IDENTITY) and type(one).__module__ != "numpy.dtypes"
+        and type(one).__name__ not in ("cython_function_or_method", "ufunc", "_ArrayFunctionDispatcher")
     }
-    return {**held, **pickler.globals_ref}
+    written = set()
+    for one in every:
+        if type(one) is types.FunctionType:
+            if id(one.__globals__) in pickler.globals_ref and may_set_globals(one.__code__):
+                written.add(id(one.__globals__))
+        elif type(one) is dict and "_typ" in one and "_mgr" in one:  # all frames of pandas have one such list
+            held.pop(id(one.get("_metadata")), None)
+    return held, set(pickler.globals_ref), written
 
 class SharedPart:
     def __init__(self, pickled, value):
@@ -72,9 +99,12 @@ class TaskPickler:
         found = []
         self.used = {}
         opened = self.opened(task)
-        if self.used and self.is_entangled(opened):
-            opened = task
         pickled = self.pickle(opened, buffer_callback=found.append)
+        # The look for common objects takes long, and gains little if most of a task is its own.
+        shared = sum(part.buffer.raw().nbytes for part in self.used.values())
+        if self.used and (len(pickled) > shared or self.is_entangled(opened)):
+            found = []
+            pickled = self.pickle(task, buffer_callback=found.append)
         return pickled, [self.index_of(buffer) for buffer in found]
 
     def is_entangled(self, opened):
@@ -83,7 +113,7 @@ class TaskPickler:
             groups = [objects_in(opened), *(part.objects for part in self.used.values())]
         except Exception:  # only Dask's own pickler can write it
             return True
-        return any(not a.keys().isdisjoint(b.keys()) for i, a in enumerate(groups) for b in groups[:i])
+        return any(have_in_common(a, b) for i, a in enumerate(groups) for b in groups[:i])
 
     def is_plain(self, value):
         return type(value) in (self.Task, self.DataNode) or isinstance(value, self.Container)

@@ -71,8 +71,8 @@ export class Span implements SpanAnnotation {
 }
 
 /**
- * Puts new tasks into the spans that their annotations name. All tasks of a group are in one span, as in
- * Dask.
+ * Puts new tasks into the spans that their annotations name. Those of a group of Python's tasks are in one
+ * span, as in Dask.
  *
  * @param collections What the client says of the collections that the tasks compute.
  */

@@ -2,6 +2,7 @@ import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import {
   Client,
   CommAuthError,
+  type Config,
   DistributedError,
   Scheduler,
   SchedulerClosed,
@@ -273,16 +274,23 @@ Deno.test("A fingerprint in tls.revoked counts for a client that begins after th
   const config = loadConfig({ path, env: {} });
   const revoked = [fingerprint256(parseCertificate(security.tlsSchedulerCert ?? "").raw)];
   await Deno.writeTextFile(path, JSON.stringify({ distributed: { comm: { tls: { revoked } } } }));
-  const connect = async () => stack.use(await Client.connect(scheduler.address, { security, config }));
-  await assertRejects(connect, CommAuthError, "revoked");
+  const connect = async (config: Config) =>
+    stack.use(await Client.connect(scheduler.address, { security, config }));
+  await assertRejects(() => connect(config), CommAuthError, "revoked");
+
+  // Another file that is gone does not hide it.
+  await Deno.writeTextFile(`${folder}/other.yaml`, "{}");
+  await Deno.rename(path, `${path}.off`);
+  const older = loadConfig({ env: { DASK_CONFIG: folder } });
+  await Deno.rename(`${path}.off`, path);
+  await Deno.remove(`${folder}/other.yaml`);
+  await assertRejects(() => connect(older), CommAuthError, "revoked");
 
   // What a file said stays if it is broken or gone.
   const knowing = loadConfig({ env: { DASK_CONFIG: folder } });
   for (const spoil of [() => Deno.writeTextFile(path, "{"), () => Deno.remove(path)]) {
     await spoil();
-    const later = async () =>
-      stack.use(await Client.connect(scheduler.address, { security, config: knowing }));
-    await assertRejects(later, CommAuthError, "revoked");
+    await assertRejects(() => connect(knowing), CommAuthError, "revoked");
   }
 });
 

@@ -369,12 +369,12 @@ export class TaskLoop<Large> {
       }
       // This task may block or end the thread, and those before it can't run again.
       if (this.#rules.keepsState) this.flush();
-      if (this.#outcomes.size > 0 && (job.fn === undefined || job.fn.longest > BATCH_MS)) this.flush();
       this.#garbage.before(job.fn?.longest ?? 0);
       if (!this.#claim(job)) {
         this.#outcomes.empty(job.slot, OutcomeKind.skipped);
         continue;
       }
+      if (this.#outcomes.size > 0 && (job.fn === undefined || job.fn.longest > BATCH_MS)) this.flush();
       this.#begin(job);
       if (this.#seceded.size > 0) this.#noteHeld(job);
       if (job.fn?.isImmediate !== true) this.#needsLoop = true;

@@ -32,6 +32,8 @@ const NO_BODY = new Uint8Array(0);
 const PATIENCE = 10;
 /** Number of looks after which a process that began nothing is ended. */
 const DEAF_LOOKS = 50;
+/** Number of looks after which a process is ended that has not started. Its tasks have no time-out yet. */
+const START_LOOKS = 1200;
 /** A process answers within microseconds, unless it is stopped. */
 const ANSWER_MS = 500;
 /** Milliseconds to export spans before the end. */
@@ -183,6 +185,8 @@ export class TaskProcess {
   #silentLooks = 0;
   /** … and those at which it had given back everything, and did not go on. */
   #deafLooks = 0;
+  /** Looks before it was ready. */
+  #startLooks = 0;
   /** Runs while it is asked which requests have not begun, before it is killed. */
   #endTimer: ReturnType<typeof setTimeout> | undefined = undefined;
 
@@ -318,9 +322,10 @@ export class TaskProcess {
 
   /**
    * Called at regular intervals: ends it if it gave back all requests and began nothing for a while.
-   * Something that a task left behind blocks it then.
+   * Something that a task left behind blocks it then. Also ends one that hangs at its start.
    */
   endIfDeaf(): void {
+    if (!this.#isReady && ++this.#startLooks === START_LOOKS) this.kill("its process hung at its start");
     this.#deafLooks = this.isIdle && this.#isBlocked ? this.#deafLooks + 1 : 0;
     if (this.#deafLooks !== DEAF_LOOKS) return;
     this.kill("it began no task, perhaps because of a timer that a task left behind");
