@@ -32,12 +32,12 @@ function lettersOf(table: OperationTable | StreamTable): Record<string, string> 
 
 /**
  * What clients coordinate with is for those who may submit tasks. Tasks of Python's workers ask for
- * semaphores by their worker, and for all else by a client of their own.
+ * semaphores by their worker, and for all else by a client of their own. Nannies log an event.
  */
 const COORDINATION_FOR = {
-  SAw: Object.keys(COORDINATION).filter((op) => op.startsWith("semaphore_")),
+  SAw: Object.keys(COORDINATION).filter((op) => op.startsWith("semaphore_") || op === "log_event"),
   SA: Object.keys(COORDINATION).filter((op) =>
-    !/^(?:semaphore_|events|amm_|ncores|nbytes|get_task|get_story|explain|similar_keys|performance|check_idle|workers_|adaptive|set_resources|shuffle_)/
+    !/^(?:semaphore_|log_|events|amm_|ncores|nbytes|get_task|get_story|explain|similar_keys|performance|check_idle|workers_|adaptive|set_resources|shuffle_)/
       .test(op)
   ),
   OSA: [

@@ -296,10 +296,10 @@ export const COORDINATION = {
     (value) => value,
   ),
 
-  log_event: {
-    ...row("log_event", (message) => ({ topic: checkTopics(message), msg: message["msg"] ?? null }), nothing),
-    access: SUBMIT,
-  },
+  // A nanny has the certificate of a worker, and no stream.
+  log_event: forTasks(
+    row("log_event", (message) => ({ topic: checkTopics(message), msg: message["msg"] ?? null }), nothing),
+  ),
   events: {
     ...question("events", (message) => {
       const topic = message["topic"] ?? null;

@@ -104,6 +104,19 @@ export function checkMayList(comm: Comm, op: string, count: () => void): void {
   throw refusal(comm, op, reason, count);
 }
 
+/**
+ * Checks that a peer with the role of a worker logs only what nannies log. Workers log on their streams,
+ * where their address is added.
+ *
+ * @throws {Error} A `PermissionError`, if it names another topic.
+ */
+export function checkMayLog(comm: Comm, topics: readonly string[], count: () => void): void {
+  const peer = comm.tls?.peer;
+  if (peer?.grant?.role !== "worker" || topics.every((topic) => topic === "worker-restart-memory")) return;
+  const reason = `the certificate "${peer.name}" is that of a worker, which logs on its stream`;
+  throw refusal(comm, "log_event", reason, count);
+}
+
 /** Logs and counts a refusal. Returns its error. */
 function refusal(comm: Comm, op: string, reason: string, count: () => void): Error {
   count();

@@ -11,7 +11,8 @@ import { includes } from "../messages/grant.ts";
 import { isOfTasks } from "../messages/scheduler_worker.ts";
 import type { ProgressReport } from "./extensions/diagnostics/progress.ts";
 
-function mayOnlyLook({ tls }: Comm): boolean {
+/** Whether the peer is a client that may not submit. */
+export function mayOnlyLook({ tls }: Comm): boolean {
   const grant = tls?.peer.grant;
   return grant?.role === "client" && !includes(grant.access, "submit");
 }

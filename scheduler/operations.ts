@@ -29,7 +29,7 @@ import type { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { Entries } from "../protocol/slices.ts";
 import type { Handlers } from "../rpc/handlers.ts";
 import type { ConnectionPool } from "../rpc/pool.ts";
-import { checkMayList, checkSpeaksFor } from "./access.ts";
+import { checkMayList, checkMayLog, checkSpeaksFor } from "./access.ts";
 import { relayCalls } from "./actor_relay.ts";
 import { serveConnectionStream } from "./connection_stream.ts";
 import type { Errands } from "./errands.ts";
@@ -181,6 +181,11 @@ export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDU
     replicate: async (request, comm, signal) => {
       checkTasks(comm, request.keys, state);
       return await performer.request(request, signal) as CopyReply | null;
+    },
+    log_event: async (request, comm, signal) => {
+      checkMayLog(comm, request.topic, host.countRefusal);
+      await performer.request(request, signal);
+      return null;
     },
     events: async (request, comm, signal) => {
       return eventsFor(

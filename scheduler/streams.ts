@@ -31,6 +31,7 @@ import { handleStream } from "../rpc/stream.ts";
 import { contactRefusal } from "./access.ts";
 import { contactFailure } from "./contact.ts";
 import { clientInbox, type InboxHost, workerInbox } from "./inbox.ts";
+import { mayOnlyLook } from "./onlookers.ts";
 import type { PeerWatch } from "./peer_watch.ts";
 import { type ClientPeer, clientPeer, runtimeOfPeer, type WorkerPeer, workerPeer } from "./peers.ts";
 import { mismatchedVersions, tooOld } from "./python/versions.ts";
@@ -136,6 +137,7 @@ export class Streams {
       client,
       ...peer.mayReturn && { session },
       ...task !== undefined && { task },
+      ...mayOnlyLook(peer.comm) && { mayOnlyLook: true },
     } as const;
     return performer.ask<"add-client">(question, ({ refusal }) => {
       if (refusal === undefined) {
@@ -151,7 +153,12 @@ export class Streams {
     peer: ClientPeer,
   ): string | undefined {
     const { performer, peers } = this.#host;
-    const question = { client, proof: proofOf(secret), owner: ownerOf(peer.comm) };
+    const question = {
+      client,
+      proof: proofOf(secret),
+      owner: ownerOf(peer.comm),
+      ...mayOnlyLook(peer.comm) && { mayOnlyLook: true },
+    };
     return performer.ask<"resume-client">({ op: "resume-client", ...question }, ({ refusal, heard }) => {
       if (refusal !== undefined) return;
       const before = peers.clients.get(client);

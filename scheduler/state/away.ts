@@ -45,10 +45,13 @@ function makeRoom(m: SchedulerMachine, host: string): void {
  * A client is back, maybe before its old link was seen to break. The refusal is the same whatever is wrong:
  * it tells a stranger nothing.
  */
-export function resumeClient(m: SchedulerMachine, { ask, client, proof, owner }: ResumeClient): void {
+export function resumeClient(m: SchedulerMachine, stimulus: ResumeClient): void {
+  const { ask, client, proof, owner, mayOnlyLook = false } = stimulus;
   const cs = m.clients.get(client);
   const session = cs?.session ?? null;
-  if (cs === undefined || session === null || session.proof !== proof || session.owner !== owner) {
+  // If the rules have changed meanwhile, it would still be sent the results and errors of what it wanted.
+  const isLowered = mayOnlyLook && cs?.mayOnlyLook === false;
+  if (cs === undefined || session?.proof !== proof || session.owner !== owner || isLowered) {
     const refusal = `Cannot take up client "${client}": it is not known, or was given up meanwhile`;
     return m.answer(ask, { op: "resume-client", heard: 0, refusal });
   }
@@ -56,6 +59,7 @@ export function resumeClient(m: SchedulerMachine, { ask, client, proof, owner }:
   cs.awayUntil = null;
   cs.lastSeen = m.now;
   cs.returns++;
+  cs.mayOnlyLook = mayOnlyLook;
   m.away.delete(cs);
   m.awayAt = null;
   // What followed on the old link was lost, and is said again.

@@ -47,6 +47,8 @@ export class ClientState {
   readonly redefined: Set<FunctionHash> = new Set();
   /** Functions of which it was told that its options have no effect; null stands for those of Python. */
   readonly overruled: Set<FunctionHash | null> = new Set();
+  /** Whether it may only observe. */
+  mayOnlyLook = false;
   /** Whether it has left. */
   hasLeft = false;
   /** Whether it signed off when it left. */

@@ -18,18 +18,25 @@ import type { AddClient, Retry } from "./stimulus.ts";
 const UNKNOWN_KEY = "unknown key";
 
 /** Registers a client, unless its name is taken. */
-export function registerClient(m: SchedulerMachine, { ask, client, session, task }: AddClient): void {
+export function registerClient(m: SchedulerMachine, stimulus: AddClient): void {
+  const { ask, client, session, task, mayOnlyLook = false } = stimulus;
   if (m.clients.has(client)) {
     const refusal = `Cannot register client "${client}": it is connected`;
     return m.answer(ask, { op: "add-client", refusal });
   }
   const cs = new ClientState(client, m.now, session);
+  cs.mayOnlyLook = mayOnlyLook;
   const parent = task === undefined ? undefined : m.tasks.get(task);
   if (parent !== undefined) m.turns.giveLead(cs, parent);
   m.clients.set(client, cs);
   m.answer(ask, { op: "add-client" });
   m.tell({ event: "client-added", client });
-  m.extensions.logEvent(m, ["all", client], { action: "add-client", client });
+  m.extensions.logEvent(m, topicsOf(cs), { action: "add-client", client });
+}
+
+/** An observer has no topic of its own: it chooses its name, which could be that of any topic. */
+function topicsOf({ id, mayOnlyLook }: ClientState): readonly string[] {
+  return mayOnlyLook ? ["all"] : ["all", id];
 }
 
 /** Removes a client, and releases all keys that it wanted. Ignored if it is unknown. */
@@ -42,7 +49,7 @@ export function removeClient(m: SchedulerMachine, id: ClientId, saidGoodbye = fa
   if (m.away.delete(cs)) m.awayAt = null;
   m.stranded.graphs.delete(cs);
   m.tell({ event: "client-removed", client: id });
-  m.extensions.logEvent(m, ["all", id], { action: "remove-client", client: id });
+  m.extensions.logEvent(m, topicsOf(cs), { action: "remove-client", client: id });
   for (const ts of [...cs.wantsWhat]) releaseTask(m, cs, ts);
   assert(cs.wantsWhat.size === 0, "A client leaves, and still wants something");
   cs.hasLeft = true;

@@ -10,6 +10,7 @@ import { isAddressOf, looksLikeAddress } from "../../messages/address.ts";
 import type { Key } from "../../messages/common.ts";
 import type { HeartbeatWorkerReply } from "../../messages/membership.ts";
 import { NO_DIGESTS } from "../../messages/performance.ts";
+import { MARK } from "../../protocol/keys.ts";
 import { handOverCarried } from "./carried_inputs.ts";
 import { KilledWorker } from "./errors.ts";
 import { EVENT_KEYS_MAX } from "./extension.ts";
@@ -57,6 +58,8 @@ function noteMemory(m: SchedulerMachine, { metrics, nbytes, unmanaged }: WorkerS
 function refusalOf(m: SchedulerMachine, worker: WorkerInfo): string | undefined {
   const { address, name } = worker;
   if (m.workers.has(address)) return `Worker already exists ${address}`;
+  // It would be found by the rest of its name, as a numbered worker is, and the rest could be an address.
+  if (name.startsWith(MARK)) return "its name begins with the character U+0001";
   if (looksLikeAddress(name) && !isAddressOf(name, address)) {
     return `its name "${name}" is an address, and not its own, which is "${address}": tasks that are meant for a ` +
       "worker there would run here. Leave the name out, or choose one that is no address";

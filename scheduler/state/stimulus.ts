@@ -31,6 +31,8 @@ export interface AddClient {
   readonly session?: ClientSession;
   /** Key of the task whose client it is. Default: it is that of a program. */
   readonly task?: Key;
+  /** Whether it may only observe. Default: false. */
+  readonly mayOnlyLook?: boolean;
 }
 
 /** The link of a client broke, without a goodbye. */
@@ -53,6 +55,8 @@ export interface ResumeClient {
   readonly proof: string;
   /** Identity of his certificate; null without TLS. */
   readonly owner: string | null;
+  /** Whether it may only observe now. Default: false. */
+  readonly mayOnlyLook?: boolean;
 }
 
 /** A client left: all keys that it wanted are released. */

@@ -428,3 +428,45 @@ Deno.test("authorization takes no large messages of who may only look", async ()
   await using watcher = await linkAs(cluster, "watchers");
   await assertRejects(() => watcher.write(large), MessageTooLarge);
 });
+
+Deno.test("authorization keeps an observer from writing to a topic by taking its name", async () => {
+  await using cluster = await ruledCluster();
+  const users = await cluster.client("users");
+  await using news = await users.topic("audit").subscribe();
+  await using comm = await linkAs(cluster, "watchers");
+  await comm.write({ op: "register-client", client: "audit", versions: {}, reply: false });
+  await comm.read();
+  await users.topic("audit").log("first");
+  assertEquals((await news.next()).value?.message, "first");
+});
+
+Deno.test("authorization lets no client come back that was made an observer while it was away", async () => {
+  const pki = await RuledPki.make();
+  const security = await pki.security("schedulers");
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
+  const links = await linkOptions(await pki.lenient("users"), "client");
+  const register = async (more: object = {}) => {
+    using log = new LogWatch();
+    const comm = await connect(scheduler.address, links);
+    await comm.write({ op: "register-client", client: "c", versions: {}, reconnect: 30, ...more });
+    const [start] = await comm.read() as { readonly error: string; readonly session?: string }[];
+    const away = start?.error === "" && log.line(/The link to client c broke/);
+    comm.abort();
+    await away;
+    return start;
+  };
+  const session = (await register())?.session;
+  assertEquals((await register({ session }))?.error, "");
+  const rules = [{ ou: "users", role: "client", access: "observe" } as const, ...RULES.rules];
+  await scheduler.reloadSecurity({ ...security, authorization: { rules } });
+  assertMatch((await register({ session }))?.error ?? "", /Cannot take up client/);
+});
+
+Deno.test("authorization lets a nanny log that its worker used too much memory, and nothing else", async () => {
+  await using cluster = await ruledCluster();
+  await using pool = await poolOf(await cluster.pki.lenient("workers"));
+  const log = (...topic: string[]) =>
+    pool.call(cluster.scheduler.address, SCHEDULER_OPERATIONS.log_event, { topic, msg: 1 });
+  await log("worker-restart-memory");
+  await assertRejects(() => log("worker-restart-memory", "all"), RpcError, "logs on its stream");
+});

@@ -132,7 +132,7 @@ export class Topics implements Extension {
   /** Forgets what a client has subscribed to. */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     for (const topic of this.#subscriptions.get(cs) ?? []) this.#unsubscribe(m, topic, cs);
-    this.#leave(m, cs.id);
+    if (!cs.mayOnlyLook) this.#leave(m, cs.id); // an observer has no topic of its own
   }
 
   #unsubscribe(m: SchedulerMachine, topic: string, cs: ClientState): void {
