@@ -52,10 +52,10 @@ import { isRetryPolicy, type RetryPolicy } from "./retry_policy.ts";
 import {
   checkBodies,
   type HashedBody,
-  isReferenceList,
   isTaskArguments,
   type OpaqueSpec,
   type Reference,
+  referencesFromWire,
   type TaskArguments,
 } from "./run_spec.ts";
 
@@ -279,10 +279,13 @@ function parseUpdateGraph(message: RawMessage): UpdateGraph | PickledGraph {
     checkName(raw, "function");
     for (const row of checkArray(raw, "tasks")) {
       // hot: per task
-      if (
-        !Array.isArray(row) || row.length !== 3 || !isText(row[0]) || keyFromWire(row[0]) === undefined ||
-        !isTaskArguments(row[1]) || !isReferenceList(row[2])
-      ) throw new MessageError(`Cannot handle "update-graph": a task is not [key, args, references]`);
+      const isRow = Array.isArray(row) && row.length === 3 && isText(row[0]) &&
+        keyFromWire(row[0]) !== undefined && isTaskArguments(row[1]);
+      const references = isRow ? referencesFromWire(row[2]) : undefined;
+      if (!isRow || references === undefined) {
+        throw new MessageError(`Cannot handle "update-graph": a task is not [key, args, references]`);
+      }
+      if (references !== row[2]) row[2] = references; // Futures of Python's programs can have tuples as keys
     }
   }
   checkBodies(message);

@@ -4,6 +4,7 @@ import {
   type ClientStreamMessage,
   keysOfInvalid,
   parseClientStreamMessage,
+  type UpdateGraph,
 } from "./client_scheduler.ts";
 import { canonicalKey } from "../protocol/keys.ts";
 import type { RawMessage } from "./common.ts";
@@ -43,4 +44,11 @@ Deno.test("keysOfInvalid finds the keys that the sender of an unreadable message
     { op: "update-graph", groups: [{ tasks: [["x"], "y"] }] },
   ];
   for (const message of others) assertEquals(keysOfInvalid(message), undefined);
+});
+
+Deno.test("A task of a graph can take a result whose key is a tuple", () => {
+  const tasks = [["y", Uint8Array.of(0x91, 0xc0), [[["x", 0], 0]]]];
+  const message = { ...updateGraph([["y"]]), groups: [{ function: "f", tasks }] };
+  const { groups } = parseClientStreamMessage(message) as UpdateGraph;
+  assertEquals(groups[0]?.tasks[0]?.[2] as unknown, [[canonicalKey(["x", 0]), 0]]);
 });

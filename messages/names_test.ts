@@ -73,7 +73,7 @@ Deno.test("OWN_ANNOTATIONS says what is wrong with an object that it does not ta
   assertEquals(values.map((value) => OWN_ANNOTATIONS.fault?.(value)), [
     'one with "retries"',
     "one of 10008 characters",
-    "one that is too deep, or that JSON would change",
+    "one that is too deep, that JSON would change, or with U+0001 first in a text or a name like __Set__",
     undefined,
   ]);
 });

@@ -45,16 +45,23 @@ def deno_task(task):
         elif isinstance(value, (List, Tuple)):
             value = value.args
         if isinstance(value, dict):
-            return {name: without_results(item, (*path, name)) for name, item in value.items()}
+            # With other keys than texts it becomes a Map, where a step is the index of the entry.
+            steps = value if all(isinstance(name, str) for name in value) else range(len(value))
+            entries = zip(steps, value.items())
+            return {name: without_results(item, (*path, step)) for step, (name, item) in entries}
         if isinstance(value, (list, tuple)):
             return [without_results(item, (*path, index)) for index, item in enumerate(value)]
         if isinstance(value, GraphNode):
             raise TypeError("JavaScript can have the results of other tasks in lists and dicts, not in other objects")
-        return value.item() if getattr(value, "shape", None) == () else value
+        if getattr(value, "shape", None) != ():
+            return value
+        # Of numpy's times and masked values, "item" makes numbers that mean something else.
+        is_time = getattr(getattr(value, "dtype", None), "kind", None) in ("m", "M")
+        return value if is_time or getattr(value, "mask", False) else value.item()
     args = [without_results(value, (index,)) for index, value in enumerate(task.args[1:])]
     try:
         packed = msgpack.dumps(args)
-    except (TypeError, OverflowError):  # arrays, sets and dates, which are pickled in results, too
+    except (TypeError, OverflowError, UnicodeError):  # arrays, sets and dates are pickled in results, too
         from distributed.protocol import serialize
         header, frames = serialize(args, serializers=("pickle",))
         packed = [header, [bytes(frame) for frame in frames]]

@@ -95,11 +95,6 @@ export function runtimeOf(spec: RunSpec): Runtime {
   return isNative(spec) ? "deno" : "python";
 }
 
-/** Maximum bytes of an opaque spec: a task's code and small arguments. Large values are sent like results. */
-const OPAQUE_BYTES_MAX = 64 * 2 ** 20;
-/** Maximum number of frames of an opaque spec. */
-const OPAQUE_FRAMES_MAX = 4096;
-
 /**
  * Whether `value` has the shape of {@linkcode TaskArguments}. Workers must be able to read everything that a
  * scheduler accepts.
@@ -109,39 +104,43 @@ export function isTaskArguments(value: unknown): value is TaskArguments {
 }
 
 /**
- * Checks a peer's run spec: the shape of a native one, the size of an opaque one. Throws
- * {@linkcode MessageError}.
+ * Checks a peer's run spec, and returns it with canonical keys. Only the limits of messages bound its size:
+ * Dask's scheduler sends large arguments in it. Throws {@linkcode MessageError}.
  */
 export function parseRunSpec(value: unknown): RunSpec {
-  if (value instanceof Pickled) return checkOpaque(value);
+  if (value instanceof Pickled) return value;
   if (
     Array.isArray(value) && typeof value[0] === "string" && isTaskArguments(value[1]) &&
-    isReferenceList(value[2]) && (value.length === 3 || (value.length === 4 && isCarried(value[3])))
-  ) return value as unknown as NativeSpec;
+    (value.length === 3 || (value.length === 4 && isCarried(value[3])))
+  ) {
+    const references = referencesFromWire(value[2]);
+    if (references !== undefined) {
+      return (references === value[2] ? value : value.with(2, references)) as unknown as NativeSpec;
+    }
+  }
   throw new MessageError(
     `Cannot run a task: its run_spec is not one of this package (function, arguments, references), nor pickled`,
   );
 }
 
-function checkOpaque(spec: OpaqueSpec): OpaqueSpec {
-  const pickle = spec.header["pickled-obj"];
-  let nbytes = pickle instanceof Uint8Array ? pickle.byteLength : 0;
-  for (const frame of spec.frames) nbytes += frame.byteLength;
-  if (nbytes <= OPAQUE_BYTES_MAX && spec.frames.length <= OPAQUE_FRAMES_MAX) return spec;
-  throw new MessageError(
-    `Cannot run a task: its run_spec has ${nbytes} bytes in ${spec.frames.length} frames; at most ` +
-      `${OPAQUE_BYTES_MAX} bytes in ${OPAQUE_FRAMES_MAX} frames are taken`,
-  );
-}
-
-/** Whether `value` is a list of {@linkcode Reference}s. */
-export function isReferenceList(value: unknown): value is readonly Reference[] {
-  return Array.isArray(value) &&
-    value.every((reference) =>
-      Array.isArray(reference) && reference.length >= 2 && isText(reference[0]) &&
-      keyFromWire(reference[0]) !== undefined &&
-      reference.every(isStep)
-    );
+/**
+ * Returns {@linkcode Reference}s with canonical keys; `undefined` if `value` is no list of them. If all keys
+ * are strings, it is returned itself.
+ */
+export function referencesFromWire(value: unknown): readonly Reference[] | undefined { // hot: per task
+  if (!Array.isArray(value)) return undefined;
+  let all = value;
+  for (let i = 0; i < value.length; i++) {
+    const reference: unknown = value[i];
+    if (!Array.isArray(reference) || reference.length < 2) return undefined;
+    const key = keyFromWire(reference[0]);
+    if (key === undefined) return undefined;
+    for (let at = 1; at < reference.length; at++) if (!isStep(reference[at])) return undefined;
+    if (key === reference[0]) continue;
+    if (all === value) all = value.slice();
+    all[i] = reference.with(0, key);
+  }
+  return all;
 }
 
 function isCarried(value: unknown): value is CarriedInputs {

@@ -1,7 +1,7 @@
 import { assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { Pickled } from "../protocol/serialized.ts";
 import { type FunctionHash, MessageError } from "./common.ts";
-import { isNative, isReferenceList, parseRunSpec, runtimeOf } from "./run_spec.ts";
+import { isNative, parseRunSpec, referencesFromWire, runtimeOf } from "./run_spec.ts";
 
 Deno.test("parseRunSpec takes a task of this package's clients", () => {
   const spec = parseRunSpec(["f", new Uint8Array([0x90]), [["x", 0]]]);
@@ -16,22 +16,15 @@ Deno.test("parseRunSpec takes a pickle as it is", () => {
   assertEquals([isNative(spec), runtimeOf(spec)], [false, "python"]);
 });
 
-Deno.test("parseRunSpec refuses an opaque task that is too large", () => {
-  const mebibyte = new Uint8Array(2 ** 20);
-  const parse = (frames: readonly Uint8Array[]) => parseRunSpec(new Pickled({}, frames));
-  parse(new Array(64).fill(mebibyte));
-  assertThrows(
-    () => parse([...new Array(64).fill(mebibyte), new Uint8Array(1)]),
-    MessageError,
-    "67108865 bytes",
-  );
-  assertThrows(
-    () => parseRunSpec(new Pickled({ "pickled-obj": mebibyte }, new Array(64).fill(mebibyte))),
-    MessageError,
-    "68157440 bytes in 64 frames",
-  );
-  parse(new Array(4096).fill(new Uint8Array()));
-  assertThrows(() => parse(new Array(4097).fill(new Uint8Array())), MessageError, "4097 frames");
+Deno.test("parseRunSpec takes a pickle with large arguments", () => {
+  const pickle = new Pickled({}, new Array(65).fill(new Uint8Array(2 ** 20)));
+  assertStrictEquals(parseRunSpec(pickle), pickle);
+});
+
+Deno.test("parseRunSpec gives references to tuples their canonical keys", () => {
+  const args = Uint8Array.of(0x92, 0xc0, 0xc0);
+  const spec: unknown = parseRunSpec(["f", args, [["y", 0], [["x", 0], 1]]]);
+  assertEquals(spec, ["f", args, [["y", 0], ['\u0001["x",0]', 1]]]);
 });
 
 Deno.test("parseRunSpec refuses what is neither", () => {
@@ -44,13 +37,13 @@ Deno.test("parseRunSpec refuses what is neither", () => {
   for (const odd of specs) assertThrows(() => parseRunSpec(odd), MessageError, "nor pickled");
 });
 
-Deno.test("isReferenceList takes lists of keys, each with a path of names and indices", () => {
+Deno.test("referencesFromWire takes lists of keys, each with a path of names and indices", () => {
   for (const list of [[], [["x", 0]], [["x", 1, "rows", 0], ["y", 2]]]) {
-    assertEquals(isReferenceList(list), true);
+    assertEquals(referencesFromWire(list) as unknown, list);
   }
-  const odd = [null, ["x"], [["x"]], [[1, 0]], [["k".repeat(10_001), 0]], [["x", 0, null]], [["x", 0], [
+  const odd = [null, ["x"], [["x"]], [[null, 0]], [["k".repeat(10_001), 0]], [["x", 0, null]], [["x", 0], [
     "y",
     {},
   ]]];
-  for (const list of odd) assertEquals(isReferenceList(list), false);
+  for (const list of odd) assertEquals(referencesFromWire(list), undefined);
 });

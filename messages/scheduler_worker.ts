@@ -279,8 +279,8 @@ function parseComputeTask(message: RawMessage): ComputeTask { // hot: per task
   checkString(message, "stimulus_id");
   checkResources(message);
   checkRecord(message, "annotations");
-  parseRunSpec(message["run_spec"]);
-  const task = checkAboutKey(message);
+  const run_spec = parseRunSpec(message["run_spec"]);
+  const task = checkAboutKey(run_spec === message["run_spec"] ? message : { ...message, run_spec });
   return (task["inputs"] === undefined ? withHolders(task) : withInputs(task)) as unknown as ComputeTask;
 }
 

@@ -111,7 +111,10 @@ function ndarrayClass(fields: Record<string, unknown>, byteLength: number): stri
     throw unreadable("numpy.ndarray", `shape ${JSON.stringify(shape ?? null)}: only one dimension is`);
   }
   const isWhole = Array.isArray(strides) && (strides[0] === itemBytes || byteLength <= itemBytes);
-  if (fields["broadcast_to"] !== undefined || !isWhole || shape[0] !== byteLength / itemBytes) {
+  // Dask calls all arrays with a stride of 0 broadcast, and numpy gives that stride to empty ones.
+  const { broadcast_to: full = shape } = fields;
+  const isRepeated = !Array.isArray(full) || full.length !== 1 || full[0] !== shape[0];
+  if (isRepeated || !isWhole || shape[0] !== byteLength / itemBytes) {
     throw unreadable("numpy.ndarray", "an array that is not contiguous");
   }
   return fields["javascript"] === "Uint8ClampedArray" ? "Uint8ClampedArray" : name;

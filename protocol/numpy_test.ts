@@ -94,7 +94,7 @@ Deno.test("typedArrayOf refuses what has no form here, and says what it is", () 
     ["numpy.ndarray", { ...good, shape: [3] }, 8, "not contiguous"],
     ["numpy.ndarray", { ...good, strides: [8] }, 8, "not contiguous"],
     ["numpy.ndarray", { ...good, strides: 4 }, 8, "not contiguous"],
-    ["numpy.ndarray", { ...good, broadcast_to: [2] }, 8, "not contiguous"],
+    ["numpy.ndarray", { ...good, broadcast_to: [4] }, 8, "not contiguous"],
     ["memoryview", { format: "P" }, 8, '"P"'],
     ["memoryview", { format: 5 }, 8, "memoryview"],
     ["memoryview", { typecode: "d" }, 8, "memoryview"],
@@ -106,5 +106,12 @@ Deno.test("typedArrayOf refuses what has no form here, and says what it is", () 
   ];
   for (const [type, header, bytes, words] of refused) {
     assertThrows(() => typedArrayOf(type, header, new Uint8Array(bytes)), SerializationError, words);
+  }
+});
+
+Deno.test("typedArrayOf takes arrays of no item and of one that Dask calls broadcast", () => {
+  for (const length of [0, 1]) {
+    const header = { ...subHeader("Float64Array", 8 * length), strides: [0], broadcast_to: [length] };
+    assertEquals(typedArrayOf("numpy.ndarray", header, new Uint8Array(8 * length)), new Float64Array(length));
   }
 });

@@ -28,6 +28,8 @@ export function encodePickle(value: unknown): Uint8Array<ArrayBuffer> {
 
 /** From this size on, bytes are not collected one by one. */
 const CHUNK_BYTES = 1024;
+/** So many are collected at most: as numbers they take eight times the room, and arrays have a limit. */
+const COLLECTED_MAX = 2 ** 16;
 
 /** Bytes that grow at their end. */
 class ByteWriter {
@@ -36,6 +38,9 @@ class ByteWriter {
 
   push(...bytes: number[]): void {
     this.#last.push(...bytes);
+    if (this.#last.length < COLLECTED_MAX) return;
+    this.#chunks.push(new Uint8Array(this.#last));
+    this.#last = [];
   }
 
   add(bytes: Uint8Array): void {

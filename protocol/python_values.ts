@@ -185,6 +185,8 @@ export function valueForPython(value: unknown, path: string, depth = 0): unknown
     return new PyObject(SET, [Array.from(value, (item, i) => hashable(item, `${path}[${i}]`))]);
   }
   if (value instanceof Date && !Number.isNaN(value.getTime())) {
+    const year = value.getUTCFullYear();
+    if (year < 1 || year > 9999) throw notForPython(path, "is a Date outside of the years 1 to 9999");
     return new PyObject(DATETIME, [value.toISOString().replace("Z", "+00:00")]);
   }
   if (!isPlainPrototype(prototype)) {

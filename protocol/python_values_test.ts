@@ -123,6 +123,8 @@ Deno.test("valueForPython names the place of what Python has not", () => {
     [new Map([["a", new URL("http://h")]]), "x[0]"],
     [new Set([{}]), "x[0]"],
     [new Date(Number.NaN), "x"],
+    [[new Date("+010000-01-01T00:00:00Z")], "x[0]"],
+    [[new Date("0000-12-31T23:59:59Z")], "x[0]"],
     [new DataView(new ArrayBuffer(1)), "x"],
     [[new (class Bytes extends Uint8Array {})(1)], "x[0]"],
     [[Object.assign(new Float64Array(1), { unit: "m" })], "x[0]"],

@@ -28,6 +28,8 @@ const EXPRESSION = new PyGlobal("dask._expr", "LLGExpr");
  * means, so before the first one joins, this keeps the tasks waiting.
  */
 const NEEDED = { deno: 1 };
+/** With `compression`, the frame is sent as it is: Dask's scheduler neither joins nor decompresses graphs. */
+const WHOLE_PICKLE = { "serializer": "pickle", "writeable": [], "compression": [null], "num-sub-frames": 1 };
 
 function pickled(value: unknown): Pickled {
   return new Pickled({ "pickled-obj": encodePickle(value), "compression": [] }, []);
@@ -128,7 +130,7 @@ function graphOf(
   const expression = encodePickle(new PyObject(EXPRESSION, [tasks]));
   return {
     op: "update-graph",
-    expr_ser: new Serialized({ "serializer": "pickle", "writeable": [], "num-sub-frames": 1 }, [expression]),
+    expr_ser: new Serialized(WHOLE_PICKLE, [expression]),
     keys: new Set(tasks.keys()),
     internal_priority: null,
     fifo_timeout,

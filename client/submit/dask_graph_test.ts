@@ -2,6 +2,7 @@ import { assertEquals, assertThrows } from "@std/assert";
 import type { UpdateGraph } from "../../messages/client_scheduler.ts";
 import { type FunctionHash, type Key, MessageError, type RawMessage } from "../../messages/common.ts";
 import { unpackTask } from "../../messages/packed_task.ts";
+import { decodeMessage, encodeMessage } from "../../protocol/message.ts";
 import { decodePickle, type PyObject } from "../../protocol/pickle.ts";
 import { pythonNameOf } from "../../protocol/python_values.ts";
 import type { Pickled, Serialized } from "../../protocol/serialized.ts";
@@ -64,4 +65,13 @@ Deno.test("DaskMessages sends a graph for each runtime, in order", () => {
     true,
     false,
   ]);
+});
+
+Deno.test("A graph reaches Dask's scheduler neither compressed nor in shards", () => {
+  const large = graph([["a" as Key, new Uint8Array(100_000), []]], [[HASH, BODY]]);
+  const [message] = new DaskMessages().translate(large);
+  for (const options of [{ compression: "lz4" }, { shardBytes: 1000 }]) {
+    const [tasks] = read(decodeMessage(encodeMessage(message, options)) as RawMessage);
+    assertEquals([...tasks.keys()], ["a"]);
+  }
 });

@@ -40,6 +40,7 @@ def fed() -> list[int]:
 def main(address: str, folder: str | None = None) -> None:
     with Client(address, security=None if folder is None else security_of(folder)) as client:
         numbers = client.submit(lambda: [1, 2, 3])
+        chunk = client.submit(int, 4, key=("chunk", 0))
         with dask.annotate(runtime="deno"):
             add = client.submit(eval, "(x, y) => x + y", 1, 2)
             of_python = client.submit(eval, "(xs) => xs.length", numbers)
@@ -54,6 +55,9 @@ def main(address: str, folder: str | None = None) -> None:
                 datetime(2026, 1, 2, tzinfo=timezone.utc),
                 np.float32(0.5),
             )
+            keyed = client.submit(eval, "(m) => [...m.values()]", {1: add, 0: numbers, (2, 3): add})
+            of_chunk = client.submit(eval, "(x) => x + 1", chunk)
+            span = client.submit(eval, "(x) => x", np.timedelta64(5, "ns"))
             mapped = client.map(eval, ["(x) => x * 2"] * 3, [1, 2, 3])
             thrown = client.submit(eval, "(x) => { throw new RangeError('no ' + x) }", 5)
             wrong = client.submit(len, [1])
@@ -66,6 +70,9 @@ def main(address: str, folder: str | None = None) -> None:
                     "nested": nested.result(),
                     "array": array.result(),
                     "literals": literals.result(),
+                    "keyed": keyed.result(timeout=30),
+                    "of_chunk": of_chunk.result(timeout=30),
+                    "span": "SerializationError" in failure(span),
                     "back": client.submit(lambda x: x * 10, add).result(),
                     "map": client.gather(mapped),
                     "thrown": failure(thrown),
