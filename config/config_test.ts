@@ -3,7 +3,7 @@ import { uselessSettings } from "./check.ts";
 import { Config, type ConfigLayer } from "./config.ts";
 import { DEFAULTS, UNUSED } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";
-import { configBy, loadConfig, recipeOf } from "./load.ts";
+import { configBy, freshConfig, loadConfig, recipeOf } from "./load.ts";
 import { leaves } from "./tree.ts";
 
 /** A folder of files, gone at the end. */
@@ -408,4 +408,15 @@ Deno.test("configBy makes a configuration again from its recipe, which is plain 
   const made = new Config().with({ "distributed.worker.validate": true }, "a test");
   assertEquals(again(made).boolean("distributed.worker.validate"), true);
   assertEquals(again(made).origin("distributed.worker.validate"), "a test");
+});
+
+Deno.test("freshConfig adds new revocations to those of a file that is gone", () => {
+  const revoking = (...revoked: string[]) => JSON.stringify({ distributed: { comm: { tls: { revoked } } } });
+  using files = new Files({ "a.yaml": "{}", "z.yaml": revoking("0a") });
+  const config = loadConfig({ env: { DASK_CONFIG: files.root } });
+  Deno.removeSync(files.path("z.yaml"));
+  Deno.writeTextFileSync(files.path("a.yaml"), revoking("0b"));
+  for (const fresh of [freshConfig(config), freshConfig(freshConfig(config))]) {
+    assertEquals(fresh.get("distributed.comm.tls.revoked"), ["0a", "0b"]);
+  }
 });

@@ -102,7 +102,7 @@ export function freshConfig(config: Config): Config {
       if (gone.includes(layer.source)) layers.splice(at++, 0, layer);
       else at = Math.max(at, layers.findIndex(({ source }) => source === layer.source) + 1);
     }
-    const kept = new Config(layers, fresh.unread);
+    const kept = withRevokedOf(fresh, new Config(layers, fresh.unread));
     loadedWith.set(kept, loadedWith.get(fresh) as LoadOptions);
     return kept;
   } catch (error) {
@@ -111,6 +111,16 @@ export function freshConfig(config: Config): Config {
     tellOnce(`Going on with the configuration as it was: ${error.message}`, (line) => logger.warning(line));
     return config;
   }
+}
+
+const REVOKED = "distributed.comm.tls.revoked";
+
+/** Returns `kept` with all that `fresh` revokes: a gone file's list would replace a newer one. */
+function withRevokedOf(fresh: Config, kept: Config): Config {
+  const origin = fresh.origin(REVOKED);
+  if (origin === kept.origin(REVOKED)) return kept;
+  const revoked = new Set([kept, fresh].flatMap((config) => config.get(REVOKED) ?? []));
+  return kept.with({ [REVOKED]: [...revoked] }, `${origin}, and a file that is gone`);
 }
 
 /** How another process of this package gets the same configuration. It is plain data, and may have keys. */

@@ -34,8 +34,12 @@ def deno_task(task):
     if task.func is not eval or task.kwargs or not task.args or not isinstance(task.args[0], str):
         raise TypeError('With the annotation runtime="deno", call client.submit(eval, "(x) => x + 1", x)')
     references = []
+    needs_pickle = False
     def without_results(value, path):
+        nonlocal needs_pickle
         if isinstance(value, (Alias, TaskRef)):
+            if any(isinstance(step, str) and step.startswith(chr(1)) for step in path):
+                raise TypeError("JavaScript can't have a result under a name that begins with U+0001")
             references.append((value.target if isinstance(value, Alias) else value.key, *path))
             return None
         if isinstance(value, DataNode):
@@ -47,6 +51,9 @@ def deno_task(task):
         if isinstance(value, dict):
             # With other keys than texts it becomes a Map, where a step is the index of the entry.
             steps = value if all(isinstance(name, str) for name in value) else range(len(value))
+            # The reader of MessagePack begins a Map as an object, where texts of integers come first.
+            if steps is not value and any(isinstance(name, str) and name.isdigit() for name in value):
+                needs_pickle = True
             entries = zip(steps, value.items())
             return {name: without_results(item, (*path, step)) for step, (name, item) in entries}
         if isinstance(value, (list, tuple)):
@@ -60,8 +67,10 @@ def deno_task(task):
         return value if is_time or getattr(value, "mask", False) else value.item()
     args = [without_results(value, (index,)) for index, value in enumerate(task.args[1:])]
     try:
-        packed = msgpack.dumps(args)
+        packed = None if needs_pickle else msgpack.dumps(args)
     except (TypeError, OverflowError, UnicodeError):  # arrays, sets and dates are pickled in results, too
+        packed = None
+    if packed is None:
         from distributed.protocol import serialize
         header, frames = serialize(args, serializers=("pickle",))
         packed = [header, [bytes(frame) for frame in frames]]

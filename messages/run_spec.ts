@@ -5,6 +5,7 @@
  * @module
  */
 
+import { MARK } from "../protocol/keys.ts";
 import { Pickled, type Serialized } from "../protocol/serialized.ts";
 import {
   checkArray,
@@ -152,6 +153,7 @@ function isPlaceRun(value: unknown): value is PlaceRun {
   return Array.isArray(value) && value.length >= 2 && isSize(value[0]) && value.every(isStep);
 }
 
+/** A text that begins with U+0001 would be passed on as a key, which is no step for a worker. */
 function isStep(value: unknown): boolean {
-  return typeof value === "string" || typeof value === "number";
+  return typeof value === "string" ? !value.startsWith(MARK) : typeof value === "number";
 }

@@ -46,4 +46,5 @@ Deno.test("referencesFromWire takes lists of keys, each with a path of names and
     {},
   ]]];
   for (const list of odd) assertEquals(referencesFromWire(list), undefined);
+  assertEquals(referencesFromWire([["x", 0, "\u0001[1]"]]), undefined);
 });

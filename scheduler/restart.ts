@@ -15,7 +15,6 @@ import type { ByWorker, ERRANDS } from "../messages/errands.ts";
 import type { Restart } from "../messages/membership.ts";
 import { NANNY_OPERATIONS } from "../messages/nanny_operations.ts";
 import type { ConnectionPool } from "../rpc/pool.ts";
-import { isOwnNanny } from "./access.ts";
 import type { PeerWatch } from "./peer_watch.ts";
 import type { Peers } from "./peers.ts";
 import type { Performer } from "./performer.ts";
@@ -37,7 +36,7 @@ export interface RestartHost {
   /** Runs the state machine. */
   readonly performer: Performer;
   /** Registered peers. */
-  readonly peers: Pick<Peers, "cutOff" | "workers">;
+  readonly peers: Pick<Peers, "cutOff">;
   /** Time. */
   readonly clock: Clock;
 }
@@ -161,9 +160,7 @@ export async function restartWorkers(
     : members.filter(({ address, name }) => workers.includes(address) || workers.includes(name));
   logger.info(`Restarting ${chosen.length} workers (stimulus_id='${stimulusId}')`);
   using patience = new Patience(timeout, signal, clock);
-  const outcomes = await Promise.all(chosen.map(async ({ address, nanny: named }) => {
-    const isOwn = named !== null && isOwnNanny(named, address, peers.workers.get(address)?.comm);
-    const nanny = isOwn ? named : null;
+  const outcomes = await Promise.all(chosen.map(async ({ address, nanny }) => {
     if (nanny !== null) {
       const request = { timeout, reason: stimulusId };
       const { restart: row } = NANNY_OPERATIONS;

@@ -32,7 +32,7 @@ function host(delay: number) {
   const made = {
     clock,
     state: { members: () => [worker], workerCount: 1 },
-    peers: { cutOff: () => true, workers: new Map() },
+    peers: { cutOff: () => true },
     watch: { leaveToNanny: (_worker: Address, restarted: Promise<void>) => restarted },
     performer: {
       handle: () => {},
@@ -130,7 +130,7 @@ Deno.test("restart names the workers that nobody starts again", async () => {
   const lossy = {
     ...scheduler,
     state: { members: () => workers, workerCount: 0 },
-    peers: { cutOff: () => false, workers: new Map() },
+    peers: { cutOff: () => false },
     performer: { handle: () => {}, waitForWorkers: () => Promise.resolve(null) },
   } as unknown as ClusterRestartHost;
   const { message } = await assertRejects(

@@ -162,6 +162,7 @@ export class ClientLinks implements AsyncDisposable {
   #security: Security | undefined;
   #client: LinkOptions | undefined;
   #credentials: Credentials | undefined;
+  #wasAsked = false;
   #loading: Promise<unknown> = Promise.resolve();
 
   /** @param own Options of the worker's links. */
@@ -199,7 +200,8 @@ export class ClientLinks implements AsyncDisposable {
   async #load(): Promise<LinkOptions> {
     if (this.#client !== undefined) return this.#client;
     if (this.#own.context === undefined) return this.#own;
-    this.#config = freshConfig(this.#config);
+    if (!this.#wasAsked) this.#config = freshConfig(this.#config); // it may have changed since the start
+    this.#wasAsked = true;
     if (!this.#hasClient) return this.#own;
     const { schedulerSni } = this.#own;
     const own = await linkOptions(this.#security, "client", this.#config);

@@ -39,7 +39,10 @@ export interface Submit {
   readonly annotations: GraphAnnotations;
   /** Wants whose results it takes. If one is cancelled, so is the new Future, for the same reason. */
   readonly inputs?: readonly (WantRef & { readonly reason?: string | undefined })[];
-  /** The signal that may {@linkcode Abort} the Future. Futures with different ones share no want. */
+  /**
+   * The signal that may {@linkcode Abort} the Future. Futures with different ones share no want, nor do those
+   * with a signal and inputs.
+   */
   readonly canceller?: object | undefined;
 }
 

@@ -258,7 +258,7 @@ Deno.test("GraphQueue says that a worker makes graphs until its last request has
   await host.until(() => host.making.size === 0);
 });
 
-Deno.test("GraphQueue.unattended ends when all is delivered, and only a fire-and-forget that waits has one", async () => {
+Deno.test("GraphQueue.whenFiredAreDelivered waits for all, if a fire-and-forget waits", async () => {
   const host = new HeldHost();
   const { queue, requests } = host;
   queue.receive(ALICE, [graphOf("x")]);

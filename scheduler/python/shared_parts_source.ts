@@ -15,7 +15,6 @@
  */
 export const TASK_PICKLER = `
 import copy
-import datetime
 import dis
 import enum
 import functools
@@ -29,8 +28,7 @@ ATOMS = {int, float, bool, type(None)}
 
 # One of these is as good as its copy. Functions that are pickled by value count by their globals.
 WITHOUT_IDENTITY = (str, bytes, tuple, frozenset, type, types.ModuleType, types.CodeType, types.FunctionType,
-                    types.BuiltinFunctionType, plain_pickle.PickleBuffer, enum.Enum, re.Pattern, range,
-                    datetime.timezone, datetime.timedelta, datetime.date)
+                    types.BuiltinFunctionType, plain_pickle.PickleBuffer, enum.Enum, re.Pattern)
 
 @functools.lru_cache(1024)
 def may_set_globals(code):
@@ -41,9 +39,9 @@ def may_set_globals(code):
     )
 
 def have_in_common(a, b):
-    (held_a, read_a, set_a), (held_b, read_b, set_b) = a, b
+    (held_a, read_a, written_a), (held_b, read_b, written_b) = a, b
     are_apart = held_a.keys().isdisjoint(held_b.keys())
-    return not (are_apart and set_a.isdisjoint(read_b) and set_b.isdisjoint(read_a))
+    return not (are_apart and written_a.isdisjoint(read_b) and written_b.isdisjoint(read_a))
 
 def objects_in(value):
     """What the pickle of a value holds, by id; the globals of its functions; those that they may set."""

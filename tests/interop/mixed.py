@@ -2,7 +2,7 @@
 
 import json
 import sys
-from datetime import datetime, timezone
+from datetime import date, datetime, timezone
 
 import dask
 import dask.array as da
@@ -37,6 +37,11 @@ def fed() -> list[int]:
     return [int(x) for x in (a.compute(), *dask.compute(b, c), bag.compute(), series.compute())]
 
 
+def sentinels(client: Client) -> list[int]:
+    never, table = date(9999, 1, 1), list(range(5000))
+    return client.gather(client.map(lambda day, i: table[i] if day is never else -1, [never] * 4, range(4)))
+
+
 def main(address: str, folder: str | None = None) -> None:
     with Client(address, security=None if folder is None else security_of(folder)) as client:
         numbers = client.submit(lambda: [1, 2, 3])
@@ -56,6 +61,8 @@ def main(address: str, folder: str | None = None) -> None:
                 np.float32(0.5),
             )
             keyed = client.submit(eval, "(m) => [...m.values()]", {1: add, 0: numbers, (2, 3): add})
+            digits = client.submit(eval, "(m) => [...m]", {"sum": add, "2024": 7, None: 8})
+            marked = client.submit(eval, "(x) => x", {"\x01[1]": add})
             of_chunk = client.submit(eval, "(x) => x + 1", chunk)
             span = client.submit(eval, "(x) => x", np.timedelta64(5, "ns"))
             mapped = client.map(eval, ["(x) => x * 2"] * 3, [1, 2, 3])
@@ -71,6 +78,9 @@ def main(address: str, folder: str | None = None) -> None:
                     "array": array.result(),
                     "literals": literals.result(),
                     "keyed": keyed.result(timeout=30),
+                    "digits": digits.result(timeout=30),
+                    "marked": "U+0001" in failure(marked),
+                    "sentinels": sentinels(client),
                     "of_chunk": of_chunk.result(timeout=30),
                     "span": "SerializationError" in failure(span),
                     "back": client.submit(lambda x: x * 10, add).result(),

@@ -121,7 +121,7 @@ Deno.test("Workers with one certificate can't have others taken for unreachable,
   assertEquals(await sum.result(), 3e5);
 });
 
-Deno.test("A worker can't hide an address in its name, nor have the nanny of another machine restart", async () => {
+Deno.test("A worker can't hide an address in its name", async () => {
   const pki = await RuledPki.make();
   await using scheduler = await Scheduler.start({
     host: "127.0.0.1",
@@ -131,10 +131,4 @@ Deno.test("A worker can't hide an address in its name, nor have the nanny of ano
   const security = await pki.security("workers", "liar");
   const hidden = () => FalseWorker.start(scheduler.address, security, { name: "\u000110.0.0.7:9000" });
   await assertRejects(hidden, Error, "U+0001");
-  const registration = { nanny: "tls://192.0.2.1:9001" };
-  await using liar = await FalseWorker.start(scheduler.address, security, { name: "liar", registration });
-  await using admins = new ConnectionPool(await linkOptions(await pki.lenient("admins"), "client"));
-  const request = { workers: ["liar"], timeout: 1, wait_for_workers: false, on_error: "return" } as const;
-  const outcomes = await admins.call(scheduler.address, SCHEDULER_OPERATIONS.restart_workers, request);
-  assertEquals(outcomes, { [liar.address]: "OK" }); // as one without a nanny
 });
