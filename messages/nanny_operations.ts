@@ -74,3 +74,6 @@ export const NANNY_OPERATIONS = named({
   "plugin_remove": pluginRemove("plugin_remove"),
   ...lacking(["connection_stream", "dump_state", "run"]),
 });
+
+/** The topic to which a nanny logs that it ended its worker for using too much memory, as in Dask. */
+export const MEMORY_RESTART_TOPIC = "worker-restart-memory";

@@ -21,7 +21,7 @@ import { DistributedError, messageOf } from "../internal/errors.ts";
 import { bytesText } from "../internal/units.ts";
 import type { Address } from "../messages/common.ts";
 import type { LinkFacts } from "../messages/facts.ts";
-import { NANNY_OPERATIONS } from "../messages/nanny_operations.ts";
+import { MEMORY_RESTART_TOPIC, NANNY_OPERATIONS } from "../messages/nanny_operations.ts";
 import type { FieldsOf, Operation } from "../messages/operations.ts";
 import type { PluginReply } from "../messages/plugins.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
@@ -423,7 +423,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       `Worker ${worker} (pid=${pid}) exceeded its memory budget: ${bytesText(memory)}. Restarting...`,
     );
     const msg = { worker, pid, rss: memory };
-    this.#ask(SCHEDULER_OPERATIONS.log_event, { topic: ["worker-restart-memory"], msg }).catch((error) => {
+    this.#ask(SCHEDULER_OPERATIONS.log_event, { topic: [MEMORY_RESTART_TOPIC], msg }).catch((error) => {
       logger.debug(`The scheduler was not told of it: ${messageOf(error)}`);
     });
   }

@@ -12,6 +12,7 @@ import { PeerLog } from "../comm/peer_log.ts";
 import { getLogger } from "../config/logging.ts";
 import { hostOf } from "../messages/address.ts";
 import type { Address } from "../messages/common.ts";
+import { MEMORY_RESTART_TOPIC } from "../messages/nanny_operations.ts";
 
 const peers = PeerLog.warnings(getLogger("distributed.scheduler"));
 
@@ -112,7 +113,7 @@ export function checkMayList(comm: Comm, op: string, count: () => void): void {
  */
 export function checkMayLog(comm: Comm, topics: readonly string[], count: () => void): void {
   const peer = comm.tls?.peer;
-  if (peer?.grant?.role !== "worker" || topics.every((topic) => topic === "worker-restart-memory")) return;
+  if (peer?.grant?.role !== "worker" || topics.every((topic) => topic === MEMORY_RESTART_TOPIC)) return;
   const reason = `the certificate "${peer.name}" is that of a worker, which logs on its stream`;
   throw refusal(comm, "log_event", reason, count);
 }

@@ -290,8 +290,7 @@ export class TaskSubmitter {
     const before = hasOptions || !this.#host.knownTasks.isEmpty ? this.#host.get(key) : undefined;
     const annotations = this.#host.spans?.mark(fn.name, this.#annotations) ?? this.#annotations;
     const inherited = inheritedSignal(inputs);
-    const signal = this.#cancellation?.signal ?? inherited;
-    const state = this.#host.submit(fn, row, annotations, inputs, signal);
+    const state = this.#host.submit(fn, row, annotations, inputs, this.#cancellation?.signal ?? inherited);
     if (hasOptions || before !== undefined) {
       const content = args instanceof Pickled ? pickleOf(args) : args;
       const token = isNamed ? taskToken(fn.hash, content, references) : undefined;

@@ -34,6 +34,7 @@ import {
 import { keepsLanguages } from "./placement_cases.ts";
 import { keepsItems, keepsNoLock, readsReplacedDataset, subscribes } from "./shared_cases.ts";
 import { failsOnUnreadable } from "./value_cases.ts";
+import { OF_JAVASCRIPT } from "./mixed_cases.ts";
 
 /** Time for everything that a test waits for. */
 const LONG = { timeout: "60s" } as const;
@@ -75,20 +76,7 @@ Deno.test("a Python program runs functions of JavaScript on Dask's own scheduler
     /^TypeError: Cannot run task "len-\w+": With the annotation runtime="deno", call /,
   );
   assertEquals(found, {
-    add: 3,
-    of_python: 3,
-    nested: 4,
-    array: "Float64Array3",
-    literals: ["Float64Array", 2, 2, Date.UTC(2026, 0, 2), 0.5],
-    keyed: [3, [1, 2, 3], 3],
-    digits: [["sum", 3], ["2024", 7], [null, 8]],
-    marked: true,
-    sentinels: [0, 1, 2, 3],
-    of_chunk: 5,
-    span: true,
-    back: 30,
-    map: [2, 4, 6],
-    thrown: "ValueError: RangeError: no 5",
+    ...OF_JAVASCRIPT,
     rechunk: 160000,
     merge: [2000, 71930],
     fed: [1, 2, 3, 4, 5],

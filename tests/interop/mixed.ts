@@ -20,6 +20,7 @@ import { runToEnd } from "../../testing/processes.ts";
 import { pythonProgram, startDaskScheduler, startDaskWorker } from "../../testing/python.ts";
 import { SilentProxy } from "../../testing/silent_proxy.ts";
 import { changesArrays, failsOnUnreadable, keepsErrorTexts } from "./value_cases.ts";
+import { OF_JAVASCRIPT } from "./mixed_cases.ts";
 
 /** A scheduler with a worker of each language. */
 class MixedCluster extends AsyncDisposableStack {
@@ -141,20 +142,7 @@ Deno.test("a Python program runs functions of JavaScript, and dataframes and arr
   const { code, stdout, stderr } = await runToEnd({ command: [pythonProgram(), program, address] });
   assertEquals(code, 0, stderr);
   assertEquals(JSON.parse(stdout), {
-    add: 3,
-    of_python: 3,
-    nested: 4,
-    array: "Float64Array3",
-    literals: ["Float64Array", 2, 2, Date.UTC(2026, 0, 2), 0.5],
-    keyed: [3, [1, 2, 3], 3],
-    digits: [["sum", 3], ["2024", 7], [null, 8]],
-    marked: true,
-    sentinels: [0, 1, 2, 3],
-    of_chunk: 5,
-    span: true,
-    back: 30,
-    map: [2, 4, 6],
-    thrown: "ValueError: RangeError: no 5",
+    ...OF_JAVASCRIPT,
     wrong: 'TypeError: With the annotation runtime="deno", call client.submit(eval, "(x) => x + 1", x)',
     rechunk: 160000,
     merge: [2000, 71930],
