@@ -10,7 +10,8 @@ import { type Platform, systemPlatform } from "../comm/platform.ts";
 import { CommClosed } from "../comm/errors.ts";
 import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts";
 import { inParts } from "../rpc/in_parts.ts";
-import { ConnectionPool } from "../rpc/pool.ts";
+import type { ConnectionPool } from "../rpc/pool.ts";
+import { clientPool } from "./distant_pool.ts";
 import type { Config } from "../config/config.ts";
 import { getLogger } from "../config/logging.ts";
 import { Deadline, type DeadlineOptions, orAborted } from "../internal/deadline.ts";
@@ -133,13 +134,7 @@ export class Session implements FutureOwner {
     this.largeArguments = new LargeArguments(parts.largeBytes);
     this.config = parts.config;
     const scheduler = comm.peerAddress;
-    const pool = this.pool = new ConnectionPool({
-      ...links,
-      expect: "worker",
-      scheduler,
-      distance,
-      platform,
-    });
+    const pool = this.pool = clientPool(comm, { ...links, expect: "worker", scheduler, distance, platform });
     this.routes = new WorkerRoutes({ pool, clock, mayDial: parts.isDirect, relays, distance });
     this.credentials = new Credentials(links.context);
     this.sharesMemory = sharesMemory(scheduler);

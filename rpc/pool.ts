@@ -50,6 +50,8 @@ export interface ConnectionPoolOptions extends Omit<ConnectOptions, "signal"> {
   readonly scheduler?: Address | undefined;
   /** How far the scheduler is. The pool adds what it sees. Default: all peers are near. */
   readonly distance?: Distance | undefined;
+  /** Whether new comms cost nothing, so that requests wait for one only at the limit. Default: false. */
+  readonly opensFreely?: boolean | undefined;
   /** Network and clock. Default: the real ones. */
   readonly platform?: Platform | undefined;
 }
@@ -94,6 +96,7 @@ export class ConnectionPool implements AsyncDisposable {
     this.#throttles = new Throttles({
       clock: this.#platform.clock,
       limit: this.#limit,
+      opensFreely: options.opensFreely === true,
       distance: options.distance,
       isDialling: (address) => this.#dialling.has(address),
     });
@@ -119,6 +122,11 @@ export class ConnectionPool implements AsyncDisposable {
   /** Open comms, idle ones too. */
   get openComms(): Comm[] {
     return Array.from(this.#links, (link) => link.comm);
+  }
+
+  /** Whether a request would have to wait for others of its operation. */
+  wouldWait(address: Address, op: string): boolean {
+    return !this.#idle.has(address) && this.#throttles.isFull(address, op);
   }
 
   /**

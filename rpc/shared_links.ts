@@ -14,6 +14,7 @@ import { orAborted } from "../internal/deadline.ts";
 import { CHANNEL_OPERATIONS } from "../messages/channels.ts";
 import type { Address } from "../messages/common.ts";
 import { call } from "./call.ts";
+import { RpcError } from "./errors.ts";
 
 /**
  * Milliseconds for which a link gets new channels. Then the next one is dialled, so that a new certificate is
@@ -27,6 +28,8 @@ export class SharedLinks {
   readonly #clock: Clock;
   /** By role and address: the link that gets new channels. */
   readonly #current = new Map<string, SharedLink>();
+  /** All that have not ended. */
+  readonly #links = new Set<SharedLink>();
 
   /** @param network Opens the links. */
   constructor(network: Pick<Network, "connect">, clock: Clock) {
@@ -37,10 +40,23 @@ export class SharedLinks {
   /** As {@linkcode Network.connect}. */
   async connect(address: Address, options: ConnectOptions = {}): Promise<Comm> {
     options.signal?.throwIfAborted();
-    const channel = options.isProbe === true
-      ? undefined
-      : await this.#linkTo(address, options).open(options.signal);
+    const channel = options.isProbe === true ? undefined : await this.open(address, options);
     return channel ?? await this.#network.connect(address, options);
+  }
+
+  /** Returns a new channel; undefined if there is none to be had. */
+  open(address: Address, options: ConnectOptions): Promise<Comm | undefined> {
+    return this.#linkTo(address, options).open(options.signal);
+  }
+
+  /** Opens no more channels on the links that there are. Each is closed with its last one. */
+  retire(): void {
+    for (const link of this.#links) link.retire();
+  }
+
+  /** Ends all links and dials at once. */
+  abort(): void {
+    for (const link of this.#links) link.abort();
   }
 
   #linkTo(address: Address, options: ConnectOptions): SharedLink {
@@ -48,9 +64,11 @@ export class SharedLinks {
     const known = this.#current.get(name);
     if (known !== undefined) return known;
     const dial = (signal: AbortSignal) => this.#network.connect(address, { ...options, signal });
-    const link = new SharedLink(dial, this.#clock, () => {
+    const onOld = () => {
       if (this.#current.get(name) === link) this.#current.delete(name);
-    });
+    };
+    const link: SharedLink = new SharedLink(dial, this.#clock, onOld, () => this.#links.delete(link));
+    this.#links.add(link);
     this.#current.set(name, link);
     return link;
   }
@@ -60,6 +78,7 @@ export class SharedLinks {
 class SharedLink {
   readonly #clock: Clock;
   readonly #onOld: () => void;
+  readonly #onEnd: () => void;
   /** Resolves to undefined if the peer has no channels. */
   readonly #opening: Promise<Channels | undefined>;
   readonly #givenUp = new AbortController();
@@ -69,16 +88,22 @@ class SharedLink {
   #isRetired = false;
   #cancelTimer: () => void;
 
-  /** @param onOld Called, perhaps more than once, when it is to get no more callers. */
-  constructor(dial: (signal: AbortSignal) => Promise<Comm>, clock: Clock, onOld: () => void) {
+  /**
+   * @param onOld Called, perhaps more than once, when it is to get no more callers.
+   * @param onEnd The same, when it has ended.
+   */
+  constructor(
+    dial: (signal: AbortSignal) => Promise<Comm>,
+    clock: Clock,
+    onOld: () => void,
+    onEnd: () => void,
+  ) {
     this.#clock = clock;
     this.#onOld = onOld;
+    this.#onEnd = onEnd;
     this.#cancelTimer = clock.timer(SHARED_MS, () => this.#age());
     this.#opening = this.#open(dial);
-    const end = () => {
-      onOld();
-      this.#cancelTimer();
-    };
+    const end = () => this.#end();
     this.#opening.then((channels) => channels?.ended.then(end), end); // those who wait get the error
   }
 
@@ -92,6 +117,28 @@ class SharedLink {
     }
   }
 
+  /** Takes no more callers. If none waits, it gives up a dial, or closes the link with its last channel. */
+  retire(): void {
+    this.#onOld();
+    if (this.#waiting > 0) return;
+    if (this.#channels === undefined) return this.abort();
+    this.#isRetired = true;
+    this.#channels.retire();
+  }
+
+  /** Ends the link, or its dial. */
+  abort(): void {
+    this.#givenUp.abort();
+    this.#channels?.abort();
+    this.#end();
+  }
+
+  #end(): void {
+    this.#onOld();
+    this.#onEnd();
+    this.#cancelTimer();
+  }
+
   async #open(dial: (signal: AbortSignal) => Promise<Comm>): Promise<Channels | undefined> {
     const { signal } = this.#givenUp;
     const comm = await dial(signal);
@@ -99,25 +146,19 @@ class SharedLink {
       if (isPython(comm.peerInfo) || comm.becomeCarrier === undefined) return undefined;
       const { error } = await call(comm, CHANNEL_OPERATIONS.open_channels, {}, signal);
       return this.#channels = error === undefined ? comm.becomeCarrier() : undefined;
+    } catch (error) {
+      if (error instanceof RpcError) return undefined; // `blocked-handlers` names it
+      throw error;
     } finally {
       if (this.#channels === undefined) comm.abort();
     }
   }
 
-  /**
-   * Called at intervals. If no caller waits, it gives up a dial, retires the link, or drops a retired
-   * one whose channels were all given up.
-   */
+  /** Called at intervals. Retires the link, or drops a retired one whose channels were all given up. */
   #age(): void {
-    this.#onOld();
-    const channels = this.#channels;
-    if (this.#waiting === 0) {
-      if (channels === undefined) return this.#givenUp.abort();
-      // A link can't be closed while its peer takes nothing.
-      if (this.#isRetired && !channels.isInUse()) return channels.abort();
-      this.#isRetired = true;
-      channels.retire();
-    }
+    // A link can't be closed while its peer takes nothing.
+    if (this.#isRetired && this.#channels?.isInUse() === false) return this.abort();
     this.#cancelTimer = this.#clock.timer(SHARED_MS, () => this.#age());
+    this.retire();
   }
 }

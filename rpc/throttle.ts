@@ -36,6 +36,8 @@ export interface ThrottleParts {
   readonly clock: Pick<Clock, "every">;
   /** Maximum width of a throttle. */
   readonly limit: number;
+  /** Whether a throttle has that width from the start. */
+  readonly opensFreely: boolean;
   /** How far peers are; undefined if they are near. */
   readonly distance: Distance | undefined;
   /** Whether a link to the peer is being opened. */
@@ -63,6 +65,11 @@ export class Throttles {
     return throttle;
   }
 
+  /** Whether there is a throttle for a request, without room for it. */
+  isFull(address: Address, op: string): boolean {
+    return this.#throttles.get(op)?.get(address)?.isFull === true;
+  }
+
   /** Returns the throttles to a peer. */
   to(address: Address): Throttle[] {
     return [...this.#throttles.values()].flatMap((byPeer) => byPeer.get(address) ?? []);
@@ -86,7 +93,12 @@ export class Throttle {
     this.#address = address;
     this.#parts = parts;
     this.#home = home;
-    this.#gate = new Gate(Math.min(FEW, parts.limit));
+    this.#gate = new Gate(parts.opensFreely ? parts.limit : Math.min(FEW, parts.limit));
+  }
+
+  /** Whether it has no room for another request. */
+  get isFull(): boolean {
+    return this.#gate.inside >= this.#gate.width;
   }
 
   /** As {@linkcode Gate.enter}. A link that is idle costs nothing, so the throttle gets wider for it. */
