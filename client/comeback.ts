@@ -109,7 +109,10 @@ export async function handOver(
   const late = () => new TimeoutError(`the scheduler did not answer within ${timeout} ms`);
   using deadline = new Deadline({ timeout }, late, session.platform.clock);
   const failure: unknown = await session.answered(deadline).then(whyLost, (error) => error);
-  if (failure !== undefined) {
-    logger.warning(`The last tasks of fireAndForget may be lost: ${messageOf(failure)}`);
-  }
+  if (failure !== undefined) warnOfFired(failure);
+}
+
+/** Logs that the scheduler has not confirmed the tasks that are to run on without this client. */
+export function warnOfFired(failure: unknown): void {
+  logger.warning(`The last tasks of fireAndForget may be lost: ${messageOf(failure)}`);
 }

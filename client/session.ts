@@ -48,7 +48,7 @@ import { follow } from "./fetch/follow.ts";
 import { ResultFetcher } from "./fetch/results.ts";
 import { TaskValues } from "./fetch/values.ts";
 import { WorkerRoutes } from "./fetch/worker_routes.ts";
-import { comeBack, handOver } from "./comeback.ts";
+import { comeBack, handOver, warnOfFired } from "./comeback.ts";
 import { ClientUse } from "./lingering.ts";
 import { Performer } from "./performer.ts";
 import { openLink, type SessionOptions, type SessionTerms } from "./opening.ts";
@@ -335,8 +335,7 @@ export class Session implements FutureOwner {
 
   /** Has the scheduler run tasks to their end, even if no client wants their results. */
   runToEnd(states: readonly KeyState[]): void {
-    const keys = states.map(({ key }) => key);
-    this.say({ op: "client-desires-keys", keys, client: FIRE_AND_FORGET });
+    this.say({ op: "client-desires-keys", keys: states.map(({ key }) => key), client: FIRE_AND_FORGET });
     this.#lastFired = this.#performer.handle([]).last;
   }
 
@@ -524,6 +523,7 @@ export class Session implements FutureOwner {
     const reason = `The link to the scheduler at "${address}" broke: ${messageOf(cause)}`;
     const then = isPython ? "All Futures are cancelled, as it forgets them" : "Futures are kept";
     logger.warning(`${reason}. ${then}. Looking for it for ${registration.reconnectMs / 1000} s`);
+    if (isPython && this.#performer.handle([]).answered < this.#lastFired) warnOfFired(cause);
     this.#performer.handle([{ op: "interrupt", keeps: !isPython, reason }]);
     this.pool.dropIdle(address);
     try {
@@ -580,7 +580,7 @@ export class Session implements FutureOwner {
 
   async #close(reason: string): Promise<void> {
     using _wait = this.use.wait();
-    const isUnheard = this.#performer.handle([]).heard < this.#lastFired;
+    const isUnheard = this.#performer.handle([]).answered < this.#lastFired;
     if (isUnheard) await handOver(this, this.#parts.registration, () => this.#lost);
     this.#link.stopPulse();
     this.#closed.abort(new SchedulerClosed(this.schedulerAddress, "This client is closed"));

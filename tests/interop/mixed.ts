@@ -8,6 +8,7 @@ import { assertEquals, assertInstanceOf, assertRejects, assertThrows } from "@st
 import {
   CancelledError,
   Client,
+  fireAndForget,
   type Future,
   type Key,
   LocalCluster,
@@ -16,6 +17,7 @@ import {
   TaskError,
   Worker,
 } from "../../mod.ts";
+import { LogWatch } from "../../testing/logs.ts";
 import { runToEnd } from "../../testing/processes.ts";
 import { pythonProgram, startDaskScheduler, startDaskWorker } from "../../testing/python.ts";
 import { SilentProxy } from "../../testing/silent_proxy.ts";
@@ -201,6 +203,23 @@ Deno.test("a link to Dask's own scheduler that breaks cancels the Futures, and t
   proxy.cut();
   await assertRejects(() => slow.result({ timeout: "60s" }), CancelledError);
   assertEquals(await client.python("math:sqrt")(25).result({ timeout: "60s" }), 5);
+});
+
+Deno.test("a client of Dask's own scheduler hands over what was fired, or says that it may be lost", async () => {
+  using log = new LogWatch();
+  const [scheduler, address] = await startDaskScheduler();
+  await using _scheduler = scheduler;
+  await using _worker = await startDaskWorker(address);
+  await using proxy = new SilentProxy(address);
+  await using client = await Client.connect(proxy.address);
+  const set = client.python("lambda name: __import__('distributed').Event(name).set()");
+  proxy.cut();
+  fireAndForget(set("into the broken link"));
+  await log.line(/The last tasks of fireAndForget may be lost/);
+  fireAndForget(set("while it looks for the scheduler"));
+  await client.close();
+  await using other = await Client.connect(address);
+  await other.event("while it looks for the scheduler").wait({ timeout: "20s" });
 });
 
 Deno.test("Client.restart names a Python worker without a nanny, which does not come back", async () => {
