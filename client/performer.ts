@@ -125,9 +125,9 @@ export class Performer {
     return wait.promise;
   }
 
-  /** As {@linkcode Performer.answered}, for a cancellation. Dask's own scheduler confirms none. */
+  /** As {@linkcode Performer.answered}, for a cancellation. */
   confirmed(effects: ClientEffects): Promise<void> {
-    if (effects.heard >= effects.last) return Promise.resolve();
+    if (effects.answered >= effects.last) return Promise.resolve();
     return this.#confirmation = this.answered(effects);
   }
 

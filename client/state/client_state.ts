@@ -359,9 +359,7 @@ export class ClientState {
     if (!hadEnded) this.#tell([want]);
   }
 
-  /**
-   * The status changes at once. Waits end, with those for dependent tasks, when the scheduler confirms it.
-   */
+  /** The status changes at once. Waits end, with those for dependents, when the scheduler confirms it. */
   #cancelKeys({ wants, force, reason }: Cancel): void {
     if (this.#disconnected !== undefined) return;
     const keys = [...new Set(wants.map(({ key }) => key))];
@@ -369,10 +367,10 @@ export class ClientState {
       const record = this.#keys.get(key);
       return record === undefined ? NONE : this.#drop(record, reason);
     });
-    this.#outbox.pushNumbered({ op: "cancel-keys", keys, force, reason, msg: null });
+    this.#outbox.cancel({ op: "cancel-keys", keys, force, reason, msg: null });
     this.#fence = this.#outbox.last;
     this.#cancellations.add(this.#outbox.last, ended);
-    this.#tell(this.#cancellations.confirm(this.#heard)); // if the scheduler confirms nothing
+    this.#tell(this.#cancellations.confirm(this.#heard)); // if the scheduler tells no numbers
   }
 
   #abort({ wants }: Abort): void {
@@ -520,7 +518,9 @@ export class ClientState {
     for (const key of keys) {
       const record = this.#reported(key);
       if (record === undefined) continue;
-      const newer = record.wants.filter(({ since }) => since > this.#heard);
+      // Scattered values come by requests of their own, which can overtake a heartbeat.
+      const bound = record.wants.at(-1)?.functionHash === undefined ? Infinity : this.#outbox.handledAtMost;
+      const newer = record.wants.filter(({ since }) => since > Math.min(this.#heard, bound));
       if (newer.length > 0) record.wants = record.wants.slice(0, -newer.length);
       this.#tell(this.#drop(record, why));
       if (newer.length > 0) this.#beginAnew(newer, record.last);

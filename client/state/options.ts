@@ -18,8 +18,8 @@ export interface ClientStateOptions {
   readonly now: number;
   /**
    * Whether the scheduler says which messages it has handled (`docs/wire.md`). Python's does not: then news
-   * of a task that was given up can be taken for news of the same task that was submitted again. Default:
-   * true.
+   * of a task that was given up can be taken for news of the same task that was submitted again, unless it
+   * is that of a cancellation. Default: true.
    */
   readonly tellsNumbers?: boolean;
   /**

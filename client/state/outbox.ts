@@ -110,6 +110,17 @@ export class Outbox {
     return this.#tellsNumbers ? undefined : this.#answered;
   }
 
+  /** Without numbers on the wire: a report that comes now was made before later messages were handled. */
+  get handledAtMost(): number {
+    return this.#beats[0] ?? Infinity;
+  }
+
+  /** Adds a cancellation. Without numbers on the wire, the answer to a heartbeat confirms it. */
+  cancel(message: CancelKeys): void {
+    this.pushNumbered(message);
+    if (!this.#tellsNumbers) this.beat();
+  }
+
   /** Drops all messages, and expects no answer to those that were sent. */
   clear(): void {
     this.take();

@@ -240,6 +240,22 @@ Deno.test("Client cancels, retries and places tasks, and ends waits, on Dask's o
   await keepsLanguages(client);
 });
 
+Deno.test("Client.cancel on Dask's own scheduler reaches dependents, and no task that is submitted later", async () => {
+  const [cluster, address] = await DaskCluster.start();
+  await using _ = cluster;
+  await using client = await Client.connect(address);
+  const gated = client.python("lambda x: __import__('distributed').Event('gate').wait() and x");
+  const [first, second] = [gated(1), gated(2)];
+  const dependent = client.submit((x: unknown) => x, first);
+  await first.cancel();
+  assertEquals(dependent.status, "cancelled");
+  const cancelling = second.cancel();
+  const again = [gated(1), gated(2)];
+  await cancelling;
+  await client.event("gate").set();
+  assertEquals(await client.gather(again, LONG), [1, 2]);
+});
+
 Deno.test("Tasks submit tasks of both languages on Dask's own scheduler, which has no channels", async () => {
   const [cluster, address] = await DaskCluster.start();
   await using _ = cluster;
