@@ -363,11 +363,9 @@ export class ClientState {
   #cancelKeys({ wants, force, reason }: Cancel): void {
     if (this.#disconnected !== undefined) return;
     const keys = [...new Set(wants.map(({ key }) => key))];
-    const ended = keys.flatMap((key) => {
-      const record = this.#keys.get(key);
-      return record === undefined ? NONE : this.#drop(record, reason);
-    });
-    this.#outbox.cancel({ op: "cancel-keys", keys, force, reason, msg: null });
+    const records = keys.flatMap((key) => this.#keys.get(key) ?? NONE);
+    const ended = records.flatMap((record) => this.#drop(record, reason));
+    this.#outbox.cancel({ op: "cancel-keys", keys, force, reason, msg: null }, records.map(({ key }) => key));
     this.#fence = this.#outbox.last;
     this.#cancellations.add(this.#outbox.last, ended);
     this.#tell(this.#cancellations.confirm(this.#heard)); // if the scheduler tells no numbers

@@ -115,10 +115,17 @@ export class Outbox {
     return this.#beats[0] ?? Infinity;
   }
 
-  /** Adds a cancellation. Without numbers on the wire, the answer to a heartbeat confirms it. */
-  cancel(message: CancelKeys): void {
-    this.pushNumbered(message);
-    if (!this.#tellsNumbers) this.beat();
+  /**
+   * Adds a cancellation. Without numbers on the wire, the answer to a heartbeat confirms it.
+   *
+   * @param wanted Those of its keys that this client wanted until now.
+   */
+  cancel(message: CancelKeys, wanted: readonly Key[]): void {
+    if (this.#tellsNumbers) return this.pushNumbered(message);
+    // Dask's scheduler ends the link for a key that nobody wants, and does not release one that others want.
+    this.pushNumbered(message.force ? message : { ...message, keys: wanted });
+    for (const key of wanted) this.releaseKey(key);
+    this.beat();
   }
 
   /** Drops all messages, and expects no answer to those that were sent. */

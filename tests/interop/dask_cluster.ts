@@ -256,6 +256,25 @@ Deno.test("Client.cancel on Dask's own scheduler reaches dependents, and no task
   assertEquals(await client.gather(again, LONG), [1, 2]);
 });
 
+Deno.test("Client.cancel on Dask's own scheduler gives up a shared key, and passes over a released one", async () => {
+  const [cluster, address] = await DaskCluster.start();
+  await using _ = cluster;
+  await using client = await Client.connect(address);
+  const inc = (x: number) => x + 1;
+  const input = client.submit(inc, 1);
+  const kept = client.submit(inc, input);
+  input.release();
+  await input.cancel();
+  assertEquals(await kept.result(LONG), 3);
+
+  await using other = await Client.connect(address);
+  const [mine, theirs] = [client.submit(inc, 10), other.submit(inc, 10)];
+  await Promise.all([mine.result(LONG), theirs.result(LONG)]);
+  await mine.cancel();
+  await theirs.cancel();
+  assertEquals(Object.values(await client.hasWhat()).flat(), [kept.key]);
+});
+
 Deno.test("Tasks submit tasks of both languages on Dask's own scheduler, which has no channels", async () => {
   const [cluster, address] = await DaskCluster.start();
   await using _ = cluster;
