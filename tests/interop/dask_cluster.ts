@@ -81,6 +81,7 @@ Deno.test("a Python program runs functions of JavaScript on Dask's own scheduler
     merge: [2000, 71930],
     fed: [1, 2, 3, 4, 5],
     run: [1],
+    story: true,
     logs: 2,
     quiet: true,
   });

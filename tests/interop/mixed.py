@@ -91,6 +91,7 @@ def main(address: str, folder: str | None = None) -> None:
                     "merge": merged(),
                     "fed": fed(),
                     "run": list(client.run(lambda: 1).values()),  # only Python's workers can
+                    "story": len(client.story(add.key)) > 0,
                     "logs": len(client.get_worker_logs(n=1)),
                     "quiet": str(client.get_worker_logs()).count("make_tasks_of_graphs") == 0,
                 }

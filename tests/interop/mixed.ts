@@ -150,6 +150,7 @@ Deno.test("a Python program runs functions of JavaScript, and dataframes and arr
     merge: [2000, 71930],
     fed: [1, 2, 3, 4, 5],
     run: [1],
+    story: true,
     logs: 2,
     quiet: true,
   });

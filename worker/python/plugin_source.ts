@@ -32,8 +32,8 @@ ${KEEPING_DENO_TASKS}
 RESOURCE = "deno"
 # What all workers are asked for, and only those of Python have.
 OF_PYTHON = {
-    "benchmark_disk", "benchmark_memory", "plugin-add", "plugin-remove", "plugin_add", "plugin_remove", "run",
-    "run_coroutine", "upload_file", "versions",
+    "benchmark_disk", "benchmark_memory", "get_story", "plugin-add", "plugin-remove", "plugin_add",
+    "plugin_remove", "run", "run_coroutine", "upload_file", "versions",
 }
 
 def is_deno(ws):
