@@ -4,6 +4,7 @@
  * @module
  */
 
+import { CommClosed } from "../comm/errors.ts";
 import { currentConfig } from "../config/load.ts";
 import { getLogger } from "../config/logging.ts";
 import { showAs } from "../internal/inspect.ts";
@@ -537,7 +538,12 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    */
   async shutdown(options?: WaitOptions): Promise<void> {
     checkOptions("Client.shutdown", options, WAIT_OPTIONS);
-    await this.#session.ask(SCHEDULER_OPERATIONS.terminate, {}, options, "terminate");
+    try {
+      await this.#session.ask(SCHEDULER_OPERATIONS.terminate, {}, options, "terminate");
+    } catch (error) {
+      // Dask's own scheduler closes its links before it can answer.
+      if (!(this.#session.isPython && error instanceof CommClosed)) throw error;
+    }
     await this.close();
   }
 

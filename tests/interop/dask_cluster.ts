@@ -276,6 +276,15 @@ Deno.test("Client.cancel on Dask's own scheduler gives up a shared key, and pass
   assertEquals(Object.values(await client.hasWhat()).flat(), [kept.key]);
 });
 
+Deno.test("Client.shutdown ends Dask's own scheduler, which does not answer, and the client", async () => {
+  const [scheduler, address] = await startDaskScheduler();
+  await using _scheduler = scheduler;
+  await using client = await Client.connect(address);
+  await client.shutdown(LONG);
+  await assertRejects(() => client.schedulerInfo(), DistributedError, "This client is closed");
+  await scheduler.line(/End scheduler|Stopped scheduler/);
+});
+
 Deno.test("Tasks submit tasks of both languages on Dask's own scheduler, which has no channels", async () => {
   const [cluster, address] = await DaskCluster.start();
   await using _ = cluster;
