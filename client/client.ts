@@ -538,6 +538,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    */
   async shutdown(options?: WaitOptions): Promise<void> {
     checkOptions("Client.shutdown", options, WAIT_OPTIONS);
+    this.#session.checkOpen();
     try {
       await this.#session.ask(SCHEDULER_OPERATIONS.terminate, {}, options, "terminate");
     } catch (error) {
