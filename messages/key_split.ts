@@ -9,11 +9,6 @@ const STARTS_ALPHABETIC = /^\p{L}/u;
 const STARTS_HEXADECIMAL = /^[a-f]/; // Dask checks only this
 const TOKEN = /^[a-f0-9]{32}$/;
 
-/** Whether a key has 32 hexadecimal digits in it, as those have that clients make for one task only. */
-export function hasToken(key: string): boolean {
-  return /[a-f0-9]{32}/.test(key);
-}
-
 /**
  * `"inc"` of `"inc-1f3a-17"`, `"add-all"` of `"add-all-2"`, `"x"` of `"('x-2', 1)"`, `"data"` of a bare
  * token.

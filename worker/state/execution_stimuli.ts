@@ -48,7 +48,7 @@ export function executeSuccess(m: WorkerMachine, stimulus: ExecuteSuccess): Task
   const ts = runningTask(m, key, stimulus.run_id);
   assertTask(nbytes >= 0, ts, "has a result of less than no bytes");
   executionDone(m, ts, stop - start);
-  if (ts.state === State.RESUMED && m.mayChange(ts)) {
+  if (ts.state === State.RESUMED && m.keysAreReused) {
     m.recommend(ts, State.RESCHEDULED); // the result of a peer is wanted, and may be another one
     return ts;
   }

@@ -150,8 +150,8 @@ Deno.test("A result that was to be computed after its transfer, and is wanted as
 });
 
 Deno.test("What a cancelled transfer or run brings is not taken for a later task with the same name", () => {
-  const hashed = `x-${"0".repeat(32)}`;
-  for (const key of ["x", hashed]) {
+  // A token is made of the keys of inputs, so it comes again with an input whose key was chosen again.
+  for (const key of ["x", `x-${"0".repeat(32)}`]) {
     const [reads, readsLater] = [compute("y", { [key]: [PEER] }), compute("z", { [key]: [OTHER] })];
     const lives: readonly (readonly [Stimulus[], end: Stimulus, next: string])[] = [
       [[reads, free("y"), readsLater], gathered(PEER, key), "flight"],
@@ -162,7 +162,7 @@ Deno.test("What a cancelled transfer or run brings is not taken for a later task
       const state = make({ keysAreReused: true });
       feed(state, ...before);
       const isDropped = feed(state, end).some(({ op }) => op === "drop-data");
-      assertEquals([state.stateOf(key as Key), isDropped], key === hashed ? ["memory", false] : [next, true]);
+      assertEquals([state.stateOf(key as Key), isDropped], [next, true]);
     }
   }
 });

@@ -9,7 +9,6 @@ import { assert, assertTask } from "../../internal/assert.ts";
 import { Heap } from "../../internal/heap.ts";
 import { KeyTable } from "../../internal/key_table.ts";
 import type { Address, Key, Priority } from "../../messages/common.ts";
-import { hasToken } from "../../messages/key_split.ts";
 import { Recommendations } from "../../internal/recommendations.ts";
 import { Story } from "../../internal/story.ts";
 import type { CancelledRun } from "./cancelled_runs.ts";
@@ -40,8 +39,9 @@ export interface WorkerStateOptions {
   /** Seconds that a task has to end by itself after it was told to. Default 1. */
   readonly cancelGrace?: number;
   /**
-   * Whether a key without a token may mean another task once it was cancelled here. Default false, as in
-   * Dask, which takes what the cancelled run or transfer brings.
+   * Whether a key may mean another task once it was cancelled here. A token does not rule that out: it is
+   * made of the keys of inputs, which a program may choose. Default false, as in Dask, which takes what the
+   * cancelled run or transfer brings.
    */
   readonly keysAreReused?: boolean;
   /** Checks everything after every stimulus. Slow. Default false. */
@@ -78,7 +78,8 @@ export class WorkerMachine {
   readonly address: Address;
   /** Whether everything is checked after every stimulus. */
   readonly validate: boolean;
-  readonly #keysAreReused: boolean;
+  /** Whether what was cancelled may be of another task than the one that is wanted later under its key. */
+  readonly keysAreReused: boolean;
   /** All tasks. */
   readonly tasks = new KeyTable<Key, TaskState>();
   /** Number of tasks in each state. */
@@ -186,7 +187,7 @@ export class WorkerMachine {
     this.defaultDataSize = options.defaultDataSize ?? 1024;
     this.cancelGrace = options.cancelGrace ?? 1;
     this.validate = options.validate ?? false;
-    this.#keysAreReused = options.keysAreReused ?? false;
+    this.keysAreReused = options.keysAreReused ?? false;
     this.resources = new Resources(options.resources ?? {});
     this.story = new Story(STATE_NAMES, options.logLength ?? 1000);
     // Dask: distributed.worker.transfer.message-bytes-limit, distributed.worker.connections.outgoing
@@ -309,11 +310,6 @@ export class WorkerMachine {
     for (const worker of ts.whoHas.list) {
       if (!workers.includes(worker)) this.removeHolder(ts, worker);
     }
-  }
-
-  /** Whether what was cancelled for `ts` may be of another task than the one that is wanted later. */
-  mayChange({ key }: TaskState): boolean {
-    return this.#keysAreReused && !hasToken(key);
   }
 
   /** Takes `ts` out of all collections and resets it (Dask: `_purge_state`). */

@@ -56,7 +56,7 @@ export function flightFetch(m: WorkerMachine, ts: TaskState): void {
 export function flightReleased(m: WorkerMachine, ts: TaskState): void {
   assertTask(!ts.done, ts, "is released at the end of its transfer");
   const transfer = ts.comingFrom === null ? undefined : m.inFlightWorkers.get(ts.comingFrom);
-  if (transfer !== undefined && m.mayChange(ts)) (transfer.stale ??= new Set()).add(ts);
+  if (transfer !== undefined && m.keysAreReused) (transfer.stale ??= new Set()).add(ts);
   ts.previous = State.FLIGHT;
   toCancelled(m, ts);
 }
