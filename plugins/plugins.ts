@@ -27,7 +27,7 @@ export interface PluginWorker {
   /**
    * Logs an event under a topic, for `Client.topic`.
    *
-   * @param message Plain data.
+   * @param message Plain data, which is copied.
    */
   logEvent(topic: string, message: unknown): void;
   /** Ends the worker soon, without waiting for running tasks. */

@@ -6,6 +6,8 @@
 
 import { getLogger } from "../config/logging.ts";
 import type { Clock } from "../internal/clock.ts";
+import { isName } from "../messages/common.ts";
+import { NAME } from "../messages/names.ts";
 import type { PluginReply } from "../messages/plugins.ts";
 import { PluginSet } from "../plugins/plugin_set.ts";
 import type { PluginWorker, WorkerPlugin } from "../plugins/plugins.ts";
@@ -23,7 +25,12 @@ export class WorkerPlugins {
 
   /** Makes an empty set. `refusal`: why it takes no plugins from clients; undefined if it does. */
   constructor(worker: PluginWorker, source: TransitionSource, refusal: string | undefined, clock: Clock) {
-    this.#set = new PluginSet("Worker", worker, logger, clock);
+    const logEvent = (topic: string, message: unknown) => {
+      // The scheduler would end the link. A throw would end the worker, too, if this is called by a timer.
+      if (isName(topic)) worker.logEvent(topic, copyOf(message));
+      else logger.error(`An event of a plugin is left out: its topic must be ${NAME.wanted}`);
+    };
+    this.#set = new PluginSet("Worker", { ...worker, logEvent }, logger, clock);
     this.#source = source;
     this.#refusal = refusal;
   }
@@ -64,5 +71,14 @@ export class WorkerPlugins {
   /** Tears all down. */
   async close(): Promise<void> {
     await this.#set.close();
+  }
+}
+
+/** A message is sent later, and the plugin may change it meanwhile. */
+function copyOf(message: unknown): unknown {
+  try {
+    return structuredClone(message);
+  } catch {
+    return message; // if it can't be sent either, the stream says why
   }
 }

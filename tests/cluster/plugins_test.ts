@@ -157,6 +157,21 @@ Deno.test("Client.registerPlugin tells where a plugin failed, and its worker goe
   assertEquals(await client.submit((x: number) => x + 1, 1).result(), 2);
 });
 
+Deno.test("A plugin's event is what it was when it was logged, and one with a wrong topic harms nothing", async () => {
+  await using cluster = await Cluster.start();
+  const news = await cluster.client.topic<number[]>("batches").subscribe();
+  await cluster.worker("w", [{
+    setup: ({ logEvent }) => {
+      for (const topic of [5, undefined, "x".repeat(5000)]) logEvent(topic as string, "lost");
+      const batch = [1, 2];
+      logEvent("batches", batch);
+      batch.length = 0;
+    },
+  }]);
+  assertEquals((await news.next()).value?.message, [1, 2]);
+  await news.return?.();
+});
+
 Deno.test("Plugins of clients are refused where tasks have permissions of their own", async () => {
   await using cluster = await Cluster.start();
   const sandbox = { executor: "processes", taskPermissions: "none" } as const;
