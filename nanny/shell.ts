@@ -235,7 +235,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       return { status: "OK" };
     }
     const refusal = pluginRefusal(this.#options, this.#made.config);
-    const reply = await addShipped(this.#plugins, name, plugin, refusal);
+    const reply = await addShipped(this.#plugins, name, plugin, refusal, logger);
     if (reply.status === "OK" && this.#worker !== undefined && this.#plugins.get(name)?.restart === true) {
       await this.restart(`nanny-plugin-${name}-restart`);
     }

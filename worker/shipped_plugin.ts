@@ -4,6 +4,8 @@
  * @module
  */
 
+import type { Logger } from "../config/logging.ts";
+import { messageOf } from "../internal/errors.ts";
 import { isRecord, MessageError } from "../messages/common.ts";
 import type { PluginReply } from "../messages/plugins.ts";
 import type { AnyPlugin, PluginSet } from "../plugins/plugin_set.ts";
@@ -30,6 +32,7 @@ export async function addShipped<Host, Plugin extends AnyPlugin<Host>>(
   name: string,
   bytes: Uint8Array,
   refusal: string | undefined,
+  logger: Logger,
 ): Promise<PluginReply> {
   try {
     if (refusal !== undefined) {
@@ -37,6 +40,7 @@ export async function addShipped<Host, Plugin extends AnyPlugin<Host>>(
     }
     return replyOf(await plugins.add(makePlugin(bytes) as Promise<Plugin>, name));
   } catch (error) {
+    logger.error(`Plugin ${name} is left out: ${messageOf(error)}`); // no client waits for a role that joins
     return replyOf(error);
   }
 }

@@ -53,7 +53,7 @@ export class WorkerPlugins {
       logger[level](`Plugin ${name} is left out: only workers of Python can run it`);
       return { status: "OK" };
     }
-    const reply = await addShipped(this.#set, name, plugin, this.#refusal);
+    const reply = await addShipped(this.#set, name, plugin, this.#refusal, logger);
     passTransitions(this.#source, this.#set);
     return reply;
   }

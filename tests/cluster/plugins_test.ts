@@ -17,6 +17,7 @@ import {
   type WorkerPlugin,
   workerPlugin,
 } from "../../mod.ts";
+import { LogWatch } from "../../testing/logs.ts";
 
 /** A scheduler, a client, and the means to start workers. */
 class Cluster implements AsyncDisposable {
@@ -170,6 +171,16 @@ Deno.test("A plugin's event is what it was when it was logged, and one with a wr
   }]);
   assertEquals((await news.next()).value?.message, [1, 2]);
   await news.return?.();
+});
+
+Deno.test("A worker that joins later logs a plugin that can't be made, as no client hears of it", async () => {
+  using log = new LogWatch();
+  await using cluster = await Cluster.start();
+  await cluster.client.registerPlugin(workerPlugin("unmade", () => {
+    throw new RangeError("too far");
+  }));
+  await cluster.worker("w");
+  assertMatch(log.lines.join("\n"), /Plugin unmade is left out: too far/);
 });
 
 Deno.test("Plugins of clients are refused where tasks have permissions of their own", async () => {
