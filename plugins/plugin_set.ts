@@ -81,6 +81,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   /** Names that were added or removed before {@linkcode start} has ended; undefined after that. */
   #overtaken: Set<string> | undefined = new Set();
   #nameless = 0;
+  #isClosed = false;
 
   /**
    * Makes an empty set.
@@ -148,6 +149,7 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   }
 
   async #replace(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {
+    if (this.#isClosed) return void await making; // nothing would tear it down
     const dropped = Promise.withResolvers<undefined>();
     const drop = () => dropped.resolve(undefined);
     const isLatest = () => this.#coming.get(name) === drop;
@@ -222,8 +224,9 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
     }
   }
 
-  /** Tears all plugins down, the last one first. It gives up on a teardown after 30 s. */
+  /** Tears all plugins down, the last one first, and takes no more. It gives up on a teardown after 30 s. */
   async close(): Promise<void> {
+    this.#isClosed = true;
     for (const name of [...this.#coming.keys()]) this.#drop(name);
     const all = () => [...this.#leaving.values()];
     for (const name of [...this.#plugins.keys()].reverse()) await this.#outwait(this.remove(name), all);

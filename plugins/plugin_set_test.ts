@@ -186,3 +186,15 @@ Deno.test("PluginSet.start leaves out what was replaced or removed while it wait
   await starting;
   assertEquals(seen, ["new a", "c"]);
 });
+
+Deno.test("PluginSet sets no plugin up once it closes, as nothing would tear that down", async () => {
+  const { set } = makeSet();
+  const seen: string[] = [];
+  const slow = Promise.withResolvers<void>();
+  await set.add({ teardown: () => slow.promise }, "slow");
+  const closing = set.close();
+  assertEquals(await set.add({ setup: () => void seen.push("late up") }, "late"), undefined);
+  slow.resolve();
+  await closing;
+  assertEquals([seen, set.isEmpty], [[], true]);
+});
