@@ -236,7 +236,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     }
     const refusal = pluginRefusal(this.#options, this.#made.config);
     const reply = await addShipped(this.#plugins, name, plugin, refusal, logger);
-    if (reply.status === "OK" && this.#worker !== undefined && this.#plugins.get(name)?.restart === true) {
+    if (reply.status === "OK" && this.#child !== undefined && this.#plugins.get(name)?.restart === true) {
+      await this.untilUp(); // a process that is starting has the old environment, too
       await this.restart(`nanny-plugin-${name}-restart`);
     }
     return reply;

@@ -208,6 +208,29 @@ Deno.test("environ gives all workers with nannies environment variables", async 
   assertEquals(await client.submit(() => Deno.env.get("PLUGIN_TEST")).result(), "on");
 });
 
+Deno.test("A nanny's plugin replaces a worker that began to start while the plugin was set up", async () => {
+  await using cluster = await Cluster.start();
+  const { client } = cluster;
+  const watched = await cluster.nanny("w");
+  const before = watched.pid;
+  Reflect.set(globalThis, "untilNextProcess", async () => { // the plugin runs in this program
+    while (watched.pid === before || watched.pid === undefined) {
+      await new Promise((resolve) => setTimeout(resolve, 1));
+    }
+  });
+  const slow = nannyPlugin("slow", () => ({
+    restart: true,
+    setup: async (nanny) => {
+      nanny.restart();
+      await (Reflect.get(globalThis, "untilNextProcess") as () => Promise<void>)();
+      nanny.env["PLUGIN_TEST"] = "on";
+    },
+  }));
+  await client.registerPlugin(slow);
+  Reflect.deleteProperty(globalThis, "untilNextProcess");
+  assertEquals(await client.submit(() => Deno.env.get("PLUGIN_TEST")).result(), "on");
+});
+
 Deno.test("A nanny refuses a variable of a plugin with which no worker could start", async () => {
   await using cluster = await Cluster.start();
   const { client } = cluster;
