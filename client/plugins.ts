@@ -112,13 +112,14 @@ function clusterPlugin(
 
 /**
  * Makes a plugin that sets environment variables of workers, which are replaced for that. It needs nannies,
- * and tasks see the variables with `--allow-env`. Dask calls it `Environ`.
+ * and tasks see the variables with `--allow-env`. Dask calls it `Environ`. As there, each has a name of its
+ * own, so it adds to earlier ones.
  *
  * ```ts
  * import { environ } from "jsr:@dask/distributed";
  *
  * const plugin = environ({ OMP_NUM_THREADS: "1" }); // for client.registerPlugin(plugin)
- * console.log(plugin.name); // environ
+ * console.log(plugin.kind); // nanny
  * ```
  *
  * @throws {TypeError} If a value is no text, a name is empty or has `=` in it, or either has a NUL.
@@ -126,7 +127,7 @@ function clusterPlugin(
 export function environ(variables: Readonly<Record<string, string>>): ClusterPlugin {
   checkArgument("environ", "variables", variables, RECORD);
   for (const [name, value] of Object.entries(variables)) checkVariable("environ", name, value);
-  return nannyPlugin("environ", (given: Readonly<Record<string, string>>) => ({
+  return nannyPlugin(`environ-${crypto.randomUUID()}`, (given: Readonly<Record<string, string>>) => ({
     restart: true,
     setup: ({ env }) => void Object.assign(env, given),
   }), variables);

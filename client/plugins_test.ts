@@ -12,7 +12,7 @@ Deno.test("environ refuses variables with which no process can start, and does n
     const { message } = assertThrows(() => environ(variables as never), TypeError, "environ");
     assert(!message.includes("secret"), message);
   }
-  assertEquals(environ({ "a.b": "", C: "d=e" }).name, "environ");
+  assertEquals(environ({ "a.b": "", C: "d=e" }).kind, "nanny");
 });
 
 Deno.test("killWorker waits in parts for longer than a timer can", () => {

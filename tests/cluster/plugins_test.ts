@@ -231,6 +231,16 @@ Deno.test("A nanny's plugin replaces a worker that began to start while the plug
   assertEquals(await client.submit(() => Deno.env.get("PLUGIN_TEST")).result(), "on");
 });
 
+Deno.test("environ adds to earlier ones, also for nannies that join later", async () => {
+  await using cluster = await Cluster.start();
+  const { client } = cluster;
+  await client.registerPlugin(environ({ PLUGIN_A: "1", PLUGIN_B: "1" }));
+  await client.registerPlugin(environ({ PLUGIN_B: "2" }));
+  await cluster.nanny("w");
+  const read = () => [Deno.env.get("PLUGIN_A"), Deno.env.get("PLUGIN_B")];
+  assertEquals(await client.submit(read).result(), ["1", "2"]);
+});
+
 Deno.test("A nanny refuses a variable of a plugin with which no worker could start", async () => {
   await using cluster = await Cluster.start();
   const { client } = cluster;
