@@ -9,6 +9,8 @@ import type { ByteStream } from "../transport/byte_stream.ts";
 
 /** Maximum bytes of a request line with its headers. */
 const HEAD_BYTES = 16_384;
+/** Maximum number of headers: `Headers` compares each new one with all others. */
+const HEADERS_MAX = 100;
 /** Maximum bytes of a body: some names of workers. */
 const BODY_BYTES = 65_536;
 /** Milliseconds for a request, once it has begun. */
@@ -207,12 +209,14 @@ async function readRequest(reader: Reader, onBegin: () => void): Promise<HttpReq
 }
 
 function readHeaders(lines: readonly string[]): Headers {
+  if (lines.length > HEADERS_MAX) throw new BadRequest(431, "There are too many headers");
   const headers = new Headers();
   for (const line of lines) {
     // No blank before the colon, and no continued lines: proxies have been fooled by them.
-    const [, name = "", value = ""] = /^([\w!#$%&'*+.^`|~-]+):[ \t]*(.*?)[ \t]*$/.exec(line) ?? [];
-    if (name === "" || /[\0\r\n]/.test(value)) throw new BadRequest(400, "A header can't be read");
-    headers.append(name, value);
+    const [, name = "", value = ""] = /^([\w!#$%&'*+.^`|~-]+):([^\0\r\n]*)$/.exec(line) ?? [];
+    if (name === "") throw new BadRequest(400, "A header can't be read");
+    // Patterns that look for blanks at the end try each of them, and so does `append` if it has to trim.
+    headers.append(name, /[^ \t](?:.*[^ \t])?/.exec(value)?.[0] ?? "");
   }
   return headers;
 }

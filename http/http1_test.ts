@@ -151,3 +151,22 @@ Deno.test("serveHttp frees the link of a visitor who leaves between requests", a
   await serveHttp(stream, () => Promise.resolve(new Response("text")), PATIENT);
   assertEquals(ended, ["aborted"]);
 });
+
+Deno.test("serveHttp reads headers in one pass, also those that are full of blanks: strangers send them", async () => {
+  const blanks = " ".repeat(16_000);
+  const answered = async (line: string) => {
+    const { stream } = visitor(`GET / HTTP/1.0\r\n${line}\r\n\r\n`);
+    const seen: (string | null | undefined)[] = [];
+    stream.write = ([head]) => Promise.resolve(void seen.push(new TextDecoder().decode(head).split(" ")[1]));
+    await serveHttp(stream, ({ headers }) => {
+      seen.push(headers.get("a"));
+      return Promise.resolve(new Response("text"));
+    }, PATIENT);
+    return seen;
+  };
+  assertEquals(await answered("a: \t one two\t "), ["one two", "200"]);
+  assertEquals(await answered(`a:x${blanks}x`), [`x${blanks}x`, "200"]);
+  // To try each way to share the blanks among the value and its margins would take hours.
+  for (const end of ["\n", "\rx", "\0"]) assertEquals(await answered(`a:${blanks}${end}`), ["400"]);
+  assertEquals(await answered(Array.from({ length: 101 }, (_, i) => `${i}:`).join("\r\n")), ["431"]);
+});
