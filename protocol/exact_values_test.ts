@@ -75,6 +75,14 @@ Deno.test("bytes keep their class, also Node's Buffer, and only their own memory
   assertEquals([...sent([new Uint8Array(growing)])[0] ?? []], [0, 0, 0, 0]);
 });
 
+Deno.test("small Buffers are sent without their neighbours in the pool, and alike wherever they lie in it", () => {
+  const pool = Buffer.alloc(Buffer.poolSize, "abc.a secret....");
+  const at = (start: number) => pool.subarray(start, start + 3);
+  const arrived = sent([at(0), at(32)]);
+  assertEquals(arrived.map((one) => Buffer.from(one.buffer).toString()), ["abc", "abc"]);
+  assertEquals(serializeValue(at(0)).frames, serializeValue(at(16)).frames); // keys are hashes of these
+});
+
 Deno.test("errors keep their own fields", () => {
   const cause = new RangeError("deep");
   const error =

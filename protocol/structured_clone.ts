@@ -312,12 +312,12 @@ class CloneWriter {
   }
 
   #view(view: ArrayBufferView, id: number): Node {
-    const { buffer, byteOffset, byteLength } = view;
-    if (tagOf(buffer) !== "ArrayBuffer") throw this.#refusedAt("shared memory can't be sent", id);
-    if ((buffer as ArrayBuffer).detached) throw this.#refusedAt(TRANSFERRED, id);
+    if (tagOf(view.buffer) !== "ArrayBuffer") throw this.#refusedAt("shared memory can't be sent", id);
+    if ((view.buffer as ArrayBuffer).detached) throw this.#refusedAt(TRANSFERRED, id);
     if (!isBuiltinView(view) && !isNodeBuffer(view)) throw this.#classLost(view, id);
     const name = nameOn(view);
     if (name !== undefined) throw this.#refused(withoutProperties(viewName(view)), id, name);
+    const { buffer, byteOffset, byteLength } = mayBeInPool(view) ? new Uint8Array(view) : view;
     // If a buffer itself is not part of the value, only the bytes that views show are sent.
     let bufferId = this.#ids.get(buffer);
     if (bufferId === undefined) {
@@ -414,6 +414,16 @@ export function isBuiltinView(view: ArrayBufferView): boolean {
 function isNodeBuffer(view: ArrayBufferView): boolean {
   const { Buffer } = globalThis as { readonly Buffer?: { isBuffer(value: unknown): boolean } };
   return Buffer?.isBuffer(view) === true;
+}
+
+/**
+ * Whether a view may be cut from the pool that small `Buffer`s share. What lies around it there belongs to
+ * any part of the program, and its place differs from run to run.
+ */
+function mayBeInPool(view: ArrayBufferView): view is Uint8Array {
+  if (!isNodeBuffer(view)) return false;
+  const { poolSize } = Reflect.get(globalThis, "Buffer") as { readonly poolSize: number };
+  return view.byteLength < poolSize / 2 && view.buffer.byteLength >= poolSize;
 }
 
 function isEnumerable(object: object, name: PropertyKey): boolean {
