@@ -85,14 +85,14 @@ function identity(context: SpanContext): Pick<Span, "spanContext"> {
 }
 
 /**
- * Calls `run` below a span of any process, so that what it logs belongs to that; without a readable
+ * Calls `run` below a span of any process, so that its log lines and spans belong to that; without a readable
  * `traceparent`, it is just called.
  */
-export function belowSpan(traceparent: string | undefined, run: () => void): void {
+export function belowSpan<T>(traceparent: string | undefined, run: () => T): T {
   const context = traceparent === undefined ? undefined : parseTraceparent(traceparent);
   const contexts = context === undefined ? undefined : tracingApi()?.contexts;
   if (context === undefined || contexts === undefined) return run();
-  contexts.with(contexts.active().setValue(SPAN, identity(context)), run);
+  return contexts.with(contexts.active().setValue(SPAN, identity(context)), run);
 }
 
 /** Notes that what a span stands for has failed. */

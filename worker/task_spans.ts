@@ -43,8 +43,8 @@ export class TaskSpans {
     return { ...command, annotations: withArrival(command.annotations, this.#clock.time() * 1000) };
   }
 
-  /** The executor gets a task. Returns the identity of its span, if its trace is recorded. */
-  begin({ key, run_id, attempt, annotations }: Execute): string | undefined {
+  /** The executor gets a task. Returns the identity of its span, or of the one above if none is recorded. */
+  begin({ key, run_id, attempt, annotations }: Execute): string {
     const startTime = arrivalOf(annotations);
     const open = this.#tracing.continue(annotations["traceparent"], keySplit(keyText(key)), {
       kind: SpanKind.consumer,
@@ -56,7 +56,7 @@ export class TaskSpans {
       },
       ...startTime !== undefined && { startTime },
     });
-    if (open === undefined) return undefined;
+    if (open === undefined) return String(annotations["traceparent"]);
     this.#open.set(key, open);
     return open.traceparent;
   }

@@ -110,6 +110,25 @@ for (const executor of ["threads", "processes"]) {
   });
 }
 
+Deno.test("Spans of a task's own are not recorded if the program's trace is not", async () => {
+  await using stack = new AsyncDisposableStack();
+  const otlp = stack.use(new OtlpReceiver());
+  const certificates = stack.use(await Certificates.make());
+  const sampler = { OTEL_TRACES_SAMPLER: "parentbased_always_on" };
+  const address = await startCluster(stack, otlp, certificates, [], [], sampler);
+  const client = stack.use(await Client.connect(address, { security: certificates.security }));
+  const task = async (name: string) => {
+    await Promise.resolve();
+    Reflect.get(Deno.telemetry.tracerProvider, "getTracer")("task").startSpan(name).end();
+  };
+  for (const [name, flags] of [["dropped", "00"], ["kept", "01"]] as const) {
+    const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-${flags}`;
+    await client.with({ annotations: { traceparent } }).submit(task, name).result();
+  }
+  await otlp.span("kept"); // one thread exports both, in their order
+  assertEquals(otlp.spans.filter(({ name }) => name === "dropped"), []);
+});
+
 Deno.test("Failed tasks are failed spans, and their error is a log line of the span", async () => {
   await using stack = new AsyncDisposableStack();
   const otlp = stack.use(new OtlpReceiver());

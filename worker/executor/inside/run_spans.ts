@@ -8,7 +8,7 @@
 import { keySplit } from "../../../messages/key_split.ts";
 import { keyText } from "../../../protocol/keys.ts";
 import { SpanKind } from "../../../telemetry/api.ts";
-import { markFailed, type OpenSpan, Tracing } from "../../../telemetry/tracing.ts";
+import { belowSpan, markFailed, type OpenSpan, Tracing } from "../../../telemetry/tracing.ts";
 import type { Job } from "./job.ts";
 import type { TaskFunction } from "./load_function.ts";
 
@@ -35,7 +35,8 @@ export class RunSpans {
       const attributes = { "dask.task.key": job.key };
       const options = { kind: SpanKind.consumer, attributes };
       const span = this.#tracing.continue(traceparent, `run ${keySplit(keyText(job.key))}`, options);
-      if (span === undefined) return fn(...args);
+      // Below no span, each of the task's own would begin a trace, which may be recorded.
+      if (span === undefined) return belowSpan(traceparent, () => fn(...args));
       this.#open.set(job, span);
       return this.#tracing.within(span, () => fn(...args));
     };
