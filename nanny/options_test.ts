@@ -69,7 +69,7 @@ Deno.test("workerOptionsOf leaves out what is the nanny's own, and what is sent 
 });
 
 Deno.test("fromWorker reads messages of a worker's process, and drops what is none", () => {
-  const up = { op: "up", address: "tcp://h:1", name: "w", memoryLimit: 0 };
+  const up = { op: "up", address: "tcp://h:1", name: "w", memoryLimit: 0, scheduler: "tcp://s:1" };
   const messages = [up, { op: "alive", memory: 5 }, { op: "leaving" }, { op: "failed", message: "no" }];
   assertEquals(messages.map(fromWorker), messages as unknown as ReturnType<typeof fromWorker>[]);
   for (const odd of [null, "up", {}, { ...up, address: 1 }, { op: "alive" }, { op: "failed" }, { op: "x" }]) {

@@ -78,14 +78,14 @@ interface Made {
 export class NannyShell implements ServedNanny, AsyncDisposable {
   /** Address at which it answers requests. */
   readonly address: Address;
-  /** Address of the scheduler. */
-  readonly schedulerAddress: Address;
+  /** Address of the scheduler with which its worker registered last. */
+  schedulerAddress: Address;
   /**
    * Resolves when it has ended because it, or its worker, was told to; rejects if the worker ended in a way
    * that another one would not mend.
    */
   readonly finished: Promise<void>;
-  /** Called with the address of each worker that follows the first. */
+  /** Called with the address of each worker that follows the first, or has registered again. */
   onWorker: (address: Address) => void = () => {};
   readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
   readonly #scheduler: string | undefined;
@@ -252,6 +252,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
   #forPlugins(): PluginNanny {
     const workerAddress = () => this.workerAddress;
     const name = () => this.name;
+    const schedulerAddress = () => this.schedulerAddress;
     return {
       get name() {
         return name();
@@ -260,7 +261,9 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
         return workerAddress();
       },
       address: this.address,
-      schedulerAddress: this.schedulerAddress,
+      get schedulerAddress() {
+        return schedulerAddress();
+      },
       env: this.#made.launch.env,
       restart: () => void this.restart("nanny-plugin").catch(() => {}), // it is logged
     };
@@ -399,6 +402,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
     switch (message?.op) {
       case "up":
         this.#worker = message;
+        this.schedulerAddress = message.scheduler;
         this.#handle(message);
         this.onWorker(message.address);
         return this.#up.resolve();

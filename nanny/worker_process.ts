@@ -55,8 +55,12 @@ async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): P
     tell({ op: "failed", message: messageOf(error) });
     return task.isReplacement && error instanceof TimeoutError ? ExitCode.schedulerLost : ExitCode.refused;
   }
-  const { address, name, memoryLimit } = worker.shell;
-  tell({ op: "up", address, name, memoryLimit: memoryLimit ?? 0 });
+  const tellUp = () => {
+    const { address, name, memoryLimit, schedulerAddress } = worker.shell;
+    tell({ op: "up", address, name, memoryLimit: memoryLimit ?? 0, scheduler: schedulerAddress });
+  };
+  tellUp();
+  worker.onRejoin = tellUp;
   await ahead[Symbol.asyncDispose](); // those that did not fit its settings
   try {
     await worker.finished;

@@ -47,8 +47,14 @@ export type ToWorker =
 
 /** Worker's process → nanny. */
 export type FromWorker =
-  /** The worker is registered with its scheduler. */
-  | { readonly op: "up"; readonly address: Address; readonly name: string; readonly memoryLimit: number }
+  /** The worker is registered with its scheduler; said again when it has lost that and found one. */
+  | {
+    readonly op: "up";
+    readonly address: Address;
+    readonly name: string;
+    readonly memoryLimit: number;
+    readonly scheduler: Address;
+  }
   /** The main thread runs. `memory`: bytes that the process uses. */
   | { readonly op: "alive"; readonly memory: number }
   /** The worker ends, and no other one is to follow. */
@@ -64,9 +70,9 @@ export type FromWorker =
  */
 export function fromWorker(message: unknown): FromWorker | undefined {
   if (!isRecord(message)) return undefined;
-  const { op, address, name, memoryLimit, memory, message: text } = message;
-  if (op === "up" && isText(address) && isText(name) && isNumber(memoryLimit)) {
-    return { op, address: address as Address, name, memoryLimit };
+  const { op, address, name, memoryLimit, scheduler, memory, message: text } = message;
+  if (op === "up" && isText(address) && isText(name) && isNumber(memoryLimit) && isText(scheduler)) {
+    return { op, address: address as Address, name, memoryLimit, scheduler: scheduler as Address };
   }
   if (op === "alive" && isNumber(memory)) return { op, memory };
   if (op === "leaving" || op === "signalled") return { op };

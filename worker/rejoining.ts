@@ -47,6 +47,8 @@ export class RejoiningWorker {
    * `SCHEDULER_LOST`).
    */
   readonly finished: Promise<void>;
+  /** Called when it has registered again. Its address, and that of its scheduler, may be others then. */
+  onRejoin: () => void = () => {};
   readonly #address: string | undefined;
   readonly #options: WorkerOptions;
   readonly #credentials: WorkerCredentials;
@@ -183,6 +185,7 @@ export class RejoiningWorker {
       if (next === undefined) return;
       this.#shell = next;
       if (this.#end.signal.aborted) await next.close(); // the start had already succeeded
+      else this.onRejoin();
     }
   }
 

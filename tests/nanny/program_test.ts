@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertInstanceOf, assertMatch } from "@std/assert";
 import process from "node:process";
-import { Client, Config, KilledWorker, Scheduler, workerClient } from "../../mod.ts";
+import { Client, Config, KilledWorker, Scheduler, Worker, workerClient } from "../../mod.ts";
 import { Certificates } from "../../testing/clusters/process_cluster.ts";
 import { programCommand, runToEnd, startRole, type TestProcess } from "../../testing/processes.ts";
 
@@ -185,4 +185,33 @@ Deno.test("Nanny.start and LocalCluster.start that fail leave no process that ke
   const { code, stdout } = await runToEnd({ command: programCommand(program, "--allow-all") });
   assertEquals(code, 0);
   assertMatch(stdout, /TimeoutError\nSecurityError\n$/);
+});
+
+Deno.test("A signal to a nanny moves the results of a worker that has found another scheduler", async () => {
+  await using certificates = await Certificates.make();
+  const { security } = certificates;
+  const folder = await Deno.makeTempDir({ prefix: "dask-moved-" });
+  await using stack = new AsyncDisposableStack();
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  const schedulerFile = `${folder}/scheduler.json`;
+  const flags = ["--scheduler-file", schedulerFile, "--host", "127.0.0.1"];
+  await using first = startRole(
+    "scheduler.ts",
+    [...flags, "--port", "0", ...certificates.flags("scheduler")],
+    [
+      `--allow-write=${folder}`,
+    ],
+  );
+  await using nanny = startRole("worker.ts", [...flags, "--nthreads", "1", ...certificates.flags("worker")], [
+    "--allow-run",
+  ]);
+  await nanny.line(/Registered to:/);
+  await using second = await Scheduler.start({ host: "127.0.0.1", port: 0, security, schedulerFile });
+  first.kill("SIGKILL");
+  await using client = await Client.connect(second.address, { security });
+  const value = await client.scatter(42);
+  await using _heir = await Worker.start(second.address, { nthreads: 1, security });
+  nanny.kill("SIGTERM");
+  assertEquals((await nanny.ended).code, 0, nanny.stderr);
+  assertEquals(await value.result(), 42);
 });
