@@ -95,6 +95,7 @@ async function obey(
   // A terminal sends this to all processes: the nanny gets it, too, and says what to do.
   Deno.addSignalListener("SIGINT", () => {});
   if (Deno.build.os !== "windows") {
+    Deno.addSignalListener("SIGHUP", () => {}); // likewise, at a logout or for new certificates
     Deno.addSignalListener("SIGTERM", () => {
       logger.info("Received signal SIGTERM");
       wasSignalled = true;

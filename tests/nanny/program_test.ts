@@ -94,6 +94,19 @@ Deno.test("A supervisor that signals a nanny and its worker at once does not fai
   assertEquals(await future.result(), "elsewhere");
 });
 
+Deno.test("SIGHUP to all processes of a worker, as at a logout or a reload, ends none of them", async () => {
+  await using certificates = await Certificates.make();
+  const { security } = certificates;
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
+  const { nanny, pid } = await startNanny(scheduler.address, certificates, "--executor", "processes");
+  await using _ = nanny;
+  await using client = await Client.connect(scheduler.address, { security });
+  const pidOfTasks = () => client.with({ pure: false }).submit(() => Deno.pid).result();
+  const before = await pidOfTasks();
+  for (const one of [nanny.pid, pid, before]) process.kill(one, "SIGHUP");
+  assertEquals(await pidOfTasks(), before);
+});
+
 Deno.test("worker.ts --thread-heap fails a task whose heap gets larger, also in a worker with a nanny", async () => {
   await using certificates = await Certificates.make();
   const { security } = certificates;

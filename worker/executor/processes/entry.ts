@@ -31,7 +31,10 @@ for (const name of ["localStorage", "sessionStorage", "caches", "location"]) {
 
 // A terminal or a supervisor sends these to all processes. The worker gets them, too, and says what to do.
 Deno.addSignalListener("SIGINT", () => {});
-if (Deno.build.os !== "windows") Deno.addSignalListener("SIGTERM", () => {});
+if (Deno.build.os !== "windows") {
+  Deno.addSignalListener("SIGTERM", () => {});
+  Deno.addSignalListener("SIGHUP", () => {});
+}
 
 const { rules, memoryBytes, ownHost } = JSON.parse(Deno.args[0] ?? "") as EntryArguments;
 if (ownHost !== undefined) {
