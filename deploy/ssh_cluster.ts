@@ -178,11 +178,16 @@ class Machines {
     });
   }
 
-  /** Starts each worker on the host that has the fewest. */
+  /**
+   * Starts each worker on the host that has the fewest. Starts that failed count as workers, until one
+   * succeeds there: a machine that is down would always have the fewest.
+   */
   workers(hosts: readonly string[], options: RemoteWorkerOptions): StartWorker {
     const counts = hosts.map(() => 0);
+    let failures = hosts.map(() => 0);
     return async (scheduler, { name, signal }) => {
-      const at = counts.indexOf(Math.min(...counts));
+      const loads = counts.map((count, i) => count + (failures[i] ?? 0));
+      const at = loads.indexOf(Math.min(...loads));
       const host = hosts[at] ?? "";
       const change = (by: number) => counts[at] = (counts[at] ?? 0) + by;
       change(1);
@@ -193,11 +198,15 @@ class Machines {
           options: { deathTimeout: "60s", ...options, name },
         } as const;
         const worker = await this.start(host, `Worker "${name}"`, role, signal);
+        failures[at] = 0;
         const leave = () => void change(-1);
         worker.finished.then(leave, leave);
         return worker;
       } catch (error) {
         change(-1);
+        if (!signal.aborted) failures[at] = (failures[at] ?? 0) + 1;
+        // After all have failed, the first that is back is not to get all workers.
+        if (!failures.includes(0)) failures = failures.map((count) => count - 1);
         throw error;
       }
     };

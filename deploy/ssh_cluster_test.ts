@@ -119,6 +119,24 @@ Deno.test({
   },
 });
 
+Deno.test({
+  name: `SSHCluster turns to other machines when one is out of reach ${NEEDS}`,
+  ignore,
+  fn: async () => {
+    await using server = await SshServer.start();
+    await using cluster = await SSHCluster.start({
+      hosts: ["127.0.0.1", "127.0.0.2", "127.0.0.1"], // the server does not listen on the second
+      nWorkers: 0,
+      connectOptions: { ...server.connectOptions, settings: { ConnectTimeout: "10" } },
+      workerOptions: { nthreads: 1 },
+      remoteDeno: Deno.execPath(),
+    });
+    await assertRejects(() => cluster.scale(1), DistributedError, 'on "127.0.0.2" did not start');
+    await cluster.scale(1);
+    assertEquals(cluster.workers.size, 1);
+  },
+});
+
 Deno.test("SSHCluster.start needs a host for workers, too", async () => {
   await assertRejects(() => SSHCluster.start({ hosts: ["one"] }), TypeError, "2 to");
   await assertRejects(
