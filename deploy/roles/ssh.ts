@@ -79,13 +79,18 @@ function settingsOf(options: SSHConnectOptions): string[] {
     BatchMode: "yes",
     // Without an answer for 45 s, the machine is gone, and with it the role.
     ServerAliveInterval: "15",
-    ...clientKey !== undefined && { IdentityFile: clientKey },
-    ...knownHosts !== undefined && { UserKnownHostsFile: knownHosts },
+    ...clientKey !== undefined && { IdentityFile: onePath(clientKey) },
+    ...knownHosts !== undefined && { UserKnownHostsFile: onePath(knownHosts) },
     ...port !== undefined && { Port: String(port) },
     ...username !== undefined && { User: username },
     ...settings,
   };
   return Object.entries(all).flatMap(([name, value]) => ["-o", `${name}=${value}`]);
+}
+
+/** `ssh` splits the value of a setting into words, as in `ssh_config`. */
+function onePath(path: string): string {
+  return /[\s"']/.test(path) ? `"${path.replace(/["\\]/g, "\\$&")}"` : path;
 }
 
 /** A word for a POSIX shell, which runs the command on the other machine. */

@@ -35,3 +35,11 @@ Deno.test("sshCommand takes what a program says before the settings of this mach
     "true",
   ]);
 });
+
+Deno.test("sshCommand quotes paths that ssh would take for several words", () => {
+  const command = sshCommand("host", ["true"], { clientKey: "/my keys/id", knownHosts: `/it's/"a\\b"` });
+  assertEquals(command.filter((word) => word.includes("File=")), [
+    'IdentityFile="/my keys/id"',
+    String.raw`UserKnownHostsFile="/it's/\"a\\b\""`,
+  ]);
+});
