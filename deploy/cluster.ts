@@ -101,6 +101,7 @@ export abstract class Cluster implements AsyncDisposable {
     this.#roles.checkOpen("connect a client");
     const client = await Client.connect(this.schedulerAddress, {
       ...options,
+      signal: this.#roles.untilClosed(options.signal), // or it looks for a scheduler that is gone
       config: options.config ?? this.config,
       ...this.security !== undefined && { security: this.security },
     });

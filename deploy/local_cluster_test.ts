@@ -214,6 +214,13 @@ Deno.test("LocalCluster.close ends clients, and may be called twice", async () =
   await client.close();
 });
 
+Deno.test("LocalCluster.close ends the search of a client that is still connecting", async () => {
+  const cluster = await LocalCluster.start({ nWorkers: 0 });
+  const refused = assertRejects(() => cluster.connectClient(), DistributedError, "LocalCluster is closed");
+  await cluster.close();
+  await refused;
+});
+
 Deno.test("Client.connect without an address starts a cluster and closes it with itself", async () => {
   const security = await (await TestCa.make("own")).security();
   const client = await Client.connect(undefined, { security });

@@ -111,9 +111,8 @@ export class ClusterRoles {
   /** See `Cluster.scale`. */
   async scale(nWorkers: number, options: DeadlineOptions): Promise<void> {
     this.checkOpen("scale");
-    const signals = [this.#closed.signal, ...options.signal === undefined ? [] : [options.signal]];
     using deadline = new Deadline(
-      { signal: AbortSignal.any(signals), timeout: options.timeout },
+      { signal: this.untilClosed(options.signal), timeout: options.timeout },
       (ms) => new TimeoutError(`The cluster did not come to ${nWorkers} workers within ${ms} ms`),
       this.#platform.clock,
     );
@@ -162,6 +161,11 @@ export class ClusterRoles {
   /** Whether the cluster is neither closed nor closing. It closes with its scheduler, too. */
   get isOpen(): boolean {
     return !this.#closed.signal.aborted;
+  }
+
+  /** Returns a signal that is aborted with `signal`, or when the cluster begins to close. */
+  untilClosed(signal: AbortSignal | undefined): AbortSignal {
+    return AbortSignal.any([this.#closed.signal, ...signal === undefined ? [] : [signal]]);
   }
 
   /** @throws {DistributedError} If the cluster is closed or closing. `what` names the refused action. */
