@@ -87,7 +87,7 @@ export interface SchedulerOptions extends HttpOptions {
   security?: Security;
   /**
    * Time without unfinished tasks after which the scheduler closes: milliseconds, or a text such as `"1h"`.
-   * Default: `distributed.scheduler.idle-timeout`, never.
+   * 0: never. Default: `distributed.scheduler.idle-timeout`, never.
    */
   idleTimeout?: number | string;
   /**
@@ -217,7 +217,9 @@ export function schedulerSettings(options: SchedulerOptions, config: Config): Sc
       failuresKept: config.wholeNumber("distributed.diagnostics.erred-tasks.max-history") ?? 100,
       eventsCleanupDelay: config.seconds(`${SCHEDULER}.events-cleanup-delay`) ?? 3600,
       noWorkersTimeout: seconds(config.milliseconds(`${SCHEDULER}.no-workers-timeout`)),
-      idleTimeout: seconds(options.idleTimeout ?? config.milliseconds(`${SCHEDULER}.idle-timeout`)),
+      // As in Dask, 0 is no limit.
+      idleTimeout: seconds(options.idleTimeout ?? config.milliseconds(`${SCHEDULER}.idle-timeout`)) ||
+        Infinity,
     },
   };
 }

@@ -129,3 +129,9 @@ Deno.test("schedulerSettings refuses the prefix of a dashboard that there is not
   schedulerSettings({ dashboardPrefix: "dask", dashboardAddress: ":0" }, none);
   schedulerSettings({ dashboardPrefix: "dask", dashboard: false }, none);
 });
+
+Deno.test("An idle time-out of 0 is none, as in Dask", () => {
+  const config = new Config().with({ "distributed.scheduler.idle-timeout": 0 });
+  assertEquals(schedulerSettings({}, config).state.idleTimeout, Infinity);
+  assertEquals(schedulerSettings({ idleTimeout: "0s" }, new Config()).state.idleTimeout, Infinity);
+});

@@ -60,7 +60,8 @@ export class Lifetime implements Disposable {
   ) {
     this.#clock = clock;
     this.#onEnd = onEnd;
-    const milliseconds = timeoutMs(lifetime) + (2 * ids.random() - 1) * timeoutMs(lifetimeStagger);
+    const duration = timeoutMs(lifetime) || Infinity; // as in Dask, 0 is no limit
+    const milliseconds = duration + (2 * ids.random() - 1) * timeoutMs(lifetimeStagger);
     if (milliseconds < Infinity) this.#wait(clock.now() + Math.max(milliseconds, 0));
   }
 

@@ -33,6 +33,7 @@ function lived(options: LifetimeOptions, random = 0.5): number | undefined {
 Deno.test("Lifetime ends after its time, sooner or later by up to the stagger", () => {
   assertEquals(lived({}), undefined);
   assertEquals(lived({ lifetimeStagger: "1s" }), undefined);
+  assertEquals(lived({ lifetime: "0s", lifetimeStagger: "1s" }), undefined);
   assertEquals(lived({ lifetime: 100 }), 100);
   assertEquals(lived({ lifetime: "10s", lifetimeStagger: "2s" }, 0), 8000);
   assertEquals(lived({ lifetime: "10s", lifetimeStagger: "2s" }, 0.75), 11_000);

@@ -187,7 +187,7 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
   resources?: Readonly<Record<string, number>>;
   /**
    * Time after which the worker moves its results to other workers and ends: milliseconds, or a text such as
-   * `"1h"`. Default: the setting `distributed.worker.lifetime.duration`, no limit.
+   * `"1h"`; 0: no limit. Default: the setting `distributed.worker.lifetime.duration`, no limit.
    */
   lifetime?: number | string;
   /**
