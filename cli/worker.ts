@@ -84,6 +84,7 @@ export const WORKER_FLAGS: Flags = {
     type: "string",
     value: "NAME",
     help: "Unique name in the cluster; with several workers: NAME-0, NAME-1, …",
+    mayBeEmpty: true,
   },
   "memory-limit": {
     type: "string",
@@ -108,6 +109,7 @@ export const WORKER_FLAGS: Flags = {
     type: "string",
     value: "NAME=AMOUNT …",
     help: 'Abstract resources for tasks that need some, such as "GPU=2 MEM=10e9"',
+    mayBeEmpty: true,
   },
   "death-timeout": {
     type: "string",

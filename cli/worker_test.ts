@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { UsageError } from "./flags.ts";
-import { portRange, resourcesFrom, sizesFromFlags, startWorkers } from "./worker.ts";
+import { parseFlags, UsageError } from "./flags.ts";
+import { portRange, resourcesFrom, sizesFromFlags, startWorkers, WORKER_FLAGS } from "./worker.ts";
 
 /** Numbers of workers and threads from `--nworkers` and `--nthreads`. */
 function sizes(cores: number, nworkers?: string, nthreads?: string): [number, number] {
@@ -52,6 +52,10 @@ Deno.test("resourcesFrom reads amounts as Dask does, and shows what it can't use
   for (const text of ["GPU", "GPU=", "GPU=x", "=1", "GPU=-1"]) {
     assertThrows(() => resourcesFrom(text), UsageError, `got "${text}"`);
   }
+});
+
+Deno.test("An empty --name or --resources, as templates of jobs leave them, is none", () => {
+  assertEquals(parseFlags(["--name", "", "--resources="], WORKER_FLAGS).text, {});
 });
 
 Deno.test("portRange wants a port for each worker", () => {
