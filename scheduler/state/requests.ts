@@ -52,7 +52,7 @@ export interface RunsSince {
   readonly most?: number;
 }
 
-/** Asks for all semaphores, for monitors. */
+/** Asks for the semaphores that monitors see. */
 export interface AskSemaphores {
   /** Kind. */
   readonly op: "semaphore_facts";

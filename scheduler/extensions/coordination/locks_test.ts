@@ -2,6 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { ClientId } from "../../../messages/common.ts";
 import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
 import { ALICE, BOB } from "../../../testing/scheduler_fixture.ts";
+import type { SemaphoreFacts } from "./semaphores.ts";
 
 Deno.test("Semaphores gives leases up to their number, then in the order of asking", () => {
   const fixture = new ExtensionFixture();
@@ -214,4 +215,15 @@ Deno.test("Semaphores lets no client keep or end the lease of a lost one whose n
     fixture.pass(30);
     assertEquals(isFree(), true);
   }
+});
+
+Deno.test("Semaphores tells monitors of a limited number: those that are held, then the newest", () => {
+  const fixture = new ExtensionFixture();
+  for (let i = 0; i < 1500; i++) {
+    fixture.ask("semaphore_register", { name: `s${i}`, max_leases: 1, lease_timeout: null });
+  }
+  fixture.ask("semaphore_acquire", { name: "s7", lease_id: "a", timeout: null });
+  const facts = fixture.askItself({ op: "semaphore_facts" }) as readonly SemaphoreFacts[];
+  const names = facts.map(({ name }) => name);
+  assertEquals([names.length, names[0], names[1], names.at(-1)], [1000, "s7", "s1499", "s501"]);
 });

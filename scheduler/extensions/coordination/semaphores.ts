@@ -21,6 +21,9 @@ import { checkOwner, leftOwnerOf, ownerOf, shown, wait } from "./waiters.ts";
  */
 const FORGOTTEN_AFTER = 3;
 
+/** Semaphores that monitors see. A program may make a lock for each file, and each has six metrics. */
+const SHOWN_MAX = 1000;
+
 interface Lease {
   /** Its client, if its id says so. Not a name: a later client may take that of one that was lost. */
   readonly owner: ClientState | undefined;
@@ -120,7 +123,7 @@ export class Semaphores implements Extension {
       return null;
     },
     semaphore_facts: (): SemaphoreFacts[] =>
-      Array.from(this.#byName, ([name, { leases, waiting, ...facts }]) => {
+      this.#shown().map(([name, { leases, waiting, ...facts }]) => {
         const { most, acquired, released, averageWait } = facts;
         const [active, pending] = [leases.size, waiting.size];
         return { name: keyText(name), most, acquired, released, averageWait, active, pending };
@@ -135,6 +138,13 @@ export class Semaphores implements Extension {
       return null;
     },
   };
+
+  /** Returns those that monitors see: first those that are held, then the newest. */
+  #shown(): (readonly [Key, Semaphore])[] {
+    const newest = [...this.#byName].reverse();
+    const withLeases = (has: boolean) => newest.filter(([, { leases }]) => leases.size > 0 === has);
+    return withLeases(true).concat(withLeases(false)).slice(0, SHOWN_MAX);
+  }
 
   /**
    * Ends the leases of a client that signed off; their ids begin with its name. One that was lost keeps them
