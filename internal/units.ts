@@ -42,13 +42,14 @@ function unit(seconds: number, ...names: string[]): Record<string, number> {
 }
 
 /** A number as Python's `float` reads it, without `_`; JavaScript's `Number` also reads `0x10`. */
-const DECIMAL = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
+const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 
 /** Splits `"1.5 GB"` into number and unit; a text without digits counts as one of its unit. */
 function split(text: string): [number: number, unit: string] | undefined {
   const compact = text.replaceAll(" ", "");
   if (compact === "") return undefined;
-  const match = /^(.*?)([a-zA-Z]*)$/s.exec(/\d/.test(compact) ? compact : `1${compact}`);
+  // Peers send such texts: both patterns have only one way to divide them.
+  const match = /^(.*[^a-zA-Z])([a-zA-Z]*)$/s.exec(/\d/.test(compact) ? compact : `1${compact}`);
   const [, digits = "", name = ""] = match ?? [];
   return DECIMAL.test(digits) ? [Number(digits), name.toLowerCase()] : undefined;
 }

@@ -65,3 +65,10 @@ Deno.test("bytesText is short", () => {
 Deno.test("durationText is short", () => {
   assertEquals([1.25, 61, 7200, 200_000].map(durationText), ["1.3 s", "1 min", "2 h", "2 days"]);
 });
+
+Deno.test("parseTimedelta reads a text in one pass: peers send durations", () => {
+  // To try each place where the number could end would take hours.
+  for (const text of [`${"a".repeat(2 ** 22)}1`, `${"1".repeat(2 ** 22)}!`]) {
+    assertThrows(() => parseTimedelta(text), RangeError, "it needs a number");
+  }
+});
