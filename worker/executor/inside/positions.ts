@@ -13,8 +13,11 @@ import { type CheckTexts, withoutChecks } from "./stop_checks.ts";
 export const PREFIX = `"use strict";(`;
 /** Functions that are remembered; of others, columns may be wrong. */
 const MOST = 1000;
-/** A place in a function; V8 names the outermost one "eval" and adds `<anonymous>`. */
-const PLACE = /(task:[^\s/()]*\/[0-9a-f]{16})((?:, <anonymous>)?):(\d+):(\d+)/g;
+/**
+ * A place in a function; V8 names the outermost one "eval" and adds `<anonymous>`. Colons in names are
+ * escaped, so a search ends at the next `task:`, of which a message can have many.
+ */
+const PLACE = /(task:[^\s/():]*\/[0-9a-f]{16})((?:, <anonymous>)?):(\d+):(\d+)/g;
 
 /** An insertion: its column in the line as it was written, from 0, and its length. */
 type Insertion = readonly [column: number, length: number];

@@ -42,3 +42,9 @@ Deno.test("cleanStack gives the positions of a source as it came, whatever was i
     });
   }
 });
+
+Deno.test("cleanStack reads a message in one pass, also one that lists names such as task:7", () => {
+  // To look from each name to the end of the list would take hours.
+  const stack = `Error: ${JSON.stringify(Array.from({ length: 500_000 }, (_, i) => `task:${i}`))}`;
+  assert(cleanStack(stack) === stack);
+});
