@@ -162,7 +162,13 @@ function named({ subject }: Certificate, type: string): string[] {
 
 function pattern(text: string | undefined, star: string, flags: string): RegExp | undefined {
   if (text === undefined) return undefined;
-  return new RegExp(`^${text.split("*").map(RegExp.escape).join(star)}$`, flags);
+  const [first, ...others] = text.split("*").map(RegExp.escape);
+  // A part between two stars is taken where it first fits, for good: no later place leaves more to the rest,
+  // and to try them all takes a power of the name's length.
+  const rest = others.map((part, i) =>
+    i === others.length - 1 ? star + part : `(?=(${star}?${part}))(?:\\${i + 1})`
+  );
+  return new RegExp(`^${first}${rest.join("")}$`, flags);
 }
 
 function isPlain(value: unknown): value is Readonly<Record<string, unknown>> {

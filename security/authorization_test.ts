@@ -117,3 +117,9 @@ for (
     assertThrows(() => checkAuthorization(value), SecurityError, message);
   });
 }
+
+Deno.test("Rules with several stars don't try each way to share a name among them", async () => {
+  const cert = await certificate({ uris: [`spiffe://acme/${"a-".repeat(5000)}x`] });
+  assertEquals(roleOf([{ uri: "spiffe://acme/*-*-*-*-prod", role: "worker" }], cert), undefined);
+  assertEquals(roleOf([{ uri: "spiffe://acme/*-*-*-*-x", role: "worker" }], cert), "worker");
+});
