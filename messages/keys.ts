@@ -5,7 +5,7 @@
  * @module
  */
 
-import { canonicalKey, MARK_CODE } from "../protocol/keys.ts";
+import { keyWithin, MARK_CODE } from "../protocol/keys.ts";
 import type { Key } from "./common.ts";
 
 /** Maximum length of a key in characters: stories and logs keep keys after their tasks are forgotten. */
@@ -13,8 +13,7 @@ export const KEY_MAX = 10_000;
 
 /** Returns the canonical form of a key that was sent as `value`; `undefined` if it is not a valid key. */
 export function keyFromWire(value: unknown): Key | undefined { // hot: per key
-  const key = canonicalKey(value);
-  return key !== undefined && key.length <= KEY_MAX ? key as Key : undefined;
+  return keyWithin(value, KEY_MAX) as Key | undefined;
 }
 
 /**

@@ -37,3 +37,13 @@ Deno.test("keyedFromWire returns a map of strings itself, and canonical forms of
   assertEquals(keyedFromWire({ ["k".repeat(10_001)]: 1 }), undefined);
   assertStrictEquals(keyedFromWire({ ["k".repeat(10_000)]: 1 }) === undefined, false);
 });
+
+Deno.test("keyFromWire stops reading a key as soon as it is too long", () => {
+  let tuple: unknown = "x";
+  for (let depth = 0; depth < 30; depth++) tuple = [tuple, tuple, tuple]; // pickles can share parts so
+  assertEquals(keyFromWire(tuple), undefined);
+  assertEquals(keyFromWire(["x", new Uint8Array(2 ** 29)]), undefined); // its digits would fill the heap
+  const longest = ["k".repeat(10_000 - '.["",1]'.length), 1];
+  assertEquals(keyFromWire(longest)?.length, 10_000);
+  assertEquals(keyFromWire([longest[0], 10]), undefined);
+});

@@ -17,18 +17,29 @@ export const MARK = "\u0001";
 export const MARK_CODE = 1;
 /** Python's tuples are rarely nested deeper than twice. */
 const DEPTH_MAX = 32;
+/** Longest form of what is no valid key, and is still named to its sender. */
+const FORM_MAX = 2 ** 20;
 
 /** Returns the canonical form of a decoded key; `undefined` if Dask has no such keys. */
 export function canonicalKey(raw: unknown): string | undefined { // hot: per key
-  if (typeof raw === "string" && raw.charCodeAt(0) !== MARK_CODE) return raw;
-  return hasPrefix(raw) ? canonicalForm(raw) : undefined;
+  return keyWithin(raw, Infinity);
 }
 
-/** The same for what was sent as a key, although Dask has no such keys: its sender must hear of it. */
+/** The same, and `undefined` if the form has more than `most` characters. */
+export function keyWithin(raw: unknown, most: number): string | undefined { // hot: per key
+  if (typeof raw === "string" && raw.charCodeAt(0) !== MARK_CODE) return raw.length > most ? undefined : raw;
+  return hasPrefix(raw) ? formOf(raw, most) : undefined;
+}
+
+/** Returns the form of what was sent as a key, although Dask has no such keys: its sender must hear of it. */
 export function canonicalForm(raw: unknown): string | undefined {
   if (typeof raw === "string" && raw.charCodeAt(0) !== MARK_CODE) return raw;
-  const json = jsonOf(raw, 0);
-  return json === undefined ? undefined : MARK + json;
+  return formOf(raw, FORM_MAX);
+}
+
+function formOf(raw: unknown, most: number): string | undefined {
+  const json = jsonOf(raw, 0, most);
+  return json === undefined || json.length >= most ? undefined : MARK + json;
 }
 
 /**
@@ -52,11 +63,14 @@ function isUtf8(bytes: Uint8Array): boolean {
   }
 }
 
-/** JSON of a key. Bytes, and numbers that JSON lacks, are objects. */
-function jsonOf(raw: unknown, depth: number): string | undefined {
+/**
+ * JSON of a key. Bytes, and numbers that JSON lacks, are objects. Gives up soon after `room` characters: the
+ * text can take far more memory than what a peer sent.
+ */
+function jsonOf(raw: unknown, depth: number, room: number): string | undefined {
   switch (typeof raw) {
     case "string":
-      return JSON.stringify(raw);
+      return raw.length > room ? undefined : JSON.stringify(raw);
     case "boolean":
       return raw ? "1" : "0";
     case "bigint":
@@ -64,8 +78,8 @@ function jsonOf(raw: unknown, depth: number): string | undefined {
     case "number":
       return jsonOfNumber(raw);
     case "object":
-      if (raw instanceof Uint8Array) return `{"bytes":"${toHex(raw)}"}`;
-      return Array.isArray(raw) && depth < DEPTH_MAX ? jsonOfTuple(raw, depth + 1) : undefined;
+      if (raw instanceof Uint8Array) return raw.length > room ? undefined : `{"bytes":"${toHex(raw)}"}`;
+      return Array.isArray(raw) && depth < DEPTH_MAX ? jsonOfTuple(raw, depth + 1, room) : undefined;
     default:
       return undefined;
   }
@@ -78,11 +92,11 @@ function jsonOfNumber(raw: number): string | undefined {
   return `{"int":"${BigInt(raw)}"}`;
 }
 
-function jsonOfTuple(items: readonly unknown[], depth: number): string | undefined {
+function jsonOfTuple(items: readonly unknown[], depth: number, room: number): string | undefined {
   let json = "[";
   for (let i = 0; i < items.length; i++) {
-    const item = jsonOf(items[i], depth);
-    if (item === undefined) return undefined;
+    const item = jsonOf(items[i], depth, room - json.length);
+    if (item === undefined || json.length + item.length > room) return undefined;
     json += i === 0 ? item : `,${item}`;
   }
   return `${json}]`;
