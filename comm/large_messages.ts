@@ -7,7 +7,7 @@
 import { Gate } from "../internal/gate.ts";
 import { pauseIfBusy } from "../internal/turns.ts";
 import { decodeMessage, decodeMessageInSlices } from "../protocol/message.ts";
-import type { DecodeLimits } from "../protocol/msgpack_decode.ts";
+import type { DecodeLimits } from "../protocol/decode_limits.ts";
 
 /** Bytes of a message that is decoded in one go. As each can be a value, that takes some milliseconds. */
 const SMALL_BYTES = 64 * 1024;

@@ -14,7 +14,7 @@ import { pauseIfBusy } from "../internal/turns.ts";
 import type { Address } from "../messages/common.ts";
 import type { Grant } from "../messages/grant.ts";
 import { encodeFrames, type FrameMemory, FrameReader } from "../protocol/frames.ts";
-import type { DecodeLimits } from "../protocol/msgpack_decode.ts";
+import type { DecodeLimits } from "../protocol/decode_limits.ts";
 import { decodeLimits, decodeMessage, encodeMessage, type EncodeOptions } from "../protocol/message.ts";
 import type { MessageLimits } from "../protocol/message_limits.ts";
 import { TlsRefusedError } from "../security/verdict.ts";

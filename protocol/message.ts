@@ -8,8 +8,9 @@
 import { Slab } from "../internal/slab.ts";
 import { keepSpecimen } from "../internal/specimens.ts";
 import type { Compression } from "./compression.ts";
+import type { DecodeLimits } from "./decode_limits.ts";
 import { KnownStrings } from "./known_strings.ts";
-import { type DecodeLimits, Decoder, type PayloadSource } from "./msgpack_decode.ts";
+import { Decoder, type PayloadSource } from "./msgpack_decode.ts";
 import { checkMessageSize, type MessageLimits } from "./message_limits.ts";
 import { DEPTH_MAX, Encoder, MsgpackError } from "./msgpack_encode.ts";
 import { needsSplit, SHARD_BYTES, splitPayload } from "./payload.ts";
@@ -109,11 +110,21 @@ function encodeHeader(header: SerializedHeader, count: number): EncodedHeader {
 export const TEXT_BYTES: number = 16 * 2 ** 20;
 /** Messages of Dask have no numbers as keys. */
 const NUMERIC_KEYS = 1000;
+/** Nor long texts, but data of programs can. */
+const LONG_KEYS = 32;
 
 /** Limits on what a message of a peer decodes to; what is not said has no limit. */
 export function decodeLimits(limits: Partial<DecodeLimits> = {}): DecodeLimits {
   const { values = Infinity, depth = DEPTH_MAX, mapEntries = Infinity, forms } = limits;
-  return { values, depth, mapEntries, textBytes: TEXT_BYTES, numericKeys: NUMERIC_KEYS, forms };
+  return {
+    values,
+    depth,
+    mapEntries,
+    textBytes: TEXT_BYTES,
+    numericKeys: NUMERIC_KEYS,
+    longKeys: LONG_KEYS,
+    forms,
+  };
 }
 
 const DEFAULT_LIMITS = decodeLimits();

@@ -231,3 +231,22 @@ Deno.test("decodeMessageInSlices pauses within a map that has only plain values"
   assertEquals(Object.keys(value as object).length, 40_000);
   assert(slices > 3, `${slices} slices`);
 });
+
+Deno.test("decodeMessage refuses many long texts as keys, which collide if they are equally long", () => {
+  const texts = (count: number, length = 16_384) =>
+    Array.from({ length: count }, (_, i) => `${i}`.padStart(length, "k"));
+  const record = (keys: readonly string[]) => Object.fromEntries(keys.map((key) => [key, 0]));
+  const refused = "more than 32 keys of maps, or members of sets, have more than 16383 characters";
+  const keys = texts(33);
+  bothRefuse(encodeMessage(record(keys)), refused);
+  bothRefuse(encodeMessage(keys.map((key) => record([key]))), refused); // names of all objects share a table
+  bothRefuse(
+    encodeMessage(new Map<unknown, number>([[1, 0], ...keys.map((key) => [key, 0] as const)])),
+    refused,
+  );
+  bothRefuse(encodeMessage(new Set(keys)), refused);
+  for (const taken of [record(texts(32)), record(texts(32)), record(texts(100, 16_383)), keys]) {
+    assertEquals(decodeMessage(encodeMessage(taken)), taken);
+    assertEquals(inSlices(encodeMessage(taken))[0], taken);
+  }
+});

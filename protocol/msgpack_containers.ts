@@ -64,6 +64,9 @@ export function isIndex(key: string): boolean {
   return key === "0" || (key !== "" && key.charCodeAt(0) !== 0x30 && Number(key) < 2 ** 32 - 1);
 }
 
+/** V8 takes the length of a longer text for its hash. */
+const HASHED_MAX = 16_383;
+
 /** Counts numbers that are hashed in one container, also as text. */
 export class NumericKeys {
   readonly #most: number;
@@ -82,6 +85,26 @@ export class NumericKeys {
     if (++this.#count > this.#most) {
       throw new MsgpackError(`Cannot decode: more than ${this.#most} numbers are keys of a map, or in a set`);
     }
+  }
+}
+
+/** Counts long texts that are hashed in one message: the names of all objects are in one table. */
+export class LongKeys {
+  #most = Infinity;
+  #count = 0;
+
+  /** Begins a message that may have `most` of them. */
+  begin(most: number): void {
+    this.#most = most;
+    this.#count = 0;
+  }
+
+  /** Counts a key. Throws {@linkcode MsgpackError} if it is one long text too many. */
+  add(key: unknown): void { // hot: per key
+    if (typeof key !== "string" || key.length <= HASHED_MAX || ++this.#count <= this.#most) return;
+    throw new MsgpackError(
+      `Cannot decode: more than ${this.#most} keys of maps, or members of sets, have more than ${HASHED_MAX} characters`,
+    );
   }
 }
 
@@ -126,6 +149,7 @@ export class MapInProgress implements Container {
   #record: Record<string, unknown> = {};
   #map: Map<unknown, unknown> | undefined;
   readonly #numericKeys: number;
+  readonly #longKeys: LongKeys;
   #numbers: NumericKeys | undefined;
   #missing: number;
   #key: unknown;
@@ -134,11 +158,13 @@ export class MapInProgress implements Container {
   /**
    * @param count Number of entries.
    * @param numericKeys Number of numbers that may be keys.
+   * @param longKeys Those of the whole message.
    */
-  constructor(count: number, numericKeys: number) {
+  constructor(count: number, numericKeys: number, longKeys: LongKeys) {
     this.value = this.#record;
     this.count = count;
     this.#numericKeys = numericKeys;
+    this.#longKeys = longKeys;
     this.#missing = 2 * count;
   }
 
@@ -155,6 +181,7 @@ export class MapInProgress implements Container {
   }
 
   #addKey(key: unknown): void {
+    this.#longKeys.add(key);
     this.#key = key;
     if (typeof key !== "string" && this.#map === undefined) {
       this.value = this.#map = mapOf(this.#record);
@@ -164,7 +191,7 @@ export class MapInProgress implements Container {
   }
 }
 
-keepSpecimen(new MapInProgress(0, 0));
+keepSpecimen(new MapInProgress(0, 0, new LongKeys()));
 
 /** Returns a `Map` with the entries of a record. */
 export function mapOf(record: Readonly<Record<string, unknown>>): Map<unknown, unknown> {

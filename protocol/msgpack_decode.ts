@@ -14,12 +14,14 @@
  * @module
  */
 
+import { type DecodeLimits, NO_LIMITS } from "./decode_limits.ts";
 import { KnownStrings, READ_BYTES } from "./known_strings.ts";
 import {
   type Container,
   HeaderInProgress,
   isContainer,
   ListInProgress,
+  LongKeys,
   MapInProgress,
   mapOf,
   MARKED,
@@ -27,7 +29,7 @@ import {
   putRare,
   type Rare,
 } from "./msgpack_containers.ts";
-import { DEPTH_MAX, MsgpackError } from "./msgpack_encode.ts";
+import { MsgpackError } from "./msgpack_encode.ts";
 import { EnumMember } from "./serialized.ts";
 import {
   REPEATED_FIELDS,
@@ -37,33 +39,6 @@ import {
   type ValueReader,
 } from "./short_forms.ts";
 import { RecordSpecimens } from "./record_specimens.ts";
-
-/** Limits on a decoded value. Headers of payloads count together with the message that they are in. */
-export interface DecodeLimits {
-  /** Nesting of arrays and maps, at most {@linkcode DEPTH_MAX}. */
-  readonly depth: number;
-  /** Number of values in arrays and maps, including keys of maps. */
-  readonly values: number;
-  /** Bytes of one string. It is decoded in one go. */
-  readonly textBytes: number;
-  /**
-   * Number of numbers in one set, or as keys of one map. V8 does not seed their hashes, so a peer can choose
-   * numbers that all collide, and each takes the time of all before it.
-   */
-  readonly numericKeys: number;
-  /** Number of entries of one map or set. It grows by copying all of them in one go. */
-  readonly mapEntries: number;
-  /** Short forms that the sender may use. Default: none. */
-  readonly forms?: ShortForms | undefined;
-}
-
-const NO_LIMITS: DecodeLimits = {
-  depth: DEPTH_MAX,
-  values: Infinity,
-  textBytes: Infinity,
-  numericKeys: Infinity,
-  mapEntries: Infinity,
-};
 
 /** Returns the payloads for placeholders in the body of a message. */
 export interface PayloadSource {
@@ -112,6 +87,7 @@ export class Decoder implements ValueReader {
   #limits = NO_LIMITS;
   #payloads: PayloadSource | undefined = undefined;
   readonly #strings: KnownStrings;
+  readonly #longKeys = new LongKeys();
   /** Fields of the last message in each short form, those that can repeat. */
   #lastFields: (unknown[] | undefined)[] = [];
   /** Those of the form that is being read. */
@@ -185,6 +161,7 @@ export class Decoder implements ValueReader {
     this.#values = 0;
     this.#valuesMost = limits.values;
     this.#limits = limits;
+    this.#longKeys.begin(limits.longKeys);
     this.#payloads = payloads;
   }
 
@@ -240,7 +217,7 @@ export class Decoder implements ValueReader {
 
   #mapOrPart(count: number, open: Container[]): unknown {
     this.#enterMap(count);
-    const map = new MapInProgress(count, this.#limits.numericKeys);
+    const map = new MapInProgress(count, this.#limits.numericKeys, this.#longKeys);
     let isOpen = count > 0;
     for (let i = 0; i < 2 * DIRECT_ENTRIES && isOpen && !this.#isBeforeContainer; i++) {
       isOpen = map.add(this.#value());
@@ -430,6 +407,7 @@ export class Decoder implements ValueReader {
     for (let i = 0; i < count; i++) {
       const key = this.#value();
       if (typeof key !== "string") return this.#mapFrom(record, i, count, key);
+      this.#longKeys.add(key);
       const value = this.#value();
       if (key.charCodeAt(0) > 0x5f) record[key] = value; // nearly all begin with a small letter
       else rare = putRare(record, key, value, rare);
@@ -447,6 +425,7 @@ export class Decoder implements ValueReader {
     const numbers = new NumericKeys(this.#limits.numericKeys);
     for (let i = done, key = first;; key = this.#value()) {
       numbers.add(key);
+      this.#longKeys.add(key);
       map.set(key, this.#value());
       if (++i === count) break;
     }
@@ -462,7 +441,10 @@ export class Decoder implements ValueReader {
     if (record["__Set__"] === true && count === 2 && Array.isArray(items)) {
       this.#checkEntries(items.length);
       const numbers = new NumericKeys(this.#limits.numericKeys);
-      for (let i = 0; i < items.length; i++) numbers.add(items[i]);
+      for (let i = 0; i < items.length; i++) {
+        numbers.add(items[i]);
+        this.#longKeys.add(items[i]);
+      }
       return new Set<unknown>(items);
     }
     if (record["__Enum__"] === true && count === 4) {
