@@ -6,8 +6,17 @@
  * @module
  */
 
+import { isHashedText } from "../protocol/msgpack_containers.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "../protocol/pickle.ts";
-import { checkKeys, isRecord, type Key, MessageError, optionalSeconds, type RawMessage } from "./common.ts";
+import {
+  checkKeys,
+  isName,
+  isRecord,
+  type Key,
+  MessageError,
+  optionalSeconds,
+  type RawMessage,
+} from "./common.ts";
 import { keysFromWire } from "./keys.ts";
 
 /**
@@ -44,6 +53,14 @@ export interface Feed {
 }
 
 const PROGRESS = "distributed.diagnostics.progressbar";
+/** Keys of dicts and members of sets that can be chosen to collide: numbers, and very long texts. */
+const COLLIDING_MAX = 1000;
+/** Characters that keys can have for each byte of their pickle, in which they share their names. */
+const ROOM_PER_BYTE = 128;
+/** Characters for which a tuple or a byte counts: it takes as long. */
+const PART_ROOM = 32;
+/** Deeper tuples are no keys. */
+const DEPTH_MAX = 32;
 
 /** Reads a request. Throws {@linkcode MessageError}. */
 export function parseFeed(message: RawMessage): Feed {
@@ -52,7 +69,9 @@ export function parseFeed(message: RawMessage): Feed {
     op: "feed",
     setup: isRecord(setup)
       ? ownProgress(setup)
-      : sourceOf(setup instanceof Uint8Array ? decodePickle(setup) : undefined),
+      : setup instanceof Uint8Array
+      ? pickledSource(setup)
+      : sourceOf(undefined, 0),
     interval: optionalSeconds(message, "interval") ?? 1,
   };
 }
@@ -63,18 +82,28 @@ function ownProgress(setup: RawMessage): FeedSource {
   return { kind: "progress", keys, complete: true, by: "prefix" };
 }
 
-function sourceOf(setup: unknown): FeedSource {
+function pickledSource(pickle: Uint8Array): FeedSource {
+  let colliding = 0;
+  const setup = decodePickle(pickle, [], (key) => {
+    if (typeof key === "object" || isHashedText(key) || ++colliding <= COLLIDING_MAX) return true;
+    throw new MessageError(`Cannot handle "feed": more than ${COLLIDING_MAX} keys are numbers, or very long`);
+  });
+  return sourceOf(setup, ROOM_PER_BYTE * pickle.length);
+}
+
+/** @param room Characters that all keys may have together. */
+function sourceOf(setup: unknown, room: number): FeedSource {
   if (setup instanceof PyGlobal) {
     if (setup.path === "distributed.diagnostics.eventstream.EventStream") return { kind: "events" };
     if (setup.path === "distributed.diagnostics.progress.AllProgress") return { kind: "counts" };
   }
   const { name, variables } = closureOf(setup);
-  if (name === `${PROGRESS}.ProgressBar.listen.<locals>.setup`) return progressOf(variables, null);
+  if (name === `${PROGRESS}.ProgressBar.listen.<locals>.setup`) return progressOf(variables, null, room);
   if (name === `${PROGRESS}.MultiProgressBar.listen.<locals>.setup`) {
     const by = groupingOf(variables.get("group_by"));
     return by === undefined
       ? refused(`can group a progress bar by "prefix" and "spans", not by a function`)
-      : progressOf(variables, by);
+      : progressOf(variables, by, room);
   }
   return refused(`can feed Dask's own progress bars and event streams, and not ${name ?? "this function"}`);
 }
@@ -94,21 +123,34 @@ function closureOf(pickled: unknown): { name?: string; variables: ReadonlyMap<un
     tuple instanceof PyTuple ? tuple.items : []
   );
   const values = (cells ?? []).map((cell) => cell instanceof PyObject ? cell.args[0] : undefined);
+  const [module, name]: unknown[] = [slots.get("__module__"), slots.get("__qualname__")];
+  if (typeof module !== "string" || typeof name !== "string") return none;
   return {
-    name: `${slots.get("__module__")}.${slots.get("__qualname__")}`,
-    variables: new Map((names ?? []).map((name, i) => [name, values[i]])),
+    name: `${module}.${name}`,
+    variables: new Map((names ?? []).flatMap((name, i) => isName(name) ? [[name, values[i]] as const] : [])),
   };
 }
 
-function progressOf(variables: ReadonlyMap<unknown, unknown>, by: Grouping | null): FeedSource {
+function progressOf(variables: ReadonlyMap<unknown, unknown>, by: Grouping | null, room: number): FeedSource {
   const given = variables.get("keys");
-  const keys = given instanceof Set ? keysFromWire(Array.from(given, plain)) : undefined;
+  const keys = given instanceof Set ? keysFromWire(plainKeys(given, room)) : undefined;
   if (keys === undefined) throw new MessageError(`Cannot handle "feed": a progress bar needs keys of tasks`);
   return { kind: "progress", keys, complete: variables.get("complete") === true, by };
 }
 
-function plain(key: unknown): unknown {
-  return key instanceof PyTuple ? key.items.map(plain) : key;
+/** Makes arrays of tuples. In a pickle they can share their parts: a few bytes can stand for billions. */
+function plainKeys(keys: ReadonlySet<unknown>, room: number): unknown[] {
+  let left = room;
+  const plain = (key: unknown, depth: number): unknown => {
+    const bytes = key instanceof Uint8Array ? key.length : 0;
+    left -= typeof key === "object" ? PART_ROOM * (1 + bytes) : PART_ROOM + String(key).length;
+    if (left < 0 || depth > DEPTH_MAX) {
+      throw new MessageError(`Cannot handle "feed": the keys of a progress bar are too long, or too deep`);
+    }
+    if (Array.isArray(key)) return undefined; // a list is no key
+    return key instanceof PyTuple ? key.items.map((item) => plain(item, depth + 1)) : key;
+  };
+  return Array.from(keys, (key) => plain(key, 0));
 }
 
 function groupingOf(given: unknown): Grouping | undefined {

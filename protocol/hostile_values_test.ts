@@ -182,3 +182,31 @@ Deno.test("decodeError counts the buffers of fields, too, if an error names them
   );
   assertEquals([errors.length, errors.filter(({ fields }) => fields !== undefined).length], [20, 10]);
 });
+
+/** Opcodes of large integers that end in the same 64 bits, which is all that V8 hashes of them. */
+function collidingIntegers(count: number): string {
+  const integer = (i: number) =>
+    `\x8a\x0b${"\0".repeat(8)}${String.fromCharCode(i & 255, i >> 8 & 255, i >> 16)}`;
+  return Array.from({ length: count }, (_, i) => integer(i + 1)).join("");
+}
+
+Deno.test("decodePickle does not copy the same keywords again and again", () => {
+  const keywords = Array.from({ length: 200 }, (_, i) => `K${String.fromCharCode(i)}N`).join("");
+  const bytes = pickle("}\x94(", keywords, "u", "N)h\0\x92".repeat(200));
+  assertThrows(() => decodePickle(bytes), SerializationError, "again and again");
+});
+
+Deno.test("decodePickle refuses places in its memo that no pickle of that size needs: they can collide", () => {
+  assertEquals(decodePickle(pickle("K\x07r\x01\0\0\0")), 7);
+  assertThrows(() => decodePickle(pickle("K\x07r\0\0\0\x10")), SerializationError, "memo");
+});
+
+Deno.test("decodePickle refuses names of classes that are too long to be compared again and again", () => {
+  assertThrows(() => decodePickle(pickle(`c${"m".repeat(20_000)}\nf\n`)), SerializationError, "name");
+});
+
+Deno.test("decodeError hashes no numbers, and reads the error all the same", () => {
+  // Each would be compared with all before it, for minutes.
+  const error = pickled("cbuiltins\nValueError\n\x8c\x01x(", collidingIntegers(79_000), "\x91\x86R");
+  assertEquals(decodeError(error).message, "('x', <object>)");
+});

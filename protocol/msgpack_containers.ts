@@ -67,6 +67,11 @@ export function isIndex(key: string): boolean {
 /** V8 takes the length of a longer text for its hash. */
 const HASHED_MAX = 16_383;
 
+/** Whether `key` is a text of which a peer can't choose many with the same hash. */
+export function isHashedText(key: unknown): boolean {
+  return typeof key === "string" && key.length <= HASHED_MAX && !isLongNumber(key);
+}
+
 /** Counts numbers that are hashed in one container, also as text. */
 export class NumericKeys {
   readonly #most: number;

@@ -75,30 +75,45 @@ export class PyObject {
 export const PERSISTENT: PyGlobal = new PyGlobal("pickle", "persistent_id");
 
 const LONG_BYTES_MAX = 4096;
+/** Characters of the name of a module or of its member: a pickle can refer to one many times. */
+const NAME_MAX = 1000;
+
+/** Says whether a key of a dict, or a member of a set, is kept. It may throw. */
+export type KeyFilter = (key: unknown) => boolean;
 
 /**
  * Decodes a pickle and its out-of-band buffers. Binary values share memory with them.
  *
+ * @param isKept For pickles of peers, who can choose numbers and long texts whose hashes collide. Default:
+ * all are kept.
  * @throws {SerializationError} If it is damaged, or older than protocol 2.
  */
-export function decodePickle(bytes: Uint8Array, buffers: readonly Uint8Array[] = []): unknown {
-  return new PickleReader(bytes, buffers).read();
+export function decodePickle(
+  bytes: Uint8Array,
+  buffers: readonly Uint8Array[] = [],
+  isKept: KeyFilter = () => true,
+): unknown {
+  return new PickleReader(bytes, buffers, isKept).read();
 }
 
 class PickleReader {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   readonly #buffers: readonly Uint8Array[];
+  readonly #isKept: KeyFilter;
+  /** Number of keywords that were copied into objects. */
+  #keywords = 0;
   #at = 0;
   #buffer = 0;
   #stack: unknown[] = [];
   #marks: number[] = [];
   #memo = new Map<number, unknown>();
 
-  constructor(bytes: Uint8Array, buffers: readonly Uint8Array[]) {
+  constructor(bytes: Uint8Array, buffers: readonly Uint8Array[], isKept: KeyFilter) {
     this.#bytes = bytes;
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.#buffers = buffers;
+    this.#isKept = isKept;
   }
 
   read(): unknown {
@@ -203,8 +218,10 @@ class PickleReader {
       }
       case 0x8f: // EMPTY_SET
         return this.#push(new Set<unknown>());
-      case 0x91: // FROZENSET
-        return this.#push(new Set<unknown>(this.#toMark()));
+      case 0x91: { // FROZENSET
+        const items = this.#toMark();
+        return this.#push(new Set<unknown>()) && this.#add(items);
+      }
       case 0x61: // APPEND
         return this.#add(this.#popMany(1));
       case 0x65: // APPENDS
@@ -222,8 +239,8 @@ class PickleReader {
   #object(opcode: number): boolean {
     switch (opcode) {
       case 0x63: { // GLOBAL
-        const module = this.#line();
-        return this.#push(new PyGlobal(module, this.#line()));
+        const module = textOf(this.#line());
+        return this.#push(new PyGlobal(module, textOf(this.#line())));
       }
       case 0x93: { // STACK_GLOBAL
         const [module, name] = this.#popMany(2);
@@ -237,7 +254,12 @@ class PickleReader {
       case 0x92: { // NEWOBJ_EX
         const [callable, args, keywords] = this.#popMany(3);
         const object = new PyObject(callable, itemsOf(args));
-        if (keywords instanceof Map) { for (const [key, value] of keywords) object.entries.set(key, value); }
+        if (keywords instanceof Map) {
+          if ((this.#keywords += keywords.size) > this.#bytes.length) {
+            fail("it says the same again and again");
+          }
+          for (const [key, value] of keywords) object.entries.set(key, value);
+        }
         return this.#push(object);
       }
       case 0x62: { // BUILD
@@ -291,6 +313,8 @@ class PickleReader {
   }
 
   #put(index: number): true {
+    // Python counts from 0. Among all numbers, a peer can choose many whose hashes collide.
+    if (index > Math.max(this.#bytes.length, 0xffff)) fail(`its memo has no place ${index}`);
     this.#memo.set(index, this.#top());
     return true;
   }
@@ -302,8 +326,9 @@ class PickleReader {
 
   #add(items: readonly unknown[]): true {
     const container = this.#top();
-    if (container instanceof Set) { for (const item of items) container.add(item); }
-    else {
+    if (container instanceof Set) {
+      for (const item of items) if (this.#isKept(item)) container.add(item);
+    } else {
       const list = container instanceof PyObject ? container.items : container;
       if (!Array.isArray(list)) fail("something is added to what is no list");
       for (const item of items) list.push(item);
@@ -315,7 +340,9 @@ class PickleReader {
     const container = this.#top();
     const entries = container instanceof PyObject ? container.entries : container;
     if (!(entries instanceof Map)) fail("something is set in what is no dict");
-    for (let i = 0; i + 1 < items.length; i += 2) entries.set(items[i], items[i + 1]);
+    for (let i = 0; i + 1 < items.length; i += 2) {
+      if (this.#isKept(items[i])) entries.set(items[i], items[i + 1]);
+    }
     return true;
   }
 
@@ -370,7 +397,8 @@ function itemsOf(args: unknown): readonly unknown[] {
 }
 
 function textOf(name: unknown): string {
-  return typeof name === "string" ? name : fail("a name is no text");
+  if (typeof name !== "string") fail("a name is no text");
+  return name.length > NAME_MAX ? fail(`a name has ${name.length} characters`) : name;
 }
 
 function fail(reason: string): never {

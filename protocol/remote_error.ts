@@ -10,6 +10,7 @@
  */
 
 import { messageMax, pickleMax, stackMax } from "./error_length.ts";
+import { isHashedText } from "./msgpack_containers.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { encodePickle } from "./pickle_encode.ts";
 import { joinFrames } from "./payload.ts";
@@ -359,7 +360,8 @@ function checkSize(bytes: number): void {
 
 function fromPickle(pickle: Uint8Array, buffers: readonly Uint8Array[], depth: number): RemoteErrorInfo {
   checkSize(pickle.byteLength);
-  return fromPython(decodePickle(pickle, buffers), depth);
+  // Of dicts and sets, only names are read; other keys can be chosen to collide.
+  return fromPython(decodePickle(pickle, buffers, isHashedText), depth);
 }
 
 function fromPython(value: unknown, depth: number): RemoteErrorInfo {
