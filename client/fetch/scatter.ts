@@ -39,6 +39,7 @@ import {
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { keyOf, largeValueToken, PIECE_BYTES, randomToken, valueToken } from "../submit/token.ts";
+import { ScatteredKeys } from "./scattered_keys.ts";
 import { SpareMemory } from "./spare_memory.ts";
 import type { WorkerRoutes } from "./worker_routes.ts";
 
@@ -126,6 +127,7 @@ export interface ScatterHost {
 export class Scatterer {
   #host: ScatterHost;
   readonly #memory: SpareMemory;
+  readonly #onDask = new ScatteredKeys((key) => this.#host.get(key)?.status === "finished");
   #turn = 0;
   /** Whether the last value went to workers of Python. It is converted for them, so it is not sent ahead. */
   #isForPython = false;
@@ -150,8 +152,27 @@ export class Scatterer {
     using deadline = this.#host.deadline(options, `workers to take "${key ?? `${name}-…`}"`);
     // A simulated cluster does not wait for other threads.
     key ??= keyOf(name, await largeValueToken(sent, platform.isSimulated !== true, deadline.signal));
-    const future = await this.#store(key, sent, options, deadline);
+    const future = isPython && hash
+      ? await this.#storeOnDask(key, name, sent, options, deadline)
+      : await this.#store(key, sent, options, deadline);
     if (sent !== given) this.#memory.giveBack(sent);
+    return future;
+  }
+
+  /** Stores a payload under a key that no release is on its way for. `hashed`: the key made from it. */
+  async #storeOnDask(
+    hashed: Key,
+    name: string,
+    sent: Serialized,
+    options: ScatterOptions,
+    deadline: Deadline,
+  ): Promise<Future<unknown>> {
+    const host = this.#host;
+    const held = this.#onDask.get(hashed);
+    using _meanwhile = held === undefined ? undefined : host.future(host.desire(held));
+    const key = held ?? keyOf(name, randomToken(host.platform.ids));
+    const future = await this.#store(key, sent, options, deadline);
+    this.#onDask.set(hashed, key);
     return future;
   }
 

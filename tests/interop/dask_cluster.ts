@@ -276,6 +276,19 @@ Deno.test("Client.cancel on Dask's own scheduler gives up a shared key, and pass
   assertEquals(Object.values(await client.hasWhat()).flat(), [kept.key]);
 });
 
+Deno.test("Client.scatter on Dask's own scheduler stores a value again that was just released", async () => {
+  const [cluster, address] = await DaskCluster.start();
+  await using _ = cluster;
+  await using client = await Client.connect(address);
+  for (let i = 0; i < 10; i++) {
+    using value = await client.scatter([1, 2, 3], LONG);
+    using same = await client.scatter([1, 2, 3], LONG);
+    assertEquals(same.key, value.key);
+    using length = client.submit((xs: number[]) => xs.length, value);
+    assertEquals(await length.result(LONG), 3);
+  }
+});
+
 Deno.test("Client.shutdown ends Dask's own scheduler, which does not answer, and the client", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _scheduler = scheduler;
