@@ -55,6 +55,7 @@ export class SchedulerLink {
   ) {
     this.comm = comm;
     this.#dask = dask;
+    dask.begin();
     this.isPython = isPython(comm.peerInfo);
     this.#pool = pool;
     this.#clock = clock;

@@ -20,6 +20,7 @@ import { encodePickle } from "../../protocol/pickle_encode.ts";
 import { pythonKey } from "../../protocol/python_values.ts";
 import { Pickled, Serialized } from "../../protocol/serialized.ts";
 import { aliasOf, EVAL, pickleOf, TASK } from "./python_task.ts";
+import { SentTasks } from "./sent_tasks.ts";
 
 const LOADS = new PyGlobal("pickle", "loads");
 const EXPRESSION = new PyGlobal("dask._expr", "LLGExpr");
@@ -39,11 +40,17 @@ function pickled(value: unknown): Pickled {
 export class DaskMessages {
   /** Functions of the client's tasks; each task takes its own along. */
   readonly #bodies = new Map<FunctionHash, Uint8Array>();
+  #sent = new SentTasks();
   readonly #task: Key | undefined;
 
   /** @param task Key of the task whose client it is, if any. */
   constructor(task?: Key) {
     this.#task = task;
+  }
+
+  /** Notes that there is a new link, for which the scheduler keeps no tasks. */
+  begin(): void {
+    this.#sent = new SentTasks();
   }
 
   /** Returns what Dask's scheduler takes in place of a message: other messages, or none. */
@@ -57,6 +64,19 @@ export class DaskMessages {
       case "update-data": {
         const { client: _, ...data } = message; // the client may have come back under another name
         return [data as unknown as RawMessage];
+      }
+      case "client-desires-keys":
+        if (message.client === undefined) { for (const key of message.keys) this.#sent.want(key); }
+        return [message as unknown as RawMessage];
+      case "client-releases-keys":
+        for (const key of message.keys) this.#sent.release(key);
+        return [message as unknown as RawMessage];
+      case "cancel-keys": {
+        // Dask's scheduler ends the link if it meets a dependent that nobody wants.
+        const keys = this.#sent.releasedDependents(message.keys);
+        const cancel = message as unknown as RawMessage;
+        if (keys.length === 0) return [cancel];
+        return [{ op: "client-desires-keys", keys }, cancel, { op: "client-releases-keys", keys }];
       }
       default:
         return [message as unknown as RawMessage];
@@ -84,6 +104,7 @@ export class DaskMessages {
           ? new PyObject(LOADS, [pickleOf(task)])
           : this.#nativeTask(key, hash, task, references);
         tasks.set(pythonKey(key), node);
+        this.#sent.add(key, references);
       }
     }
     end();

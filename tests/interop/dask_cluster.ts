@@ -9,6 +9,7 @@ import {
   asCompleted,
   Client,
   Config,
+  delayed,
   DistributedError,
   environ,
   getTaskStream,
@@ -286,6 +287,21 @@ Deno.test("Client.scatter on Dask's own scheduler stores a value again that was 
     assertEquals(same.key, value.key);
     using length = client.submit((xs: number[]) => xs.length, value);
     assertEquals(await length.result(LONG), 3);
+  }
+});
+
+Deno.test("Client.cancel on Dask's own scheduler reaches through tasks that have no Future", async () => {
+  const [cluster, address] = await DaskCluster.start();
+  await using _ = cluster;
+  await using client = await Client.connect(address);
+  const inc = (x: number) => x + 1;
+  const other = client.submit(inc, 10);
+  for (const force of [false, true]) {
+    const first = client.with({ workers: ["nobody"] }).submit(inc, Number(force));
+    const middle = delayed(inc)(delayed(inc)(first));
+    const last = client.compute(delayed((a: number, b: number) => a + b)(middle, first));
+    await first.cancel({ force });
+    assertEquals([last.status, await other.result(LONG)], ["cancelled", 11]);
   }
 });
 
