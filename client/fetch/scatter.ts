@@ -255,7 +255,7 @@ export class Scatterer {
   #disown(key: Key): void {
     const host = this.#host;
     const asked = host.future(host.desire(key));
-    if (host.isPython) return asked.release(); // it does not answer for unknown keys
+    if (host.isPython) return asked.release(); // the key is not used again
     const release = () => {
       host.future(host.desire(key)).release();
       asked.release();

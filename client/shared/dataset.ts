@@ -18,7 +18,7 @@ import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
 import { pythonKey } from "../../protocol/python_values.ts";
 import { Serialized } from "../../protocol/serialized.ts";
 import { deserializeValue, pickledPayload } from "../../protocol/values.ts";
-import { type Future, keyOfFuture } from "../futures/future.ts";
+import { type Future } from "../futures/future.ts";
 import { replaceFutures } from "../submit/structure.ts";
 import { said, type SharedHost, sharedKey } from "./host.ts";
 
@@ -120,29 +120,12 @@ export class Dataset<T> {
         return future;
       });
       if (futures.length > 0) await this.#host.answered(deadline);
-      if (this.#host.isPython && !await this.#stillHas(futures, deadline, what)) continue;
       const before = lost;
       lost = futures.find(({ status }) => status === "cancelled")?.key;
       if (lost !== undefined && lost !== before) continue; // the same again: its task is really cancelled
       held.move();
       return value as T;
     }
-  }
-
-  /**
-   * Whether the dataset still has the pending ones of `futures`. Dask's own scheduler cancels no Future
-   * whose task it has dropped.
-   */
-  async #stillHas(futures: readonly Future<unknown>[], deadline: Deadline, what: string): Promise<boolean> {
-    const pending = futures.filter(({ status }) => status === "pending");
-    if (pending.length === 0) return true;
-    const published = new TextMap<Key, true>();
-    deserializeValue(await this.#read(deadline, what), (name, [described]) => {
-      const key = keyOf(name, described);
-      if (key !== undefined) published.set(key, true);
-      return key;
-    });
-    return pending.every((future) => published.has(keyOfFuture(future)));
   }
 
   async #read(deadline: Deadline, what: string): Promise<Serialized> {

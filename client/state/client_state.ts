@@ -266,7 +266,7 @@ export class ClientState {
     if (this.#disconnected !== undefined) return this.#refuse(key, this.#disconnected);
     if (this.#isShared(key, canceller)) return;
     // Naming a key that has not arrived would cancel it. The empty message marks which reports are newer.
-    this.#outbox.pushNumbered({ op: "client-desires-keys", keys: isComing ? [] : [key] });
+    this.#outbox.desire(isComing ? [] : [key]);
     this.#want(key, undefined);
     if (isComing) this.#fence = this.#outbox.last; // who wants it next has to ask for it
   }

@@ -475,7 +475,10 @@ Deno.test("ClientState of a scheduler that does not count takes every report for
   });
   const key = "theirs" as Key;
   const want = wantedBy(state.handle([{ op: "desire", key }], 0));
-  assertEquals(state.handle([{ op: "flush" }], 0).messages, [{ op: "client-desires-keys", keys: [key] }]);
+  assertEquals(state.handle([{ op: "flush" }], 0).messages, [{ op: "client-desires-keys", keys: [key] }, {
+    op: "report-key",
+    key: "theirs" as Key,
+  }, { op: "heartbeat-client" }]);
   state.handle([{ op: "key-in-memory", key }], 0);
   assertEquals(want.status, "finished");
   // What it heard of may be an earlier request for the key, and the last one makes the task again.

@@ -47,6 +47,8 @@ export class Outbox {
   /** Without numbers on the wire: {@linkcode Outbox.last} at each heartbeat that has no answer yet. */
   #beats: number[] = [];
   #answered = 0;
+  /** Whether a heartbeat has to follow, so that a report is not taken for one about later messages. */
+  #isBeatDue = false;
   readonly #tellsNumbers: boolean;
   #messages: ClientStreamMessage[] = [];
   /** The last message, if it is a graph. */
@@ -94,8 +96,18 @@ export class Outbox {
     this.#release.keys.push(key);
   }
 
+  /** Asks for keys that may be on the cluster. */
+  desire(keys: readonly Key[]): void {
+    this.pushNumbered({ op: "client-desires-keys", keys });
+    if (this.#tellsNumbers) return;
+    // Dask's scheduler says that it does not know a key only if it is asked for a report.
+    for (const key of keys) this.push({ op: "report-key", key });
+    this.#isBeatDue = true;
+  }
+
   /** Adds a heartbeat. */
   beat(): void {
+    this.#isBeatDue = false;
     if (!this.#tellsNumbers) this.#beats.push(this.last);
     this.push({ op: "heartbeat-client" });
   }
@@ -151,6 +163,7 @@ export class Outbox {
 
   /** Removes and returns all messages, in order. */
   take(): ClientStreamMessage[] {
+    if (this.#isBeatDue) this.beat();
     const messages = this.#messages;
     const open = this.#graph ?? this.#release;
     assert(open === undefined || open === messages.at(-1), "Only the last message may still grow");

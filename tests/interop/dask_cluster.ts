@@ -7,6 +7,7 @@
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import {
   asCompleted,
+  CancelledError,
   Client,
   Config,
   delayed,
@@ -303,6 +304,22 @@ Deno.test("Client.cancel on Dask's own scheduler reaches through tasks that have
     await first.cancel({ force });
     assertEquals([last.status, await other.result(LONG)], ["cancelled", 11]);
   }
+});
+
+Deno.test("a shared Future whose task Dask's own scheduler has forgotten is cancelled", async () => {
+  const [cluster, address] = await DaskCluster.start();
+  await using _ = cluster;
+  await using client = await Client.connect(address);
+  const future = client.submit((x: number) => x + 1, 1);
+  const [variable, dataset] = [client.variable<typeof future>("v"), client.dataset<typeof future>("d")];
+  await variable.set(future);
+  await dataset.publish(future);
+  await future.cancel({ force: true });
+  for (const shared of [dataset, variable]) {
+    await assertRejects(async () => (await shared.get(LONG)).result({ timeout: "20s" }), CancelledError);
+  }
+  await variable.get(LONG);
+  assertEquals(await client.submit((x: number) => x + 1, 1).result(LONG), 2);
 });
 
 Deno.test("Client.shutdown ends Dask's own scheduler, which does not answer, and the client", async () => {
