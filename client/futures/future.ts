@@ -57,6 +57,8 @@ export interface FutureOwner {
   drop(state: KeyState): void;
   /** Has the scheduler run tasks to their end, even if no client wants their results. */
   runToEnd(states: readonly KeyState[]): void;
+  /** Resolves when the scheduler has answered all that was said, or is gone. */
+  answered(options: DeadlineOptions | undefined): Promise<void>;
   /** Calls `watcher` once, when the task ends. The task must not have ended yet. */
   watch(state: KeyState, watcher: () => void): void;
   /** Removes a watcher. */

@@ -18,7 +18,7 @@ import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
 import { pythonKey } from "../../protocol/python_values.ts";
 import { Serialized } from "../../protocol/serialized.ts";
 import { deserializeValue, pickledPayload } from "../../protocol/values.ts";
-import { type Future } from "../futures/future.ts";
+import { type Future, ownerOf } from "../futures/future.ts";
 import { replaceFutures } from "../submit/structure.ts";
 import { said, type SharedHost, sharedKey } from "./host.ts";
 
@@ -78,11 +78,16 @@ export class Dataset<T> {
       futures.set(key, future);
       return new PyObject(FUTURE, [pythonKey(key)]);
     });
+    const payload = pickledPayload(described);
+    // The request waits for what this client has said. Tasks of others may be on their way, too.
+    for (const owner of new Set(futures.values().map(ownerOf))) {
+      if (owner !== this.#host as object) await owner.answered(options);
+    }
     // One request, so that others see the whole dataset or nothing of it.
     const request = {
       names: [this.name as Key],
       keys: [[...futures.keys()]],
-      data: [pickledPayload(described)],
+      data: [payload],
       override: options.override ?? false,
       ...said(this.#host),
     };

@@ -17,6 +17,7 @@ const OWNER: FutureOwner = {
   checkOpen: () => {},
   drop: () => {},
   runToEnd: () => {},
+  answered: () => Promise.resolve(),
   watch: () => {},
   unwatch: () => {},
   follow: () => ReadableStream.from<never>([]),

@@ -13,6 +13,7 @@ import {
   delayed,
   DistributedError,
   environ,
+  type Future,
   getTaskStream,
   MemorySampler,
   performanceReport,
@@ -320,6 +321,22 @@ Deno.test("a shared Future whose task Dask's own scheduler has forgotten is canc
   }
   await variable.get(LONG);
   assertEquals(await client.submit((x: number) => x + 1, 1).result(LONG), 2);
+});
+
+Deno.test("Dataset.publish on Dask's own scheduler keeps a task that another client has just submitted", async () => {
+  const [cluster, address] = await DaskCluster.start();
+  await using _ = cluster;
+  await using client = await Client.connect(address);
+  await using other = await Client.connect(address);
+  const dataset = client.dataset<Future<number>>("d");
+  for (let i = 0; i < 5; i++) {
+    {
+      using future = other.submit((x: number) => x + 1, i);
+      await dataset.publish(future, { override: true });
+    }
+    await other.cancel([]); // until the scheduler has heard of the release
+    assertEquals(await (await dataset.get(LONG)).result(LONG), i + 1);
+  }
 });
 
 Deno.test("Client.shutdown ends Dask's own scheduler, which does not answer, and the client", async () => {
