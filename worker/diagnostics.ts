@@ -7,7 +7,6 @@
 import type { Clock } from "../internal/clock.ts";
 import type { Address, Key } from "../messages/common.ts";
 import type { Profile, Profiled } from "../messages/profile.ts";
-import { isNative } from "../messages/run_spec.ts";
 import {
   type CallStacks,
   type MonitorInfo,
@@ -16,7 +15,6 @@ import {
 } from "../messages/worker_operations.ts";
 import type { ConnectionPool } from "../rpc/pool.ts";
 import { benchmark } from "./benchmarks.ts";
-import { describeFunction } from "./failure_log.ts";
 import type { Performer } from "./performer.ts";
 import type { WorkerState } from "./state/worker_state.ts";
 import type { SystemMonitor } from "./system_monitor.ts";
@@ -58,8 +56,8 @@ export class Diagnostics {
     for (const key of keys ?? Object.keys(running) as Key[]) {
       const seconds = Object.hasOwn(running, key) ? running[key] : undefined;
       const task = state.executingTask(key);
-      if (seconds === undefined || task === undefined || !isNative(task.runSpec)) continue;
-      const name = describeFunction(performer.executor.functionBody(task.runSpec[0]));
+      if (seconds === undefined || task === undefined) continue;
+      const name = performer.functionOf(key);
       stacks[key] = [`${name}, attempt ${task.attempt}, since ${seconds.toFixed(1)} s`];
     }
     return stacks;

@@ -90,6 +90,8 @@ export class Performer {
   /** Runs tasks. */
   readonly executor: Executor;
   readonly #parts: PerformerParts;
+  /** The functions of tasks from Dask's own scheduler, which come packed. */
+  readonly #packedFunctions = new WeakMap<object, NativeSpec[0]>();
   readonly #operands: Operands;
   readonly #given: GivenValues;
   /**
@@ -294,8 +296,12 @@ export class Performer {
     if (permissions !== null && this.executor.isSandbox !== true) throw new TaskPermissionError(NO_SANDBOX);
     if (isNative(run_spec)) return run_spec;
     const { readTask } = this.#parts;
-    if (readTask !== undefined) return readTask(run_spec);
-    throw new TypeError("it is serialized for another runtime, and this worker runs functions of Deno");
+    if (readTask === undefined) {
+      throw new TypeError("it is serialized for another runtime, and this worker runs functions of Deno");
+    }
+    const spec = readTask(run_spec);
+    this.#packedFunctions.set(run_spec, spec[0]);
+    return spec;
   }
 
   /**
@@ -385,7 +391,7 @@ export class Performer {
     const { start, stop, thread } = outcome;
     const { spans } = this.#parts;
     spans?.ran(key, start, stop);
-    if (this.#parts.hasProfile !== false) this.profile.add(start, stop, () => this.#functionOf(key));
+    if (this.#parts.hasProfile !== false) this.profile.add(start, stop, () => this.functionOf(key));
     this.fine.ran(outcome);
     if (outcome.kind === "failure") {
       this.failedRuns++;
@@ -429,10 +435,10 @@ export class Performer {
   }
 
   /** Returns the name of the function of a running task. */
-  #functionOf(key: Key): string {
+  functionOf(key: Key): string {
     const spec = this.#parts.state.executingTask(key)?.runSpec;
-    const body = spec === undefined || !isNative(spec) ? undefined : this.executor.functionBody(spec[0]);
-    return describeFunction(body);
+    const hash = spec && (isNative(spec) ? spec[0] : this.#packedFunctions.get(spec));
+    return describeFunction(hash === undefined ? undefined : this.executor.functionBody(hash));
   }
 
   async #gather({ worker, keys }: GatherDep, signal: AbortSignal): Promise<void> {

@@ -339,6 +339,22 @@ Deno.test("Dataset.publish on Dask's own scheduler keeps a task that another cli
   }
 });
 
+Deno.test("Client.callStack names running functions on Dask's own scheduler", async () => {
+  const [cluster, address] = await DaskCluster.start();
+  await using _ = cluster;
+  await using client = await Client.connect(address);
+  await using stack = new AsyncDisposableStack();
+  stack.defer(() => client.event("gate").set());
+  const running = client.submit(async function gated(url: string) {
+    const own: Client = await (await import(url)).workerClient();
+    await own.event("begun").set();
+    await own.event("gate").wait();
+  }, import.meta.resolve("../../mod.ts"));
+  await client.event("begun").wait(LONG);
+  const [own] = Object.values(await client.callStack([running]));
+  assertMatch(String(own?.[running.key]), /^gated, attempt 1/);
+});
+
 Deno.test("Client.shutdown ends Dask's own scheduler, which does not answer, and the client", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _scheduler = scheduler;
