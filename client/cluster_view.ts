@@ -209,6 +209,7 @@ export abstract class ClusterView {
     checkOptions("Client.links", options, WAIT_OPTIONS);
     if (address === undefined) return linksOf([], this.#session.openComms);
     checkArgument("Client.links", "address", address, PLACE);
+    if (address === this.#session.schedulerAddress) this.#session.refusePython("does not tell of its links");
     this.#session.checkOpen();
     using deadline = this.#session.deadline(options, `links of ${address}`);
     return await this.#session.pool.call(address, SCHEDULER_OPERATIONS.links, {}, deadline.signal);

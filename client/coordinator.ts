@@ -13,7 +13,7 @@ import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { CONSOLE_TOPIC } from "../messages/scheduler_worker.ts";
 import { keyText } from "../protocol/keys.ts";
 import { adviseAgainstSending } from "../protocol/unsendable.ts";
-import { ClusterView } from "./cluster_view.ts";
+import { ClusterView, sessionOf } from "./cluster_view.ts";
 import type { Future } from "./futures/future.ts";
 import { Dataset } from "./shared/dataset.ts";
 import { SharedEvent } from "./shared/event.ts";
@@ -119,6 +119,7 @@ export abstract class Coordinator extends ClusterView {
    */
   async consoleLines(options?: WaitOptions): Promise<Subscription<TaskLine>> {
     checkOptions("Client.consoleLines", options, WAIT_OPTIONS);
+    sessionOf(this).refusePython("does not pass on what tasks write to their console: see getWorkerLogs");
     return await new Topic<TaskLine>(this.#host, CONSOLE_TOPIC).subscribe(options);
   }
 

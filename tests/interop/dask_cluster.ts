@@ -355,6 +355,14 @@ Deno.test("Client.callStack names running functions on Dask's own scheduler", as
   assertMatch(String(own?.[running.key]), /^gated, attempt 1/);
 });
 
+Deno.test("Client refuses to tell of consoles and links, which Dask's own scheduler does not know", async () => {
+  const [scheduler, address] = await startDaskScheduler();
+  await using _ = scheduler;
+  await using client = await Client.connect(address);
+  await assertRejects(() => client.consoleLines(), DistributedError, "getWorkerLogs");
+  await assertRejects(() => client.links(client.schedulerAddress), DistributedError, "is Dask's own");
+});
+
 Deno.test("Client.shutdown ends Dask's own scheduler, which does not answer, and the client", async () => {
   const [scheduler, address] = await startDaskScheduler();
   await using _scheduler = scheduler;
