@@ -487,8 +487,8 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
 
   /**
    * Stores a value on workers. Tasks can take the Future as an argument, so that the value is not sent with
-   * each of them. Equal values have the same key and are stored once; with Dask's own scheduler, only while
-   * this client holds a Future of the value.
+   * each of them. Equal values have the same key and are stored once. With Dask's own scheduler, a value
+   * gets a new key if this client has released it before.
    *
    * No task can compute the value again: when the last worker that holds it is lost, the Future and all tasks
    * that depend on it are cancelled.

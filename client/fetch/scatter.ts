@@ -127,7 +127,7 @@ export interface ScatterHost {
 export class Scatterer {
   #host: ScatterHost;
   readonly #memory: SpareMemory;
-  readonly #onDask = new ScatteredKeys((key) => this.#host.get(key)?.status === "finished");
+  readonly #onDask = new ScatteredKeys();
   #turn = 0;
   /** Whether the last value went to workers of Python. It is converted for them, so it is not sent ahead. */
   #isForPython = false;
@@ -168,12 +168,15 @@ export class Scatterer {
     deadline: Deadline,
   ): Promise<Future<unknown>> {
     const host = this.#host;
-    const held = this.#onDask.get(hashed);
+    const last = this.#onDask.get(hashed);
+    const held = last !== undefined && host.get(last)?.status === "finished" ? last : undefined;
     using _meanwhile = held === undefined ? undefined : host.future(host.desire(held));
-    const key = held ?? keyOf(name, randomToken(host.platform.ids));
-    const future = await this.#store(key, sent, options, deadline);
-    this.#onDask.set(hashed, key);
-    return future;
+    const key = last === undefined ? hashed : held ?? keyOf(name, randomToken(host.platform.ids));
+    try {
+      return await this.#store(key, sent, options, deadline);
+    } finally {
+      this.#onDask.set(hashed, key);
+    }
   }
 
   /** Stores a payload under a key, unless the cluster has it. */
@@ -255,7 +258,7 @@ export class Scatterer {
   #disown(key: Key): void {
     const host = this.#host;
     const asked = host.future(host.desire(key));
-    if (host.isPython) return asked.release(); // the key is not used again
+    if (host.isPython) return asked.release(); // this client does not use the key again
     const release = () => {
       host.future(host.desire(key)).release();
       asked.release();

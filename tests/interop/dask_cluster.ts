@@ -283,6 +283,9 @@ Deno.test("Client.scatter on Dask's own scheduler stores a value again that was 
   const [cluster, address] = await DaskCluster.start();
   await using _ = cluster;
   await using client = await Client.connect(address);
+  await using other = await Client.connect(address);
+  const firsts = await Promise.all([client, client, other].map((one) => one.scatter("first", LONG)));
+  assertEquals(new Set(firsts.map(({ key }) => key)).size, 1);
   for (let i = 0; i < 10; i++) {
     using value = await client.scatter([1, 2, 3], LONG);
     using same = await client.scatter([1, 2, 3], LONG);
