@@ -83,6 +83,13 @@ Deno.test("small Buffers are sent without their neighbours in the pool, and alik
   assertEquals(serializeValue(at(0)).frames, serializeValue(at(16)).frames); // keys are hashes of these
 });
 
+Deno.test("small Buffers that are cut from a large one still share its memory, which is sent once", () => {
+  const whole = Buffer.alloc(4 * Buffer.poolSize);
+  const [all, first, second] = sent([whole, whole.subarray(0, 100), whole.subarray(1, 101)] as const);
+  first[1] = 7;
+  assertEquals([all[1], second[0]], [7, 7]);
+});
+
 Deno.test("errors keep their own fields", () => {
   const cause = new RangeError("deep");
   const error =

@@ -423,7 +423,8 @@ function isNodeBuffer(view: ArrayBufferView): boolean {
 function mayBeInPool(view: ArrayBufferView): view is Uint8Array {
   if (!isNodeBuffer(view)) return false;
   const { poolSize } = Reflect.get(globalThis, "Buffer") as { readonly poolSize: number };
-  return view.byteLength < poolSize / 2 && view.buffer.byteLength >= poolSize;
+  const { byteLength } = view.buffer; // a pool may have some bytes more, to be aligned
+  return view.byteLength < poolSize / 2 && byteLength >= poolSize && byteLength < 2 * poolSize;
 }
 
 function isEnumerable(object: object, name: PropertyKey): boolean {
