@@ -20,6 +20,7 @@ import { timeoutMs } from "../internal/deadline.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import type { Key } from "../messages/common.ts";
 import type { StreamStart } from "../messages/membership.ts";
+import { hasAuthority, seedTls } from "../security/live/seeding.ts";
 import type { ClientOptions } from "./client_options.ts";
 import { clientId, type FirstLink, firstTry, type Registration, type Ticket } from "./register.ts";
 
@@ -76,6 +77,10 @@ export async function openLink(
   }
   const reconnect = options.reconnect ?? config.milliseconds("distributed.client.reconnect") ?? 0;
   const reconnectMs = timeoutMs(reconnect);
+  // TLS gets ready while certificates are read and the first packets travel. That of a task is its worker's.
+  const needsSeed = task === undefined && platform.isSimulated !== true && hasAuthority(security, config);
+  const seeding = needsSeed ? seedTls() : undefined;
+  await using _seeding = { [Symbol.asyncDispose]: async () => await seeding };
   const links = await linkOptions(security, "client", config);
   const hasTls = links.context !== undefined || links.requireEncryption === true;
   const place = schedulerPlace({ address, schedulerFile }, defaultScheme(hasTls, config), config);

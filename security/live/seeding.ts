@@ -7,6 +7,7 @@
  */
 
 import type { Config } from "../../config/config.ts";
+import { runtime } from "../../internal/runtime.ts";
 import type { Security } from "../security.ts";
 
 /** Whether a role has a CA, as all have that speak TLS. It checks nothing, and throws nothing. */
@@ -16,6 +17,7 @@ export function hasAuthority(security: Security | undefined, config: Config): bo
 
 /** Has the generator seeded: Deno makes this key in another thread, with the library of its TLS. */
 export async function seedTls(): Promise<void> {
+  if (runtime.name !== "Deno") return;
   try {
     await crypto.subtle.generateKey({ name: "ECDSA", namedCurve: "P-256" }, false, ["sign"]);
   } catch {
