@@ -1,7 +1,7 @@
 /**
- * A task that a client takes through a machine of its own while it waits to be registered. V8 compiles code
- * when it runs first, the parser of functions above all, which makes a first `submit` take ten times as long
- * as later ones.
+ * A task that a client takes through a machine of its own while it waits for TLS, or to be registered. V8
+ * compiles code when it runs first, the parser of functions above all, which makes a first `submit` take ten
+ * times as long as later ones.
  *
  * @module
  */
