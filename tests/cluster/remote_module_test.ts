@@ -444,6 +444,23 @@ Deno.test("remoteModule with upload: workers need no file, and a changed module 
   assertEquals(results, ["onetrue", "twotrue"]);
 });
 
+Deno.test("remoteModule with upload: its texts count before and after a job that sent none", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  await using modules = await makeModules('export const version: string = "late";');
+  const write = (name: string, text: string) => Deno.writeTextFileSync(new URL(name, modules.url), text);
+  write("tasks.ts", 'export const now = () => 0, late = async () => (await import("./helper.ts")).version;');
+  write("other.ts", 'export { now } from "./tasks.ts";');
+  const job = (name: string, upload: boolean) =>
+    remoteModule<{ now(): number; late(): string }>(new URL(name, modules.url), { upload });
+  const [before, uploaded, after] = [job("tasks.ts", false), job("tasks.ts", true), job("other.ts", false)];
+  for (const name of ["tasks.ts", "helper.ts"]) await Deno.remove(new URL(name, modules.url));
+  const run = (fn: () => unknown) => cluster.client.submit(fn).result();
+  await assertRejects(() => run(before.now), TaskError, "Cannot import");
+  assertEquals(await run(uploaded.now), 0);
+  assertEquals(await run(after.now), 0);
+  assertEquals(await run(uploaded.late), "late");
+});
+
 Deno.test("remoteModule with upload: errors name the line of the file", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using modules = await makeModules(

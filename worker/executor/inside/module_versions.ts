@@ -34,6 +34,8 @@ export interface ModuleVersions {
 interface Known {
   readonly url: string;
   readonly content: string;
+  /** Its text, if any job has sent it. */
+  readonly text: string | undefined;
   readonly versions: ModuleVersions;
 }
 
@@ -50,7 +52,8 @@ const UNPREPARED = /^Loading unprepared module: (\S+), imported from: /;
  */
 export async function versionedUrl(url: string, versions: ModuleVersions): Promise<string> {
   const versioned = withVersion(url, versions);
-  if (known.has(versioned)) return versioned;
+  const met = known.get(versioned);
+  if (met !== undefined && (met.text !== undefined || versions.texts === undefined)) return versioned;
   setHooks();
   // Hooks can't fetch packages, so they are here before.
   for (const target of [versions.imports, ...Object.values(versions.scopes ?? {})].flatMap(Object.values)) {
@@ -60,7 +63,9 @@ export async function versionedUrl(url: string, versions: ModuleVersions): Promi
     });
   }
   for (const [file, [, content]] of Object.entries(versions.files)) {
-    known.set(withVersion(file, versions), { url: file, content, versions });
+    const name = withVersion(file, versions);
+    const text = versions.texts?.[file] ?? known.get(name)?.text; // an earlier job may still import it
+    known.set(name, { url: file, content, text, versions });
     versionedFiles.add(file);
   }
   return versioned;
@@ -141,7 +146,7 @@ export function setHooks(): void {
           : next(url, context);
       if (context.conditions.includes("require")) return loadRequired(url, read);
       if (module === undefined) return read();
-      const source = module.versions.texts?.[module.url];
+      const source = module.text;
       if (source !== undefined) {
         const format = new URL(module.url).pathname.endsWith(".json") ? "json" : "module";
         return { format, source, shortCircuit: true };
