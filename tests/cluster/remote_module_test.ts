@@ -461,6 +461,20 @@ Deno.test("remoteModule with upload: its texts count before and after a job that
   assertEquals(await run(uploaded.late), "late");
 });
 
+Deno.test("remoteModule with upload: workers need no file of a package in node_modules", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  await using modules = await makeModules("");
+  const folder = new URL("node_modules/library/", modules.url);
+  for (const version of [1, 2]) {
+    await Deno.mkdir(folder, { recursive: true });
+    await Deno.writeTextFile(new URL("tasks.js", folder), 'export { get } from "./helper.js";');
+    await Deno.writeTextFile(new URL("helper.js", folder), `export const get = () => ${version};`);
+    const { get } = remoteModule<{ get(): number }>(new URL("tasks.js", folder), { upload: true });
+    await Deno.remove(folder, { recursive: true });
+    assertEquals(await cluster.client.submit(get).result(), version);
+  }
+});
+
 Deno.test("remoteModule with upload: errors name the line of the file", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using modules = await makeModules(

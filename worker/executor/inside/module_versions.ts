@@ -117,6 +117,8 @@ export function setHooks(): void {
   requireByVersion((url) => versionedFiles.has(url), requiredFile);
   modules.registerHooks({
     resolve: (name, context, next) => {
+      // In `node_modules`, Deno would drop the version.
+      if (known.get(name)?.text !== undefined) return { url: name, shortCircuit: true };
       const { parentURL = "" } = context;
       const parent = known.get(parentURL);
       if (parent === undefined) {
