@@ -475,6 +475,15 @@ Deno.test("remoteModule with upload: workers need no file of a package in node_m
   }
 });
 
+Deno.test("remoteModule: a worker that lacks a file names the option that sends it", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  await using modules = await makeModules('export const version: string = "";');
+  const { answer } = remoteModule<Tasks>(modules.url);
+  await Deno.remove(new URL("helper.ts", modules.url));
+  const { message } = await assertRejects(() => cluster.client.submit(answer, 1).result(), TaskError);
+  assertMatch(message, /helper\.ts": this worker has no such file.*upload: true/);
+});
+
 Deno.test("remoteModule with upload: errors name the line of the file", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   await using modules = await makeModules(

@@ -178,6 +178,12 @@ function checkContent({ url, content }: Known): void {
         "remoteModule(…) again",
     );
   }
+  if (isGone(new URL(url))) {
+    throw new Error(
+      `Module not found "${url}": this worker has no such file; copy it there, or send it by ` +
+        "remoteModule(url, { upload: true })",
+    );
+  }
   const bytes = Deno.readFileSync(new URL(url));
   if (createHash("sha256").update(bytes).digest("hex") === content) return;
   throw new Error(
