@@ -314,16 +314,32 @@ function localFile(url: string): string | undefined {
 
 /** A file's version is the hash of all files that can be reached from it, itself included. */
 function versionsOf(files: ReadonlyMap<string, File>): ModuleGraph["files"] {
-  const versions: Record<string, readonly [string, string]> = {};
-  for (const [url, { content }] of files) {
-    const reached = new Set([url]);
-    for (const at of reached) {
-      for (const target of files.get(at)?.imported ?? []) if (files.has(target)) reached.add(target);
-    }
+  const edges = [...files].flatMap(([from, { imported }]) => Array.from(imported, (to) => ({ from, to })));
+  const incoming = Map.groupBy(edges, ({ to }) => to);
+  const known = new Map<string, string>();
+  const versionOf = (url: string) => {
+    const reached = reach(url, (at) => files.get(at)?.imported ?? [], files);
     const lines = Array.from(reached, (at) => `${at} ${files.get(at)?.needs}`).sort();
-    versions[url] = [sha256(lines.join("\n")).slice(0, 16), content];
-  }
-  return versions;
+    const version = sha256(lines.join("\n")).slice(0, 16);
+    // Files in a cycle reach the same ones, and an index file can tie thousands together.
+    const cycle = reach(url, (at) => incoming.get(at)?.map(({ from }) => from) ?? [], reached);
+    for (const at of cycle) known.set(at, version);
+    return version;
+  };
+  return Object.fromEntries(
+    Array.from(files, ([url, { content }]) => [url, [known.get(url) ?? versionOf(url), content]]),
+  );
+}
+
+/** Returns `first`, and all of `among` to which `next` leads from there. */
+function reach(
+  first: string,
+  next: (at: string) => Iterable<string>,
+  among: { has(url: string): boolean },
+): Set<string> {
+  const reached = new Set([first]);
+  for (const at of reached) for (const url of next(at)) if (among.has(url)) reached.add(url);
+  return reached;
 }
 
 function sha256(content: string | Uint8Array): string {
