@@ -227,3 +227,16 @@ Deno.test("Semaphores tells monitors of a limited number: those that are held, t
   const names = facts.map(({ name }) => name);
   assertEquals([names.length, names[0], names[1], names.at(-1)], [1000, "s7", "s1499", "s501"]);
 });
+
+Deno.test("Semaphores takes no renewal of a lease that was given back", () => {
+  for (const seconds of [0, 90]) { // in the latter time the lease ends
+    const { fixture } = lockOfAlice();
+    for (let passed = 0; passed < seconds; passed += 5) {
+      heartbeatOfAlice(fixture);
+      fixture.pass(5);
+    }
+    for (const id of [`${ALICE}/1`, "next"]) fixture.ask("semaphore_release", { name: "s", lease_id: id });
+    fixture.ask("semaphore_refresh_leases", { name: "s", lease_ids: [`${ALICE}/1`] });
+    assertEquals(fixture.answer("semaphore_value", { name: "s" }), 0);
+  }
+});

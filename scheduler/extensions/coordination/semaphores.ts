@@ -13,7 +13,7 @@ import type { ClientState } from "../../state/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { RequestError } from "../../state/requests.ts";
-import { checkOwner, leftOwnerOf, ownerOf, shown, wait } from "./waiters.ts";
+import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";
 
 /**
  * A client that is heard in so many terms of a lease, and does not renew it, has forgotten it. Two prove
@@ -65,6 +65,8 @@ export class Semaphores implements Extension {
   readonly #byName = new TextMap<Key, Semaphore>();
   /** Those that have leases. The others are kept for ever, as in Dask, and may be very many. */
   readonly #held = new Set<Semaphore>();
+  /** Ids of leases that have ended by time, and that their clients have not given back. */
+  readonly #lapsed = new WeakMap<ClientState, Set<string>>();
   /** No lease ends earlier. */
   #deadline = Infinity;
 
@@ -108,6 +110,7 @@ export class Semaphores implements Extension {
     },
     semaphore_release: (m, { name, lease_id: id }) => {
       const semaphore = this.#byName.get(name);
+      this.#takeLapsed(m, id);
       if (semaphore?.leases.delete(id) !== true) return null;
       semaphore.released++;
       this.#serve(m, semaphore);
@@ -117,8 +120,10 @@ export class Semaphores implements Extension {
       const semaphore = this.#byName.get(name);
       if (semaphore === undefined) return null;
       for (const id of ids) {
-        // A lease that has ended comes back, as in Dask: its holder still works under it, unless it has left.
-        if (semaphore.leases.has(id) || leftOwnerOf(m, id) === undefined) this.#renew(m, semaphore, id);
+        // A lease that has ended by time comes back, as in Dask: its holder still works under it. One that was
+        // given back does not: the release goes by another link, and can overtake a renewal.
+        if (!semaphore.leases.has(id) && ownerOf(id) !== undefined && !this.#takeLapsed(m, id)) continue;
+        this.#renew(m, semaphore, id);
       }
       return null;
     },
@@ -179,7 +184,7 @@ export class Semaphores implements Extension {
       const { leaseSeconds, leases } = semaphore;
       if (leaseSeconds === null) continue;
       for (const [id, lease] of leases) {
-        if (m.now >= lease.since + leaseSeconds && !prolong(m, lease)) leases.delete(id);
+        if (m.now >= lease.since + leaseSeconds && !prolong(m, lease)) this.#lapse(semaphore, id, lease);
         else this.#deadline = Math.min(this.#deadline, lease.since + leaseSeconds);
       }
       this.#serve(m, semaphore);
@@ -194,11 +199,21 @@ export class Semaphores implements Extension {
     }
   }
 
+  #lapse({ leases }: Semaphore, id: string, { owner }: Lease): void {
+    leases.delete(id);
+    if (owner !== undefined) this.#lapsed.set(owner, (this.#lapsed.get(owner) ?? new Set<string>()).add(id));
+  }
+
+  /** Returns whether a lease of a client that is still there has ended by time, and forgets that. */
+  #takeLapsed(m: SchedulerMachine, id: string): boolean {
+    const owner = clientOf(m, id);
+    return owner !== undefined && this.#lapsed.get(owner)?.delete(id) === true;
+  }
+
   #renew(m: SchedulerMachine, semaphore: Semaphore, id: string): void {
     const { leases, leaseSeconds } = semaphore;
     this.#held.add(semaphore);
-    const name = ownerOf(id);
-    const owner = leases.get(id)?.owner ?? (name === undefined ? undefined : m.clients.get(name));
+    const owner = leases.get(id)?.owner ?? clientOf(m, id);
     leases.set(id, { owner, since: m.now, missed: 0 });
     if (leaseSeconds !== null) this.#deadline = Math.min(this.#deadline, m.now + leaseSeconds);
   }
@@ -214,6 +229,12 @@ export class Semaphores implements Extension {
     }
     if (semaphore.leases.size === 0) this.#held.delete(semaphore);
   }
+}
+
+/** Returns the client that the id of a lease names, if it is there. */
+function clientOf(m: SchedulerMachine, id: string): ClientState | undefined {
+  const name = ownerOf(id);
+  return name === undefined ? undefined : m.clients.get(name);
 }
 
 /** Gives a lease another term if its client may be too busy to renew it. Returns whether it did. */
