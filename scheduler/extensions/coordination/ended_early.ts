@@ -1,6 +1,6 @@
 /**
- * A client says on its stream that it gave a request up. That can overtake the request, which goes by another
- * link.
+ * A client says that it gave a request up: on its stream, or by a release. That can overtake the request,
+ * which goes by another link.
  *
  * @module
  */

@@ -240,3 +240,24 @@ Deno.test("Semaphores takes no renewal of a lease that was given back", () => {
     assertEquals(fixture.answer("semaphore_value", { name: "s" }), 0);
   }
 });
+
+Deno.test("Locks are not given to a request that its release has overtaken, or that waits at its release", () => {
+  const fixture = new ExtensionFixture();
+  fixture.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: 30 });
+  const take = (id: string) => [
+    fixture.answer("semaphore_acquire", { name: "s", lease_id: id, timeout: null }),
+    fixture.answer("multi_lock_acquire", { locks: ["m"], id, num_locks: 1, timeout: null }),
+  ];
+  const release = (id: string) => {
+    fixture.ask("semaphore_release", { name: "s", lease_id: id });
+    fixture.ask("multi_lock_release", { id });
+  };
+  release(`${ALICE}/1`);
+  assertEquals(take(`${ALICE}/1`), [false, false]);
+  release("python"); // it uses its id again
+  assertEquals(take("python"), [true, true]);
+  take(`${ALICE}/2`);
+  release(`${ALICE}/2`);
+  release("python");
+  assertEquals(take(`${BOB}/1`), [true, true]);
+});

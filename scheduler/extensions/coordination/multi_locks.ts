@@ -12,6 +12,7 @@ import type { ClientState } from "../../state/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { RequestError } from "../../state/requests.ts";
+import { EndedEarly } from "./ended_early.ts";
 import { checkOwner, ownerOf, wait } from "./waiters.ts";
 
 interface Request {
@@ -28,6 +29,7 @@ interface Request {
 export class MultiLocks implements Extension {
   readonly #queues = new TextMap<Key, Set<Request>>();
   readonly #byId = new TextMap<string, Request>();
+  readonly #ended = new EndedEarly();
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
@@ -35,6 +37,7 @@ export class MultiLocks implements Extension {
       if (this.#byId.has(id) || count < 1 || count > locks.length) {
         throw new RequestError("ValueError", `Cannot take ${count} of ${locks.length} locks for ${id}`);
       }
+      if (this.#ended.take(id)) return false; // nobody waits for it
       checkOwner(m, id);
       const distinct = new TextSet(locks);
       const request: Request = { id, locks: new Set(), left: Math.min(count, distinct.size), ask: null };
@@ -54,6 +57,7 @@ export class MultiLocks implements Extension {
     multi_lock_release: (m, { id }) => {
       const request = this.#byId.get(id);
       if (request !== undefined) this.#leave(m, request);
+      else if (ownerOf(id) !== undefined) this.#ended.add(id); // Python uses its ids again
       return null;
     },
   };

@@ -13,6 +13,7 @@ import type { ClientState } from "../../state/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { RequestError } from "../../state/requests.ts";
+import { EndedEarly } from "./ended_early.ts";
 import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";
 
 /**
@@ -67,6 +68,7 @@ export class Semaphores implements Extension {
   readonly #held = new Set<Semaphore>();
   /** Ids of leases that have ended by time, and that their clients have not given back. */
   readonly #lapsed = new WeakMap<ClientState, Set<string>>();
+  readonly #ended = new EndedEarly();
   /** No lease ends earlier. */
   #deadline = Infinity;
 
@@ -94,6 +96,7 @@ export class Semaphores implements Extension {
       if (semaphore === undefined) {
         throw new RequestError("RuntimeError", `Semaphore or Lock \`${shown(name)}\` not known.`);
       }
+      if (this.#ended.take(id)) return false; // nobody waits for it
       checkOwner(m, id);
       // A repeated request gets the lease that the first one got.
       if (semaphore.leases.has(id) || semaphore.leases.size < semaphore.most) {
@@ -110,8 +113,8 @@ export class Semaphores implements Extension {
     },
     semaphore_release: (m, { name, lease_id: id }) => {
       const semaphore = this.#byName.get(name);
-      this.#takeLapsed(m, id);
-      if (semaphore?.leases.delete(id) !== true) return null;
+      if (semaphore === undefined || this.#takeLapsed(m, id)) return null;
+      if (!semaphore.leases.delete(id)) return this.#withdraw(m, semaphore, id);
       semaphore.released++;
       this.#serve(m, semaphore);
       return null;
@@ -197,6 +200,15 @@ export class Semaphores implements Extension {
     for (const { leases } of this.#held) {
       for (const lease of leases.values()) lease.since -= seconds;
     }
+  }
+
+  /** A client gave up a request, which waits, or is still on its way. It must get no lease. */
+  #withdraw(m: SchedulerMachine, { waiting }: Semaphore, id: string): null {
+    if (ownerOf(id) === undefined) return null;
+    const [ask] = waiting.entries().find(([, request]) => request.id === id) ?? [];
+    if (ask === undefined) this.#ended.add(id);
+    else if (waiting.delete(ask)) m.reply(ask, false);
+    return null;
   }
 
   #lapse({ leases }: Semaphore, id: string, { owner }: Lease): void {
