@@ -4,7 +4,7 @@
  * @module
  */
 
-import { CommClosed } from "../../comm/errors.ts";
+import { isLinkFailure } from "../../comm/errors.ts";
 import type { Platform } from "../../comm/platform.ts";
 import type { Config } from "../../config/config.ts";
 import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/deadline.ts";
@@ -128,21 +128,19 @@ function lastCall(
   return new Deadline(options, () => gaveUp(what, options), { timer });
 }
 
-/** Milliseconds for giving something back after a wait has failed. */
-const GIVE_BACK_MS = 10_000;
-
 /**
  * Returns the answer to a request for something that others wait for, too. If the wait fails, the scheduler
- * may have given it just then, and nothing else would end that: so it is given back.
+ * may have given it just then, and nothing else would end that: so it is given back. That has no time
+ * limit, as an outage may last until the session ends.
  */
 export async function orGiveBack<Reply>(
   asking: Promise<Reply>,
-  release: (options: DeadlineOptions) => Promise<unknown>,
+  release: () => Promise<unknown>,
 ): Promise<Reply> {
   try {
     return await asking;
   } catch (error) {
-    giveBack(() => release({ timeout: GIVE_BACK_MS })).catch(() => {});
+    giveBack(release).catch(() => {});
     throw error;
   }
 }
@@ -158,7 +156,7 @@ export async function giveBack(ask: () => Promise<unknown>): Promise<void> {
     } catch (error) {
       // Dask's own scheduler says so of a multi-lock that an earlier try has freed.
       if (tries > 1 && error instanceof RpcError && error.remote.name === "KeyError") return;
-      if (!(error instanceof CommClosed) || tries === RELEASE_TRIES) return unlessClosed(error);
+      if (!isLinkFailure(error) || tries === RELEASE_TRIES) return unlessClosed(error);
     }
   }
 }

@@ -71,7 +71,7 @@ export class MultiLock {
     const what = `${count} of ${this.names.length} locks`;
     const hasLocks = await orGiveBack(
       askWithin(this.#host, acquire, request, options, what, SHORT_SILENCE_MS),
-      (limits) => this.#host.ask(free, { id }, limits, "multi_lock_release"),
+      () => this.#host.ask(free, { id }, undefined, "multi_lock_release"),
     ).finally(() => this.#host.checkOpen()); // a client that closes loses its locks, or is refused them
     if (!hasLocks) throw gaveUp(what, options);
     let released: Promise<void> | undefined;

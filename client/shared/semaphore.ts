@@ -133,7 +133,7 @@ export class Semaphore {
     await this.#host.ask(register, limits, withPatience(left()), this.#what);
     const hasLease = await orGiveBack(
       askWithin(this.#host, acquire, { name, lease_id }, left(), this.#what),
-      (options) => this.#host.ask(release, { name, lease_id }, options, "release"),
+      () => this.#host.ask(release, { name, lease_id }, undefined, "release"),
     ).finally(() => this.#host.checkOpen()); // a client that closes loses its leases, or is refused them
     return hasLease ? this.#leaseOf(lease_id) : undefined;
   }

@@ -20,6 +20,7 @@ import {
 import { startCluster } from "../../testing/clusters/cluster.ts";
 import { EndlessTasks } from "../../testing/endless_tasks.ts";
 import { waitForFile } from "../../testing/executor_harness.ts";
+import { TestCluster } from "../../testing.ts";
 
 Deno.test("Queue, Variable, Topic, Metadata and Dataset share a value as it is at the call", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
@@ -177,4 +178,21 @@ Deno.test("Dataset.publish says what to do with a task that was persisted", asyn
   await using cluster = await startCluster({ nWorkers: 0 });
   const task = cluster.client.persist(delayed((x: number) => x)(1));
   await assertRejects(() => cluster.client.dataset("d").publish(task), SerializationError, "client.compute");
+});
+
+Deno.test("A multi-lock that a client got too late is given back also after a long outage", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 0 });
+  const other = await cluster.connectClient();
+  const lease = await cluster.client.multiLock(["m"]).acquire();
+  const end = new AbortController();
+  const waiting = assertRejects(() => other.multiLock(["m"]).acquire({ signal: end.signal }), DOMException);
+  await cluster.advance("1s");
+  cluster.partition("client-2");
+  await lease.release();
+  end.abort();
+  await waiting;
+  await cluster.advance("15s");
+  cluster.heal();
+  await using _again = await cluster.client.multiLock(["m"]).acquire({ timeout: "10m" });
+  assertEquals(await other.event("e").isSet(), false); // it is still connected
 });
