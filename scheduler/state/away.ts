@@ -25,6 +25,7 @@ export function clientAway(m: SchedulerMachine, { client }: ClientAway): Afterwa
   if (cs === undefined) return;
   if (cs.session === null || cs.session.seconds <= 0) return removeClient(m, client);
   assert(cs.awayUntil === null, "The link of a client breaks twice");
+  cs.awaySince = m.now;
   cs.awayUntil = m.now + cs.session.seconds;
   m.away.add(cs);
   m.awayAt = null;

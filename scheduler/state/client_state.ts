@@ -43,6 +43,8 @@ export class ClientState {
   returns = 0;
   /** Time until which it is waited for, in seconds since the epoch; null while its link is up. */
   awayUntil: number | null = null;
+  /** While its link is broken: since when. */
+  awaySince = 0;
   /** Functions of which it was told that a key of theirs has another one. */
   readonly redefined: Set<FunctionHash> = new Set();
   /** Functions of which it was told that its options have no effect; null stands for those of Python. */

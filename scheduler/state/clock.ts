@@ -37,7 +37,10 @@ function setBack(m: SchedulerMachine, seconds: number): void {
   m.pauses.setBack(seconds);
   m.extensions.setBack(seconds);
   m.awayAt = null;
-  for (const cs of m.away) if (cs.awayUntil !== null) cs.awayUntil -= seconds;
+  for (const cs of m.away) {
+    cs.awaySince -= seconds;
+    if (cs.awayUntil !== null) cs.awayUntil -= seconds;
+  }
   for (const wait of m.waits.values()) wait.deadline -= seconds;
   for (const wait of m.freeWaits.values()) wait.deadline -= seconds;
   for (const retirement of m.retirements.values()) {

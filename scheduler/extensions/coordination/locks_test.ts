@@ -261,3 +261,18 @@ Deno.test("Locks are not given to a request that its release has overtaken, or t
   release("python");
   assertEquals(take(`${BOB}/1`), [true, true]);
 });
+
+Deno.test("Semaphores leaves a lease for a whole term after the link of its client broke", () => {
+  const fixture = new ExtensionFixture();
+  const client = "away" as ClientId;
+  const session = { proof: "p", owner: "o", host: "h", seconds: Infinity };
+  fixture.handle({ op: "add-client", ask: 1000, client, session });
+  fixture.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: 30 });
+  fixture.ask("semaphore_acquire", { name: "s", lease_id: `${client}/1`, timeout: null });
+  fixture.pass(29); // it computes
+  fixture.handle({ op: "client-away", client });
+  fixture.pass(29);
+  assertEquals(fixture.answer("semaphore_value", { name: "s" }), 1);
+  fixture.pass(1);
+  assertEquals(fixture.answer("semaphore_value", { name: "s" }), 0);
+});

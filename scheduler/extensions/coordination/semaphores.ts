@@ -187,7 +187,8 @@ export class Semaphores implements Extension {
       const { leaseSeconds, leases } = semaphore;
       if (leaseSeconds === null) continue;
       for (const [id, lease] of leases) {
-        if (m.now >= lease.since + leaseSeconds && !prolong(m, lease)) this.#lapse(semaphore, id, lease);
+        const isOver = m.now >= lease.since + leaseSeconds && !prolong(m, lease, leaseSeconds);
+        if (isOver) this.#lapse(semaphore, id, lease);
         else this.#deadline = Math.min(this.#deadline, lease.since + leaseSeconds);
       }
       this.#serve(m, semaphore);
@@ -249,10 +250,14 @@ function clientOf(m: SchedulerMachine, id: string): ClientState | undefined {
   return name === undefined ? undefined : m.clients.get(name);
 }
 
-/** Gives a lease another term if its client may be too busy to renew it. Returns whether it did. */
-function prolong(m: SchedulerMachine, lease: Lease): boolean {
+/** Gives a lease another term if its client may be too busy to renew it, or may come back. Says if it did. */
+function prolong(m: SchedulerMachine, lease: Lease, seconds: number): boolean {
   const { owner } = lease;
-  if (owner === undefined || owner.hasLeft || owner.awayUntil !== null) return false;
+  if (owner === undefined || owner.hasLeft) return false;
+  if (owner.awayUntil !== null) {
+    lease.since = owner.awaySince; // its last term began when the link broke
+    return m.now < lease.since + seconds;
+  }
   if (owner.lastSeen > lease.since) lease.missed++;
   lease.since = m.now;
   return lease.missed < FORGOTTEN_AFTER;
