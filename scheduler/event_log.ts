@@ -79,6 +79,13 @@ export function logEvent(event: SchedulerEvent): void {
         `Task ${keyText(event.key)} of ${event.client} was submitted before with another function or other ` +
           `arguments, which count as long as a client needs the task: keys must be unique`,
       );
+    case "semaphore-overbooked":
+      return logger.warning(
+        `Lock or semaphore ${
+          keyText(event.name)
+        } has more holders than it allows: lease ${event.lease} had ` +
+          `ended, but is still in use. Raise distributed.scheduler.locks.lease-timeout`,
+      );
     case "idle":
       return logger.info(`Scheduler closing after being idle for ${event.seconds} s`);
     default:

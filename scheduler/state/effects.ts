@@ -173,6 +173,8 @@ export type SchedulerEvent =
   | { readonly event: "client-waits"; readonly client: ClientId; readonly text: string }
   /** A client submitted it with another function than it has, which stays. */
   | { readonly event: "task-redefined"; readonly client: ClientId; readonly key: Key }
+  /** A lease that had ended was renewed, and there are more than the semaphore allows. */
+  | { readonly event: "semaphore-overbooked"; readonly name: Key; readonly lease: string }
   /** No task waited or ran for `seconds`, so the scheduler ends. */
   | { readonly event: "idle"; readonly seconds: number };
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { ClientId } from "../../../messages/common.ts";
+import type { ClientId, Key } from "../../../messages/common.ts";
 import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
 import { ALICE, BOB } from "../../../testing/scheduler_fixture.ts";
 import type { SemaphoreFacts } from "./semaphores.ts";
@@ -275,4 +275,21 @@ Deno.test("Semaphores leaves a lease for a whole term after the link of its clie
   assertEquals(fixture.answer("semaphore_value", { name: "s" }), 1);
   fixture.pass(1);
   assertEquals(fixture.answer("semaphore_value", { name: "s" }), 0);
+});
+
+Deno.test("Semaphores tells when a lease comes back that another has got meanwhile", () => {
+  const fixture = new ExtensionFixture();
+  fixture.ask("semaphore_register", { name: "s", max_leases: 1, lease_timeout: 30 });
+  for (const id of [`${ALICE}/1`, `${BOB}/1`]) {
+    fixture.ask("semaphore_acquire", { name: "s", lease_id: id, timeout: null });
+  }
+  for (let seconds = 0; seconds < 90; seconds += 5) {
+    heartbeatOfAlice(fixture);
+    fixture.pass(5);
+  }
+  const lease = `${ALICE}/1`;
+  const request = { op: "semaphore_refresh_leases" as const, name: "s" as Key, lease_ids: [lease] };
+  const renew = () => fixture.handle({ op: "request", ask: 1000, request }).events;
+  assertEquals(renew(), [{ event: "semaphore-overbooked", name: "s" as Key, lease }]);
+  assertEquals(renew(), []);
 });

@@ -123,9 +123,14 @@ export class Semaphores implements Extension {
       const semaphore = this.#byName.get(name);
       if (semaphore === undefined) return null;
       for (const id of ids) {
-        // A lease that has ended by time comes back, as in Dask: its holder still works under it. One that was
-        // given back does not: the release goes by another link, and can overtake a renewal.
-        if (!semaphore.leases.has(id) && ownerOf(id) !== undefined && !this.#takeLapsed(m, id)) continue;
+        // A lease that has ended by time comes back, as in Dask: its holder still works under it. One that
+        // was given back does not: the release goes by another link, and can overtake a renewal.
+        if (!semaphore.leases.has(id)) {
+          if (ownerOf(id) !== undefined && !this.#takeLapsed(m, id)) continue;
+          if (semaphore.leases.size >= semaphore.most) {
+            m.tell({ event: "semaphore-overbooked", name, lease: id });
+          }
+        }
         this.#renew(m, semaphore, id);
       }
       return null;
