@@ -352,7 +352,8 @@ export class Server implements AsyncDisposable {
 
   async #failed(asked: Asked, comm: Comm, error: unknown): Promise<unknown> {
     if (error instanceof CommClosed && comm.closed) throw error;
-    if (!(error instanceof Error) || error.name !== "TimeoutError") { // the caller set that limit itself
+    // The caller set that limit itself, or has left.
+    if (!(error instanceof Error) || (error.name !== "TimeoutError" && error.name !== "CancelledError")) {
       this.#peers.about(
         comm.peerAddress,
         `${this.#name} failed to handle "${String(asked.op)}" of ${comm.peerAddress}: ${messageOf(error)}`,

@@ -89,7 +89,7 @@ export const LATER: unique symbol = Symbol("later");
 export class RequestError extends Error {
   /** Says what is wrong with the request. */
   constructor(
-    name: "KeyError" | "RuntimeError" | "TimeoutError" | "TypeError" | "ValueError",
+    name: "CancelledError" | "KeyError" | "RuntimeError" | "TimeoutError" | "TypeError" | "ValueError",
     message: string,
   ) {
     super(message);

@@ -20,6 +20,7 @@ import {
 import { startCluster } from "../../testing/clusters/cluster.ts";
 import { EndlessTasks } from "../../testing/endless_tasks.ts";
 import { waitForFile } from "../../testing/executor_harness.ts";
+import { LogWatch } from "../../testing/logs.ts";
 import { TestCluster } from "../../testing.ts";
 
 Deno.test("Queue, Variable, Topic, Metadata and Dataset share a value as it is at the call", async () => {
@@ -195,4 +196,17 @@ Deno.test("A multi-lock that a client got too late is given back also after a lo
   cluster.heal();
   await using _again = await cluster.client.multiLock(["m"]).acquire({ timeout: "10m" });
   assertEquals(await other.event("e").isSet(), false); // it is still connected
+});
+
+Deno.test("The scheduler does not warn of requests that come after their client has left", async () => {
+  using log = new LogWatch();
+  await using cluster = await TestCluster.start({ nWorkers: 0, silenceLogs: false });
+  const other = await cluster.connectClient();
+  const queue = await other.queue("q");
+  const gets = Promise.allSettled(Array.from({ length: 300 }, () => queue.get()));
+  await cluster.advance("300ms");
+  await other.close();
+  await gets;
+  await cluster.advance("1s");
+  assertEquals(log.lines.filter((line) => line.includes("has left")), []);
 });

@@ -383,7 +383,7 @@ Deno.test("Queues keeps its item from a request that comes after its client has 
   fixture.handle({ op: "remove-client", client: BOB });
   const answer = fixture.answer("queue_get", { name, token: `${BOB}/a` });
   assertEquals(fixture.answer("queue_qsize", { name }), 1);
-  assertEquals(answer, `RuntimeError: Client ${BOB} has left the scheduler: connect a new one`);
+  assertEquals(answer, `CancelledError: Client ${BOB} has left the scheduler: connect a new one`);
 });
 
 Deno.test("Queues limits the wait for an unknown task by `arrival`, and not the wait for room", () => {

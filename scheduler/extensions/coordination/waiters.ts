@@ -46,7 +46,7 @@ function leftOwnerOf(m: SchedulerMachine, id: string): ClientId | undefined {
 export function checkOwner(m: SchedulerMachine, id: string): void {
   const client = leftOwnerOf(m, id);
   if (client === undefined) return;
-  throw new RequestError("RuntimeError", `Client ${client} has left the scheduler: connect a new one`);
+  throw new RequestError("CancelledError", `Client ${client} has left the scheduler: connect a new one`);
 }
 
 /** Returns a name as Python would write it in an error. */
