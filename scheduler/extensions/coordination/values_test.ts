@@ -398,3 +398,13 @@ Deno.test("Queues limits the wait for an unknown task by `arrival`, and not the 
   fixture.ask("queue_get", { name });
   assertEquals(answers()[0], null);
 });
+
+Deno.test("Variables keeps no task for a request that comes after its client has left", () => {
+  const fixture = new ExtensionFixture();
+  fixture.compute("x");
+  fixture.ask("variable_set", { name, key: "x" });
+  fixture.handle({ op: "remove-client", client: BOB });
+  fixture.ask("variable_get", { name, client: BOB, token: `${BOB}/a` });
+  fixture.say(ALICE, { op: "variable_delete", name });
+  assertEquals(fixture.wanters("x"), [ALICE]);
+});

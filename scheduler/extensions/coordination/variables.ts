@@ -121,6 +121,7 @@ export class Variables implements Extension {
   #read(m: SchedulerMachine, name: Key, value: Stored, reader: Reader): unknown {
     const record = recordOf(m, value);
     if (record.type !== "Future" || this.#ended.take(reader.token)) return record;
+    if (reader.token !== undefined && !m.clients.has(reader.client)) return record; // nobody would confirm it
     const { client, token = `${client}-${this.#tokens++}` } = reader;
     const variable = this.#variable(name);
     variable.readings.set(token, { key: record.value, client });
