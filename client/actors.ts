@@ -80,7 +80,7 @@ export type Actor<T> =
 
 /**
  * An actor is gone: its worker was lost, or its thread ended. Its state is gone with it. If a call saw why,
- * that is the `cause`.
+ * that is the `cause`. A call whose link breaks fails so, too, though the actor may still be there.
  *
  * ```ts
  * import { ActorLostError, Client } from "jsr:@dask/distributed";
@@ -102,7 +102,8 @@ export class ActorLostError extends DistributedError {
     const call = begun === undefined ? "" : `. Whether it had begun "${begun}" is not known`;
     const place = worker === undefined ? "" : ` on ${worker}`;
     const why = options?.cause === undefined ? "" : ` (${messageOf(options.cause)})`;
-    super("ACTOR_LOST", `Actor "${key}"${place} is lost, and its state with it${why}${call}`, options);
+    const hope = isLinkFailure(options?.cause) ? ". If only the link broke, later calls find it again" : "";
+    super("ACTOR_LOST", `Actor "${key}"${place} is lost, and its state with it${why}${call}${hope}`, options);
     this.key = key;
     this.worker = worker;
   }

@@ -184,7 +184,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
   }
 
   /**
-   * Takes out the oldest item. Waits while there is none.
+   * Takes out the oldest item. Waits while there is none. If this client is lost before the scheduler hears
+   * that it got the item, that is the first of the queue again: so another client may get it, too.
    *
    * With Dask's own scheduler, a `get` with a `signal` notices an item up to 0.25 s late. An item that is on
    * its way at the abort is put back, at the end of the queue; the call waits up to 2 s for that. Await the
