@@ -6,6 +6,7 @@
  * @module
  */
 
+import { isLongNumber } from "../internal/text_map.ts";
 import { isHashedText } from "../protocol/msgpack_containers.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "../protocol/pickle.ts";
 import {
@@ -62,6 +63,15 @@ const PART_ROOM = 32;
 /** Deeper tuples are no keys. */
 const DEPTH_MAX = 32;
 
+/** A key such as `"20260101"` in a set. Its hash as text can be chosen; that of an object can't. */
+class Digits {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
 /** Reads a request. Throws {@linkcode MessageError}. */
 export function parseFeed(message: RawMessage): Feed {
   const { setup } = message as { readonly setup?: unknown };
@@ -85,7 +95,8 @@ function ownProgress(setup: RawMessage): FeedSource {
 function pickledSource(pickle: Uint8Array): FeedSource {
   let colliding = 0;
   const setup = decodePickle(pickle, [], (key) => {
-    if (typeof key === "object" || isHashedText(key) || ++colliding <= COLLIDING_MAX) return true;
+    if (typeof key === "string" && isLongNumber(key)) return new Digits(key);
+    if (typeof key === "object" || isHashedText(key) || ++colliding <= COLLIDING_MAX) return key;
     throw new MessageError(`Cannot handle "feed": more than ${COLLIDING_MAX} keys are numbers, or very long`);
   });
   return sourceOf(setup, ROOM_PER_BYTE * pickle.length);
@@ -150,7 +161,7 @@ function plainKeys(keys: ReadonlySet<unknown>, room: number): unknown[] {
     if (Array.isArray(key)) return undefined; // a list is no key
     return key instanceof PyTuple ? key.items.map((item) => plain(item, depth + 1)) : key;
   };
-  return Array.from(keys, (key) => plain(key, 0));
+  return Array.from(keys, (key) => plain(key instanceof Digits ? key.text : key, 0));
 }
 
 function groupingOf(given: unknown): Grouping | undefined {

@@ -67,6 +67,12 @@ Deno.test("parseFeed takes many keys that share a name, as Python pickles them",
   assertEquals(setup.kind === "progress" && setup.keys.length, 50_000);
 });
 
+Deno.test("parseFeed takes many keys that are numbers as text, such as dates", () => {
+  const keys = Array.from({ length: 2000 }, (_, i) => String(20_000_000 + i));
+  const { setup } = parseFeed(progressBar(keys.map(text).join("")));
+  assertEquals<unknown>(setup.kind === "progress" && setup.keys, keys);
+});
+
 Deno.test("parseFeed works by the bytes of a pickle, not by what they say: observers send them", async (t) => {
   // Each step makes a tuple or list that has the one before twice.
   const tuples = `${text("x")}${"2\x86".repeat(60)}`;

@@ -78,29 +78,29 @@ const LONG_BYTES_MAX = 4096;
 /** Characters of the name of a module or of its member: a pickle can refer to one many times. */
 const NAME_MAX = 1000;
 
-/** Says whether a key of a dict, or a member of a set, is kept. It may throw. */
-export type KeyFilter = (key: unknown) => boolean;
+/** Returns what is kept for a key of a dict, or a member of a set; undefined leaves it out. It may throw. */
+export type KeyFilter = (key: unknown) => unknown;
 
 /**
  * Decodes a pickle and its out-of-band buffers. Binary values share memory with them.
  *
- * @param isKept For pickles of peers, who can choose numbers and long texts whose hashes collide. Default:
+ * @param keep For pickles of peers, who can choose numbers and long texts whose hashes collide. Default:
  * all are kept.
  * @throws {SerializationError} If it is damaged, or older than protocol 2.
  */
 export function decodePickle(
   bytes: Uint8Array,
   buffers: readonly Uint8Array[] = [],
-  isKept: KeyFilter = () => true,
+  keep: KeyFilter = (key) => key,
 ): unknown {
-  return new PickleReader(bytes, buffers, isKept).read();
+  return new PickleReader(bytes, buffers, keep).read();
 }
 
 class PickleReader {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   readonly #buffers: readonly Uint8Array[];
-  readonly #isKept: KeyFilter;
+  readonly #keep: KeyFilter;
   /** Number of keywords that were copied into objects. */
   #keywords = 0;
   #at = 0;
@@ -109,11 +109,11 @@ class PickleReader {
   #marks: number[] = [];
   #memo = new Map<number, unknown>();
 
-  constructor(bytes: Uint8Array, buffers: readonly Uint8Array[], isKept: KeyFilter) {
+  constructor(bytes: Uint8Array, buffers: readonly Uint8Array[], keep: KeyFilter) {
     this.#bytes = bytes;
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.#buffers = buffers;
-    this.#isKept = isKept;
+    this.#keep = keep;
   }
 
   read(): unknown {
@@ -327,7 +327,10 @@ class PickleReader {
   #add(items: readonly unknown[]): true {
     const container = this.#top();
     if (container instanceof Set) {
-      for (const item of items) if (this.#isKept(item)) container.add(item);
+      for (const item of items) {
+        const member = this.#keep(item);
+        if (member !== undefined) container.add(member);
+      }
     } else {
       const list = container instanceof PyObject ? container.items : container;
       if (!Array.isArray(list)) fail("something is added to what is no list");
@@ -341,7 +344,8 @@ class PickleReader {
     const entries = container instanceof PyObject ? container.entries : container;
     if (!(entries instanceof Map)) fail("something is set in what is no dict");
     for (let i = 0; i + 1 < items.length; i += 2) {
-      if (this.#isKept(items[i])) entries.set(items[i], items[i + 1]);
+      const key = this.#keep(items[i]);
+      if (key !== undefined) entries.set(key, items[i + 1]);
     }
     return true;
   }

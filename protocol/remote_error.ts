@@ -361,7 +361,7 @@ function checkSize(bytes: number): void {
 function fromPickle(pickle: Uint8Array, buffers: readonly Uint8Array[], depth: number): RemoteErrorInfo {
   checkSize(pickle.byteLength);
   // Of dicts and sets, only names are read; other keys can be chosen to collide.
-  return fromPython(decodePickle(pickle, buffers, isHashedText), depth);
+  return fromPython(decodePickle(pickle, buffers, (key) => isHashedText(key) ? key : undefined), depth);
 }
 
 function fromPython(value: unknown, depth: number): RemoteErrorInfo {
