@@ -123,11 +123,22 @@ export interface ScatterHost {
   errorOf(state: KeyState): Error;
 }
 
+/** A value that is on its way to Dask's own scheduler. */
+interface Storing {
+  readonly key: Key;
+  /** Number of calls that store it. */
+  calls: number;
+  /** Keeps the key from being released until all of them have ended. */
+  hold: Future<unknown> | undefined;
+}
+
 /** Stores values on workers in turn. */
 export class Scatterer {
   #host: ScatterHost;
   readonly #memory: SpareMemory;
   readonly #onDask = new ScatteredKeys();
+  /** By the key that was made from the value. */
+  readonly #storing = new Map<Key, Storing>();
   #turn = 0;
   /** Whether the last value went to workers of Python. It is converted for them, so it is not sent ahead. */
   #isForPython = false;
@@ -168,15 +179,33 @@ export class Scatterer {
     deadline: Deadline,
   ): Promise<Future<unknown>> {
     const host = this.#host;
+    const storing = this.#storing.get(hashed) ?? this.#beginStoring(hashed, name);
+    const { key } = storing;
+    let future: Future<unknown> | undefined;
+    storing.calls++;
+    try {
+      future = await this.#store(key, sent, options, deadline);
+      if (storing.calls > 1) storing.hold ??= host.future(host.desire(key));
+      return future;
+    } finally {
+      const isLast = --storing.calls === 0;
+      if (isLast) storing.hold?.release();
+      // A failure releases the key, so no later call may join.
+      const isOver = isLast || future === undefined;
+      if (isOver && this.#storing.get(hashed) === storing) this.#storing.delete(hashed);
+    }
+  }
+
+  /** Chooses the key for calls that store one value at the same time. */
+  #beginStoring(hashed: Key, name: string): Storing {
+    const host = this.#host;
     const last = this.#onDask.get(hashed);
     const held = last !== undefined && host.get(last)?.status === "finished" ? last : undefined;
-    using _meanwhile = held === undefined ? undefined : host.future(host.desire(held));
     const key = last === undefined ? hashed : held ?? keyOf(name, randomToken(host.platform.ids));
-    try {
-      return await this.#store(key, sent, options, deadline);
-    } finally {
-      this.#onDask.set(hashed, key);
-    }
+    const storing = { key, calls: 0, hold: held === undefined ? undefined : host.future(host.desire(held)) };
+    this.#onDask.set(hashed, key);
+    this.#storing.set(hashed, storing);
+    return storing;
   }
 
   /** Stores a payload under a key, unless the cluster has it. */

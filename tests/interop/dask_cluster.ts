@@ -293,6 +293,8 @@ Deno.test("Client.scatter on Dask's own scheduler stores a value again that was 
     using length = client.submit((xs: number[]) => xs.length, value);
     assertEquals(await length.result(LONG), 3);
   }
+  const atOnce = await Promise.all([1, 2, 3].map(() => client.scatter([1, 2, 3], LONG)));
+  assertEquals(new Set(atOnce.map(({ key }) => key)).size, 1);
 });
 
 Deno.test("Client.cancel on Dask's own scheduler reaches through tasks that have no Future", async () => {
