@@ -94,7 +94,11 @@ Deno.test("decodeMessage refuses many numbers as keys, which can be chosen to co
   );
   bothRefuse(encodeMessage(new Set(keys)), refused);
   bothRefuse(encodeMessage(new Set(keys.map((key) => 2n ** 60n + BigInt(key)))), refused);
-  bothRefuse(encodeMessage(new Set(keys.map((key) => String(10 ** 9 + 2 ** 17 * key)))), refused);
+  const texts = (step: number) => new Set(Array.from({ length: 2000 }, (_, i) => String(10 ** 9 + step * i)));
+  for (const step of [2 ** 11, 2 ** 17]) bothRefuse(encodeMessage(texts(step)), refused);
+  for (const step of [1, 1000, 86_400]) {
+    assertEquals(decodeMessage(encodeMessage(texts(step)), LIMITS), texts(step));
+  }
   const some = new Set(keys.slice(1));
   assertEquals(decodeMessage(encodeMessage(some), LIMITS), some);
 });

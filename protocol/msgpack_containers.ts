@@ -72,12 +72,19 @@ export function isHashedText(key: unknown): boolean {
   return typeof key === "string" && key.length <= HASHED_MAX && !isLongNumber(key);
 }
 
+/** Values of the lowest bits of a number, which V8 takes for the hash of its text. */
+const RESIDUES = 2 ** 16;
+/** So many texts with the same of these cost no more than the numbers that are allowed anyway. */
+const ALIKE_MAX = 16;
+
 /** Counts numbers that are hashed in one container, also as text. */
 export class NumericKeys {
   readonly #most: number;
   #count = 0;
+  /** Numbers of further texts, by their lowest bits. */
+  #alike: Uint8Array | undefined;
 
-  /** @param most How many are allowed. */
+  /** @param most How many are allowed; more, if they are texts that hardly collide, such as ids as keys. */
   constructor(most: number) {
     this.#most = most;
   }
@@ -87,9 +94,16 @@ export class NumericKeys {
     if (typeof key === "string" ? !isLongNumber(key) : typeof key !== "number" && typeof key !== "bigint") {
       return;
     }
-    if (++this.#count > this.#most) {
+    if (this.#count < this.#most) this.#count++;
+    else if (typeof key !== "string" || this.#collides(key)) {
       throw new MsgpackError(`Cannot decode: more than ${this.#most} numbers are keys of a map, or in a set`);
     }
+  }
+
+  #collides(text: string): boolean {
+    const alike = this.#alike ??= new Uint8Array(RESIDUES);
+    const residue = Number(text) % RESIDUES;
+    return (alike[residue] = (alike[residue] ?? 0) + 1) > ALIKE_MAX;
   }
 }
 
