@@ -80,7 +80,7 @@ export class SystemMonitor implements Disposable {
     const now = this.#clock.now();
     const elapsed = (now - this.#lastTime) / 1000 || 0.001;
     const { memory, cpuSeconds } = this.#usage();
-    const counters = this.#counters();
+    const counters = this.#readCounters();
     this.#note("cpu", Math.round(1000 * (cpuSeconds - this.#lastCpuSeconds) / elapsed) / 10);
     this.#note("memory", memory);
     this.#note("time", this.#clock.time());
@@ -92,6 +92,14 @@ export class SystemMonitor implements Disposable {
     this.#lastTime = now;
     this.#lastCpuSeconds = cpuSeconds;
     this.#lastCounters = counters;
+  }
+
+  #readCounters(): Counters {
+    try {
+      return this.#counters();
+    } catch {
+      return this.#lastCounters; // a preload has given up a permission, or no file can be opened just now
+    }
   }
 
   #note(name: string, value: number): void {

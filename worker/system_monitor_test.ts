@@ -51,6 +51,19 @@ Deno.test("SystemMonitor keeps samples as its settings say, and returns those th
   assertEquals(monitor.hostMetrics(), { host_disk_io: { read_bps: 30 } });
 });
 
+Deno.test("SystemMonitor goes on when the machine's counters may not be read any more", () => {
+  const clock = new SteppedClock();
+  const counters = (): Counters => {
+    if (clock.now() > 0) throw new Deno.errors.NotCapable("Requires all access");
+    return { "host_net_io.read_bps": 1 };
+  };
+  const usage = () => ({ memory: 7, cpuSeconds: 0 });
+  using monitor = new SystemMonitor(clock, monitorSettings(new Config()), usage, counters);
+  clock.step(1000);
+  assertEquals(monitor.info({ recent: true, start: 0 }).count, 2);
+  assertEquals(monitor.hostMetrics(), { host_net_io: { read_bps: 0 } });
+});
+
 Deno.test("SystemMonitor looks at disks and cores only if it is told to", () => {
   const names = (disk: boolean, hostCpu: boolean) => {
     using monitor = new SystemMonitor(
