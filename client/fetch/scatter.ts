@@ -123,22 +123,11 @@ export interface ScatterHost {
   errorOf(state: KeyState): Error;
 }
 
-/** A value that is on its way to Dask's own scheduler. */
-interface Storing {
-  readonly key: Key;
-  /** Number of calls that store it. */
-  calls: number;
-  /** Keeps the key from being released until all of them have ended. */
-  hold: Future<unknown> | undefined;
-}
-
 /** Stores values on workers in turn. */
 export class Scatterer {
   #host: ScatterHost;
   readonly #memory: SpareMemory;
-  readonly #onDask = new ScatteredKeys();
-  /** By the key that was made from the value. */
-  readonly #storing = new Map<Key, Storing>();
+  readonly #onDask: ScatteredKeys;
   #turn = 0;
   /** Whether the last value went to workers of Python. It is converted for them, so it is not sent ahead. */
   #isForPython = false;
@@ -146,6 +135,7 @@ export class Scatterer {
   constructor(host: ScatterHost) {
     this.#host = host;
     this.#memory = new SpareMemory(host.sharesMemory);
+    this.#onDask = new ScatteredKeys(host);
   }
 
   /** Stores a value; see `Client.scatter`. Its key begins with `name`; default: the name of its type. */
@@ -163,49 +153,10 @@ export class Scatterer {
     using deadline = this.#host.deadline(options, `workers to take "${key ?? `${name}-…`}"`);
     // A simulated cluster does not wait for other threads.
     key ??= keyOf(name, await largeValueToken(sent, platform.isSimulated !== true, deadline.signal));
-    const future = isPython && hash
-      ? await this.#storeOnDask(key, name, sent, options, deadline)
-      : await this.#store(key, sent, options, deadline);
+    const store = (under: Key) => this.#store(under, sent, options, deadline);
+    const future = await (isPython && hash ? this.#onDask.store(key, name, store) : store(key));
     if (sent !== given) this.#memory.giveBack(sent);
     return future;
-  }
-
-  /** Stores a payload under a key that no release is on its way for. `hashed`: the key made from it. */
-  async #storeOnDask(
-    hashed: Key,
-    name: string,
-    sent: Serialized,
-    options: ScatterOptions,
-    deadline: Deadline,
-  ): Promise<Future<unknown>> {
-    const host = this.#host;
-    const storing = this.#storing.get(hashed) ?? this.#beginStoring(hashed, name);
-    const { key } = storing;
-    let future: Future<unknown> | undefined;
-    storing.calls++;
-    try {
-      future = await this.#store(key, sent, options, deadline);
-      if (storing.calls > 1) storing.hold ??= host.future(host.desire(key));
-      return future;
-    } finally {
-      const isLast = --storing.calls === 0;
-      if (isLast) storing.hold?.release();
-      // A failure releases the key, so no later call may join.
-      const isOver = isLast || future === undefined;
-      if (isOver && this.#storing.get(hashed) === storing) this.#storing.delete(hashed);
-    }
-  }
-
-  /** Chooses the key for calls that store one value at the same time. */
-  #beginStoring(hashed: Key, name: string): Storing {
-    const host = this.#host;
-    const last = this.#onDask.get(hashed);
-    const held = last !== undefined && host.get(last)?.status === "finished" ? last : undefined;
-    const key = last === undefined ? hashed : held ?? keyOf(name, randomToken(host.platform.ids));
-    const storing = { key, calls: 0, hold: held === undefined ? undefined : host.future(host.desire(held)) };
-    this.#onDask.set(hashed, key);
-    this.#storing.set(hashed, storing);
-    return storing;
   }
 
   /** Stores a payload under a key, unless the cluster has it. */

@@ -6,25 +6,80 @@
  * @module
  */
 
+import type { Ids } from "../../internal/ids.ts";
 import { TextMap } from "../../internal/text_map.ts";
 import type { Key } from "../../messages/common.ts";
+import type { Future } from "../futures/future.ts";
+import type { KeyState } from "../state/key_state.ts";
+import { keyOf, randomToken } from "../submit/token.ts";
 
 /** Values that are remembered. Earlier ones were most likely released long ago, or are kept to the end. */
 const REMEMBERED = 10_000;
 
-/** The keys under which a client has stored values, each by the key that was made from the value. */
-export class ScatteredKeys {
-  readonly #keys = new TextMap<Key, Key>();
+/** A client's session, as far as it is used here. */
+interface Host {
+  readonly platform: { readonly ids: Ids };
+  get(key: Key): KeyState | undefined;
+  desire(key: Key): KeyState;
+  future(state: KeyState): Future<unknown>;
+}
 
-  /** Returns the key under which a value was stored last, if it was. */
-  get(hashed: Key): Key | undefined {
-    return this.#keys.get(hashed);
+/** A value that is on its way. */
+interface Storing {
+  readonly key: Key;
+  /** Number of calls that store it. */
+  calls: number;
+  /** Keeps the key from being released until all of them have ended. */
+  hold: Future<unknown> | undefined;
+}
+
+/** Chooses the keys of a client's values. Its maps are by the key that was made from a value. */
+export class ScatteredKeys {
+  readonly #host: Host;
+  /** The key under which a value was stored last, or may have been. */
+  readonly #last = new TextMap<Key, Key>();
+  readonly #storing = new TextMap<Key, Storing>();
+
+  constructor(host: Host) {
+    this.#host = host;
   }
 
-  /** Notes under which key a value was stored, or may have been. */
-  set(hashed: Key, key: Key): void {
-    this.#keys.delete(hashed);
-    this.#keys.set(hashed, key);
-    if (this.#keys.size > REMEMBERED) this.#keys.delete(this.#keys.keys().next().value as Key);
+  /** Calls `store` with a key that no release is on its way for. A new one begins with `name`. */
+  async store(
+    hashed: Key,
+    name: string,
+    store: (key: Key) => Promise<Future<unknown>>,
+  ): Promise<Future<unknown>> {
+    const storing = this.#storing.get(hashed) ?? this.#begin(hashed, name);
+    let future: Future<unknown> | undefined;
+    storing.calls++;
+    try {
+      future = await store(storing.key);
+      if (storing.calls > 1) storing.hold ??= this.#hold(storing.key);
+      return future;
+    } finally {
+      const isLast = --storing.calls === 0;
+      if (isLast) storing.hold?.release();
+      // A failure releases the key, so no later call may join.
+      const isOver = isLast || future === undefined;
+      if (isOver && this.#storing.get(hashed) === storing) this.#storing.delete(hashed);
+    }
+  }
+
+  /** Chooses the key for calls that store one value at the same time. */
+  #begin(hashed: Key, name: string): Storing {
+    const last = this.#last.get(hashed);
+    const held = last !== undefined && this.#host.get(last)?.status === "finished" ? last : undefined;
+    const key = last === undefined ? hashed : held ?? keyOf(name, randomToken(this.#host.platform.ids));
+    const storing = { key, calls: 0, hold: held === undefined ? undefined : this.#hold(held) };
+    this.#storing.set(hashed, storing);
+    this.#last.delete(hashed);
+    this.#last.set(hashed, key);
+    if (this.#last.size > REMEMBERED) this.#last.delete(this.#last.keys().next().value as Key);
+    return storing;
+  }
+
+  #hold(key: Key): Future<unknown> {
+    return this.#host.future(this.#host.desire(key));
   }
 }
