@@ -7,6 +7,7 @@
  */
 
 import { isLongNumber } from "../internal/text_map.ts";
+import { DEPTH_MAX } from "../protocol/keys.ts";
 import { isHashedText } from "../protocol/msgpack_containers.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "../protocol/pickle.ts";
 import {
@@ -60,8 +61,6 @@ const COLLIDING_MAX = 1000;
 const ROOM_PER_BYTE = 128;
 /** Characters for which a tuple or a byte counts: it takes as long. */
 const PART_ROOM = 32;
-/** Deeper tuples are no keys. */
-const DEPTH_MAX = 32;
 
 /** A key such as `"20260101"` in a set. Its hash as text can be chosen; that of an object can't. */
 class Digits {

@@ -16,7 +16,7 @@ export const MARK = "\u0001";
 /** Character code of {@linkcode MARK}. */
 export const MARK_CODE = 1;
 /** Python's tuples are rarely nested deeper than twice. */
-const DEPTH_MAX = 32;
+export const DEPTH_MAX = 32;
 /** Longest form of what is no valid key, and is still named to its sender. */
 const FORM_MAX = 2 ** 20;
 
