@@ -46,6 +46,8 @@ const TRUSTED_BYTES = 64 * 2 ** 20;
 const TRUSTED_RUN_BYTES = 512 * 2 ** 20;
 /** The same on links that this side opened: their number is its own choice, and results come by them. */
 const ASKED_RUN_BYTES = 4 * 2 ** 30;
+/** A longer run gets its memory when one of so many bytes has arrived. Only those are copied. */
+const RUN_BYTES_PER_ARRIVED = 64;
 /** Minimum size of a read straight into the memory of a frame. */
 const DIRECT_BYTES = 64 * 1024;
 /** Shards contain whole items, so they can be shorter by almost one item. */
@@ -176,6 +178,8 @@ export class FrameReader {
   /** Memory for all shards of a frame. */
   #run: Uint8Array | undefined = undefined;
   #runAt = 0;
+  /** Number of the latest frames that are shards of a run which has no memory yet. */
+  #looseShards = 0;
   /** Memory for small frames of this message. */
   #block: Uint8Array | undefined = undefined;
   #blockAt = 0;
@@ -350,16 +354,34 @@ export class FrameReader {
    * no copy.
    */
   #shardMemory(length: number): Uint8Array | undefined {
-    if (this.#run === undefined) {
-      const total = this.#runBytes();
-      if (total === length || total > this.#runBytesMax) return undefined;
-      this.#run = allocate(total, this.#newMemory);
-      this.#runAt = 0;
-    }
-    const memory = this.#run.subarray(this.#runAt, this.#runAt + length);
+    const run = this.#run ?? this.#beginRun(length);
+    if (run === undefined) return undefined;
+    const memory = run.subarray(this.#runAt, this.#runAt + length);
     this.#runAt += length;
-    if (this.#runAt === this.#run.byteLength) this.#run = undefined;
+    this.#run = this.#runAt === run.byteLength ? undefined : run;
     return memory;
+  }
+
+  /** Returns memory for a run, with the shards that have arrived; undefined if it is too early for that. */
+  #beginRun(length: number): Uint8Array | undefined {
+    const first = this.#frames.length - this.#looseShards;
+    const loose = this.#frames.slice(first);
+    const arrived = loose.reduce((sum, shard) => sum + shard.byteLength, 0);
+    const rest = this.#runBytes();
+    const total = arrived + rest;
+    this.#looseShards = 0;
+    if (total === length) return undefined;
+    if (total > Math.max(this.#runBytesMax, RUN_BYTES_PER_ARRIVED * arrived)) {
+      if (rest > length) this.#looseShards = loose.length + 1;
+      return undefined;
+    }
+    const run = allocate(total, this.#newMemory);
+    this.#runAt = 0;
+    for (const [index, shard] of loose.entries()) {
+      run.set(shard, this.#runAt);
+      this.#frames[first + index] = run.subarray(this.#runAt, this.#runAt += shard.byteLength);
+    }
+    return run;
   }
 
   /**

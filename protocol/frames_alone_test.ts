@@ -40,3 +40,37 @@ Deno.test("FrameReader takes one piece of memory for a gigabyte of shards if it 
   });
   assertEquals(asked, [[16 * shard], [shard]]);
 });
+
+Deno.test("FrameReader moves the first shard of a long run, so that no copy is needed to join them", () => {
+  const shard = 64 * 2 ** 20;
+  const lengths = [...new Array<number>(8).fill(shard), 2 ** 20];
+  const sizes: number[] = [];
+  const reader = new FrameReader(undefined, (bytes) => new Uint8Array(sizes[sizes.push(bytes) - 1] ?? 0));
+  reader.push(head(lengths.length, lengths));
+  let frames = reader.next();
+  for (const index of lengths.keys()) {
+    reader.push(Uint8Array.of(index + 1));
+    reader.next();
+    assertEquals(sizes, index === 0 ? [shard] : [shard, 8 * shard + 2 ** 20]);
+    reader.push(reader.room as Uint8Array); // as if the link had written zeros there
+    frames = reader.next();
+  }
+  assertEquals(
+    frames?.map((frame) => [frame[0], frame.byteOffset, frame.length, frame.buffer === frames[0]?.buffer]),
+    lengths.map((length, index) => [index + 1, index * shard, length, true]),
+  );
+});
+
+Deno.test("FrameReader reserves no more than 64 times what has arrived of a run", () => {
+  const shard = 64 * 2 ** 20;
+  const sizes: number[] = [];
+  const reader = new FrameReader(undefined, (bytes) => new Uint8Array(sizes[sizes.push(bytes) - 1] ?? 0));
+  reader.push(head(1000, new Array<number>(1000).fill(shard)));
+  for (let i = 0; i < 3; i++) {
+    reader.push(new Uint8Array(1));
+    reader.next();
+    reader.push(reader.room as Uint8Array);
+    reader.next();
+  }
+  assertEquals(sizes, [shard, shard, shard]);
+});
