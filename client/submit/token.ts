@@ -10,7 +10,6 @@
  */
 
 import { createHash, type Hash } from "node:crypto";
-import { setImmediate } from "node:timers";
 import type { Ids } from "../../internal/ids.ts";
 import type { Kind } from "../../internal/kinds.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
@@ -56,8 +55,6 @@ export const PIECE_BYTES: number = 4 * 2 ** 20;
 const THREAD_BYTES = 64 * 1024;
 /** Maximum number of other threads that hash. This one copies each piece for them, and can't feed more. */
 const THREADS_MAX = 4;
-/** With no more cores than this, this thread hashes, too: that needs no copy, and no new memory for one. */
-const FEW_CORES = 2;
 
 /**
  * Token of a large scattered value: a hash of the hashes of its pieces. Most processors have instructions
@@ -84,10 +81,8 @@ export async function largeValueToken(
     }
   };
   if (inThreads) {
-    const cores = navigator.hardwareConcurrency;
-    const loops = Array.from({ length: Math.min(cores - 1, THREADS_MAX) }, () => hashBy(digestElsewhere));
-    if (cores <= FEW_CORES) loops.push(hashBy(digestAfterPause));
-    await Promise.all(loops);
+    const threads = Math.min(navigator.hardwareConcurrency, THREADS_MAX);
+    await Promise.all(Array.from({ length: threads }, () => hashBy(digestElsewhere)));
   } else await hashBy(digestOf);
   const hash = createHash("sha256").update(shapeOf(value));
   for (const part of digests) hash.update(part);
@@ -96,12 +91,6 @@ export async function largeValueToken(
 
 function digestOf(piece: Uint8Array): Uint8Array {
   return createHash("sha256").update(piece).digest();
-}
-
-/** Lets the program go on first. */
-async function digestAfterPause(piece: Uint8Array): Promise<Uint8Array> {
-  await new Promise((resolve) => setImmediate(resolve));
-  return digestOf(piece);
 }
 
 async function digestElsewhere(piece: Uint8Array): Promise<Uint8Array> {
