@@ -2,7 +2,7 @@
  * Compares single tasks and many small ones with other systems: Python's Dask, Ray, HyperQueue, BullMQ with
  * Redis, and a plain pool of threads in one process (piscina), the limit of one machine. Each has two workers
  * of one thread, or process. Prints a table, and writes it to `docs/performance.md`. What is not there is
- * installed into the user's cache; without `redis-server` there is no BullMQ.
+ * installed: `redis-server` by `apt-get`, all else into the user's cache. Without Redis there is no BullMQ.
  *
  * `deno task bench:peers [--rounds N] [--only TEXT] [--no-write]`
  *
@@ -12,6 +12,7 @@
 import { wholeNumber } from "../cli/flags.ts";
 import { freePort } from "../testing/free_port.ts";
 import { TestProcess } from "../testing/processes.ts";
+import { installPackage } from "../tools/debian.ts";
 import { cacheFolder, pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { run, say } from "../tools/run.ts";
@@ -68,9 +69,13 @@ function pathOf(program: string): string {
   return new URL(program, programs).pathname;
 }
 
-/** Whether a program is installed. */
-export async function has(program: string): Promise<boolean> {
-  return await run([program, "--version"], { quiet: true }).then(({ code }) => code === 0, () => false);
+/** Installs Redis if it is missing. Returns whether it is there. */
+export async function provideRedis(): Promise<boolean> {
+  const isThere = () =>
+    run(["redis-server", "--version"], { quiet: true }).then(({ code }) => code === 0, () => false);
+  if (await isThere()) return true;
+  await installPackage("redis-server");
+  return await isThere();
 }
 
 /** Returns a folder with the programs for Node and what they import. */
@@ -123,7 +128,7 @@ async function main(): Promise<void> {
     "Python Dask, tcp": () => onCluster({ kind: "python", protocol: "tcp", certificates, python }),
     "Ray, tcp": () => measured([rayPython, pathOf("ray_peer.py")]),
     "HyperQueue, a process for each task": () => measured([hyperQueuePython, pathOf("hyperqueue_peer.py")]),
-    ...await has("redis-server") && { "BullMQ with Redis, tcp": () => bullmq(nodeFolder) },
+    ...await provideRedis() && { "BullMQ with Redis, tcp": () => bullmq(nodeFolder) },
     "piscina, threads of one process": () => measured(["node", `${nodeFolder}/piscina.mjs`]),
   };
   const results: Record<string, Measured[]> = {};

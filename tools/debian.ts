@@ -1,5 +1,5 @@
 /**
- * Packages of Debian and its relatives, for tests that need a program.
+ * Packages of Debian and its relatives, for tests and benchmarks that need a program.
  *
  * @module
  */

@@ -6,15 +6,15 @@
 
 import { TestProcess } from "../../testing/processes.ts";
 import type { Kind, Protocol } from "../clusters.ts";
-import { bullmq, has, installForNode, type Measured, onCluster } from "../peers.ts";
+import { bullmq, installForNode, type Measured, onCluster, provideRedis } from "../peers.ts";
 import { quantile } from "../report.ts";
 import { overBoth, type Rows, type Setting } from "./family.ts";
 import { type Line, overLinks, smaller } from "./judge.ts";
 
 async function besideBullmq({ rounds, certificates }: Setting): Promise<Line[]> {
   const target = "below BullMQ's with Redis, which encrypts nothing";
-  if (!await has("redis-server")) {
-    return [{ what: "submit → result", target, readings: "`redis-server` is not installed" }];
+  if (!await provideRedis()) {
+    return [{ what: "submit → result", target, readings: "`redis-server` could not be installed" }];
   }
   const nodeFolder = await installForNode();
   const theirs: Measured[] = [];
