@@ -224,7 +224,7 @@ export const COORDINATION = {
   semaphore_refresh_leases: forTasks(row("semaphore_refresh_leases", (message) => ({
     name: checkKey(message, "name"),
     lease_ids: checkArray(message, "lease_ids").filter(isName),
-  }), nothing)),
+  }), isTrue)), // ours: whether one of them had ended
   semaphore_value: forTasks(row("semaphore_value", named, toNumber)),
   semaphore_close: forTasks(row("semaphore_close", named, nothing)),
 

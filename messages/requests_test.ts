@@ -366,7 +366,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   semaphore_register: [{ name: KEY, max_leases: WHOLE, lease_timeout: SECONDS }, NOTHING],
   semaphore_acquire: [{ name: KEY, lease_id: NAME, timeout: SECONDS }, TRUTH],
   semaphore_release: [{ name: KEY, lease_id: NAME }, NOTHING],
-  semaphore_refresh_leases: [{ name: KEY, lease_ids: kind([[["a", 1], ["a"]]], [ABSENT, "a"]) }, NOTHING],
+  semaphore_refresh_leases: [{ name: KEY, lease_ids: kind([[["a", 1], ["a"]]], [ABSENT, "a"]) }, TRUTH],
   semaphore_value: [{ name: KEY }, COUNT],
   semaphore_close: [{ name: KEY }, NOTHING],
   multi_lock_acquire: [{ locks: KEYS, id: NAME, timeout: SECONDS, num_locks: NUMBER }, TRUTH],

@@ -10,8 +10,8 @@ import { checkOptions, type Kinds } from "../../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { askWithin, gaveUp, giveBack, orGiveBack, type SharedHost, SHORT_SILENCE_MS } from "./host.ts";
-import type { Lease } from "./semaphore.ts";
+import { askWithin, gaveUp, orGiveBack, type SharedHost, SHORT_SILENCE_MS } from "./host.ts";
+import { holdLease, type Lease } from "./lease.ts";
 
 /** Options of {@linkcode MultiLock.acquire}. */
 export interface MultiLockOptions extends WaitOptions {
@@ -69,15 +69,12 @@ export class MultiLock {
     const id = `${this.#host.id}/${this.#host.platform.ids.uuid()}`; // tells whose locks they are if it dies
     const request = { locks: this.names as readonly Key[], id, num_locks: count };
     const what = `${count} of ${this.names.length} locks`;
+    const release = () => this.#host.ask(free, { id }, undefined, "multi_lock_release");
     const hasLocks = await orGiveBack(
       askWithin(this.#host, acquire, request, options, what, SHORT_SILENCE_MS),
-      () => this.#host.ask(free, { id }, undefined, "multi_lock_release"),
+      release,
     ).finally(() => this.#host.checkOpen()); // a client that closes loses its locks, or is refused them
     if (!hasLocks) throw gaveUp(what, options);
-    let released: Promise<void> | undefined;
-    const release = async (): Promise<void> => {
-      await (released ??= giveBack(() => this.#host.ask(free, { id }, undefined, "multi_lock_release")));
-    };
-    return { release, [Symbol.asyncDispose]: release };
+    return holdLease(this.#host, { what: "the locks of a multi-lock", release });
   }
 }

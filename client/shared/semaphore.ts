@@ -13,10 +13,8 @@ import { checkOptions } from "../../internal/options.ts";
 import type { Key } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { askWithin, giveBack, orGiveBack, type SharedHost, withPatience } from "./host.ts";
-
-/** Renewals within the time after which the scheduler ends a lease. */
-const RENEWALS = 5;
+import { askWithin, orGiveBack, type SharedHost, withPatience } from "./host.ts";
+import { holdLease, type Lease } from "./lease.ts";
 
 /**
  * Those who wait for leases, by client and semaphore. At most `maxLeases` of them ask the scheduler at a
@@ -30,19 +28,6 @@ const GATES = new WeakMap<SharedHost, Map<string, Gate>>();
 function leaseSeconds(config: Config): number | null {
   const key = "distributed.scheduler.locks.lease-timeout";
   return config.get(key) === "inf" ? null : config.seconds(key) ?? null;
-}
-
-/**
- * The right to go on, until it is given back. It lasts while its client is connected, also if the program
- * computes for long, and is given back when the client is closed.
- *
- * Dask's own scheduler only knows of renewals. There a lease of a semaphore ends if the program computes
- * without a pause for longer than `distributed.scheduler.locks.lease-timeout`, 30 s. It lasts that long after
- * the client was closed, and a multi-lock stays taken.
- */
-export interface Lease extends AsyncDisposable {
-  /** Gives it back. Idempotent; does nothing if the client is closed, or has lost its scheduler. */
-  release(): Promise<void>;
 }
 
 /**
@@ -150,25 +135,15 @@ export class Semaphore {
   }
 
   #leaseOf(id: string): Lease {
-    const { clock } = this.#host.platform;
+    const { semaphore_refresh_leases: refresh, semaphore_release: release } = SCHEDULER_OPERATIONS;
+    const host = this.#host;
     const name = this.name as Key;
-    const renew = (): void => {
-      const { semaphore_refresh_leases: refresh } = SCHEDULER_OPERATIONS;
-      // If the scheduler is gone, so is the lease.
-      this.#host.ask(refresh, { name, lease_ids: [id] }, undefined, "renewal").catch(() => {});
-    };
-    const seconds = leaseSeconds(this.#host.config);
-    const stop = seconds === null ? () => {} : clock.every(Math.max(1000 * seconds / RENEWALS, 10), renew);
-    const disown = this.#host.own({ [Symbol.dispose]: stop });
-    let released: Promise<void> | undefined;
-    const release = async (): Promise<void> => {
-      stop();
-      disown();
-      const { semaphore_release: operation } = SCHEDULER_OPERATIONS;
-      await (released ??= giveBack(() =>
-        this.#host.ask(operation, { name, lease_id: id }, undefined, "release")
-      ));
-    };
-    return { release, [Symbol.asyncDispose]: release };
+    const seconds = leaseSeconds(host.config);
+    const ask = () => host.ask(refresh, { name, lease_ids: [id] }, undefined, "renewal");
+    return holdLease(host, {
+      what: this.#what,
+      release: () => host.ask(release, { name, lease_id: id }, undefined, "release"),
+      renewal: seconds === null ? undefined : { seconds, ask },
+    });
   }
 }

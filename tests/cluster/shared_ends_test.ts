@@ -1,6 +1,6 @@
 /** What programs share, when values change, waits pile up, and clients or queues are closed. */
 
-import { assert, assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { SharedEvent } from "../../client/shared/event.ts";
 import type { SharedHost } from "../../client/shared/host.ts";
 import { MultiLock } from "../../client/shared/multi_lock.ts";
@@ -196,6 +196,19 @@ Deno.test("A multi-lock that a client got too late is given back also after a lo
   cluster.heal();
   await using _again = await cluster.client.multiLock(["m"]).acquire({ timeout: "10m" });
   assertEquals(await other.event("e").isSet(), false); // it is still connected
+});
+
+Deno.test("The holder of a lock that is cut off is told before another program gets the lock", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 0 });
+  const holder = await cluster.connectClient();
+  const { signal } = await holder.lock("l").acquire();
+  await cluster.advance("5m");
+  assertEquals(signal.aborted, false);
+  cluster.partition("client-2");
+  await using _next = await cluster.client.lock("l").acquire({ timeout: "30m" });
+  assert(signal.reason instanceof DistributedError && signal.reason.code === "LEASE_LOST");
+  assertStringIncludes(signal.reason.message, 'lock "l" now: the scheduler has confirmed no renewal');
+  cluster.heal();
 });
 
 Deno.test("The scheduler does not warn of requests that come after their client has left", async () => {

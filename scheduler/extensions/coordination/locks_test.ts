@@ -293,3 +293,20 @@ Deno.test("Semaphores tells when a lease comes back that another has got meanwhi
   assertEquals(renew(), [{ event: "semaphore-overbooked", name: "s" as Key, lease }]);
   assertEquals(renew(), []);
 });
+
+Deno.test("Semaphores tells the owner of a lease that it had ended, and Python nothing", () => {
+  const fixture = new ExtensionFixture();
+  const ids = [`${ALICE}/1`, "python"];
+  fixture.ask("semaphore_register", { name: "s", max_leases: 2, lease_timeout: 30 });
+  for (const id of ids) fixture.ask("semaphore_acquire", { name: "s", lease_id: id, timeout: null });
+  const renew = () =>
+    ids.map((id) => fixture.answer("semaphore_refresh_leases", { name: "s", lease_ids: [id] }));
+  assertEquals(renew(), [null, null]);
+  for (let seconds = 0; seconds < 90; seconds += 5) {
+    heartbeatOfAlice(fixture);
+    fixture.pass(5);
+  }
+  assertEquals([renew(), renew()], [[true, null], [null, null]]);
+  fixture.ask("semaphore_close", { name: "s" });
+  assertEquals(renew(), [true, null]);
+});

@@ -121,7 +121,10 @@ export class Semaphores implements Extension {
     },
     semaphore_refresh_leases: (m, { name, lease_ids: ids }) => {
       const semaphore = this.#byName.get(name);
-      if (semaphore === undefined) return null;
+      // Python's clients, whose leases have no owner, get Dask's answer.
+      const hadEnded = ids.some((id) => ownerOf(id) !== undefined && semaphore?.leases.has(id) !== true) ||
+        null;
+      if (semaphore === undefined) return hadEnded;
       for (const id of ids) {
         // A lease that has ended by time comes back, as in Dask: its holder still works under it. One that
         // was given back does not: the release goes by another link, and can overtake a renewal.
@@ -133,7 +136,7 @@ export class Semaphores implements Extension {
         }
         this.#renew(m, semaphore, id);
       }
-      return null;
+      return hadEnded;
     },
     semaphore_facts: (): SemaphoreFacts[] =>
       this.#shown().map(([name, { leases, waiting, ...facts }]) => {

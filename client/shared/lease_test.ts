@@ -1,0 +1,72 @@
+import { assertEquals, assertMatch } from "@std/assert";
+import { codeOf, messageOf } from "../../internal/errors.ts";
+import type { SharedHost } from "./host.ts";
+import { holdLease } from "./lease.ts";
+
+/** Holds a lease of 30 s, whose clock and answers the test makes. */
+function held(isPython = false) {
+  const answers: PromiseWithResolvers<boolean>[] = [];
+  let now = 0;
+  let tick: (() => void) | undefined;
+  let owned: Disposable | undefined;
+  const every = (_ms: number, act: () => void) => {
+    tick = act;
+    return () => tick = undefined;
+  };
+  const own = (resource: Disposable) => {
+    owned = resource;
+    return () => owned = undefined;
+  };
+  const host = { isPython, platform: { clock: { now: () => now, every } }, own } as unknown as SharedHost;
+  const ask = () =>
+    (answers[answers.push(Promise.withResolvers()) - 1] as PromiseWithResolvers<boolean>).promise;
+  const lease = holdLease(host, {
+    what: "it",
+    release: () => Promise.resolve(),
+    renewal: { seconds: 30, ask },
+  });
+  /** Lets the next renewal be due after some seconds. Returns whether the signal is aborted then. */
+  const renew = async (seconds: number, answer?: boolean | Error) => {
+    now += 1000 * seconds;
+    tick?.();
+    if (answer instanceof Error) answers.at(-1)?.reject(answer);
+    else if (answer !== undefined) answers.at(-1)?.resolve(answer);
+    await Promise.resolve();
+    return lease.signal.aborted;
+  };
+  return { lease, answers, renew, close: () => owned?.[Symbol.dispose]() };
+}
+
+Deno.test("Lease is in doubt one renewal before the scheduler may end it, and is still renewed", async () => {
+  for (const answer of [undefined, new Error("cut off")]) {
+    const { lease, answers, renew } = held();
+    for (let i = 0; i < 10; i++) assertEquals(await renew(6, false), false);
+    for (const isLost of [false, false, false, true]) assertEquals(await renew(6, answer), isLost);
+    assertEquals(codeOf(lease.signal.reason), "LEASE_LOST");
+    assertMatch(messageOf(lease.signal.reason), /may have it now: .* no renewal for 24000 ms/);
+    await renew(6);
+    assertEquals(answers.length, 15);
+  }
+});
+
+Deno.test("Lease outlasts a long computation, but not on Dask's own scheduler", async () => {
+  assertEquals([await held().renew(600, false), await held(true).renew(30, false)], [false, true]);
+  assertEquals(await held(true).renew(29, false), false);
+});
+
+Deno.test("Lease is lost if the scheduler says that it had ended, and when the client ends", async () => {
+  assertEquals(await held().renew(6, true), true);
+  const { lease, answers, renew, close } = held();
+  close();
+  await renew(6);
+  assertEquals([codeOf(lease.signal.reason), answers.length], ["LEASE_LOST", 0]);
+});
+
+Deno.test("Lease that is given back is not lost, whatever a late renewal says", async () => {
+  const { lease, answers, renew, close } = held();
+  await renew(6);
+  await lease.release();
+  await renew(6, true);
+  close();
+  assertEquals([lease.signal.reason.name, answers.length], ["AbortError", 1]);
+});
