@@ -183,6 +183,13 @@ async function* yieldEnded<T, Step>(
   return undefined;
 }
 
+/** The wait for one Future. */
+interface Watch {
+  /** How often the Future was given. */
+  times: number;
+  readonly watcher: () => void;
+}
+
 /** Futures that ended, in the order of their ends. */
 class Ends<T> implements Disposable {
   /** Number of Futures that have ended. */
@@ -194,7 +201,7 @@ class Ends<T> implements Disposable {
   readonly #queue = new Fifo<Future<T>>();
   #taken = 0;
   #change: PromiseWithResolvers<void> | undefined;
-  #watchers = new Map<Future<T>, () => void>();
+  readonly #watches = new Map<Future<T>, Watch>();
   #total = 0;
 
   constructor(futures: readonly Future<T>[]) {
@@ -210,22 +217,25 @@ class Ends<T> implements Disposable {
   add(futures: readonly Future<T>[]): void {
     if (this.isDisposed) return;
     this.#total += futures.length;
-    const pending = new Map<Future<T>, number>();
     for (const future of futures) {
       if (future.done()) this.#end(future);
-      else pending.set(future, (pending.get(future) ?? 0) + 1);
+      else this.#watch(future).times++;
     }
-    for (const [future, times] of pending) {
-      const earlier = this.#watchers.get(future);
-      if (earlier !== undefined) ownerOf(future).unwatch(stateOf(future), earlier);
-      const watcher = () => {
-        this.#watchers.delete(future);
-        earlier?.();
-        for (let i = 0; i < times; i++) this.#end(future);
-      };
-      this.#watchers.set(future, watcher);
-      ownerOf(future).watch(stateOf(future), watcher);
-    }
+  }
+
+  #watch(future: Future<T>): Watch {
+    const known = this.#watches.get(future);
+    if (known !== undefined) return known;
+    const watch: Watch = {
+      times: 0,
+      watcher: () => {
+        this.#watches.delete(future);
+        for (let i = 0; i < watch.times; i++) this.#end(future);
+      },
+    };
+    this.#watches.set(future, watch);
+    ownerOf(future).watch(stateOf(future), watch.watcher);
+    return watch;
   }
 
   /** Returns the next one that ended, if there is one. */
@@ -256,10 +266,10 @@ class Ends<T> implements Disposable {
     this.isDisposed = true;
     this.#total = this.#taken;
     this.#change?.resolve();
-    for (const [future, watcher] of this.#watchers) {
+    for (const [future, { watcher }] of this.#watches) {
       ownerOf(future).unwatch(stateOf(future), watcher);
     }
-    this.#watchers.clear();
+    this.#watches.clear();
   }
 
   #end(future: Future<T>): void {

@@ -38,6 +38,15 @@ Deno.test("asCompleted yields a Future as often as it was given, and nothing for
   assertThrows(() => dry.add(future), TypeError, "its loop has ended");
 });
 
+Deno.test("asCompleted takes one Future any number of times while its task has not ended", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const future = cluster.client.submit(() => 1);
+  const completed = asCompleted([future], { timeout: "10s" });
+  for (let i = 1; i < 50_000; i++) completed.add(future);
+  await cluster.addWorker();
+  assertEquals((await Array.fromAsync(completed.batches())).flat().length, 50_000);
+});
+
 Deno.test("asCompleted gives up by time-out and by signal", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const future = cluster.client.submit(() => 1);
