@@ -6,6 +6,7 @@
  * @module
  */
 
+import { onAbort } from "../../internal/abort.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { reasonByInput } from "../state/cancellations.ts";
 import type { KeyState } from "../state/key_state.ts";
@@ -56,6 +57,7 @@ export class Cancellation {
   readonly signal: AbortSignal;
   readonly #host: CancellationHost;
   readonly #pending = new Set<KeyState>();
+  #stopListening: (() => void) | undefined;
 
   constructor(host: CancellationHost, signal: AbortSignal) {
     this.#host = host;
@@ -65,13 +67,13 @@ export class Cancellation {
   /** Adds a task that was submitted with the signal. */
   add(state: KeyState): void {
     if (state.ended || this.#pending.has(state)) return;
-    if (this.#pending.size === 0) this.signal.addEventListener("abort", this.#onAbort);
+    if (this.#pending.size === 0) this.#stopListening = onAbort(this.signal, this.#onAbort);
     this.#pending.add(state);
     expose(state, this.signal);
     this.#host.watch(state, () => {
       this.#pending.delete(state);
       if (state.status !== "cancelled") exposed.delete(state); // a released one may still run for others
-      if (this.#pending.size === 0) this.signal.removeEventListener("abort", this.#onAbort);
+      if (this.#pending.size === 0) this.#stopListening?.();
     });
   }
 

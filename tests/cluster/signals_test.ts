@@ -1,6 +1,7 @@
 /** Whose tasks a signal cancels. */
 
 import { assertEquals, assertRejects } from "@std/assert";
+import { getEventListeners } from "node:events";
 import { CancelledError, delayed, type Future } from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
@@ -83,4 +84,20 @@ Deno.test("A signal cancels all that takes its Futures, and nothing of others th
   }
   await cluster.addWorker();
   assertEquals(await client.gather(kept), [4, 3, 6]);
+});
+
+Deno.test("A signal has one listener, however many submitters were given it", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const end = new AbortController();
+  const { signal } = end;
+  const futures = [1, 2, 3].map((priority) =>
+    cluster.client.with({ signal, priority }).submit(inc, priority)
+  );
+  assertEquals(getEventListeners(signal, "abort").length, 1);
+  futures[0]?.release();
+  end.abort();
+  for (const future of futures.slice(1)) {
+    await assertRejects(() => future.result({ timeout: "20s" }), CancelledError, "its signal was aborted");
+  }
+  assertEquals(getEventListeners(signal, "abort").length, 0);
 });
