@@ -85,6 +85,7 @@ export class Cancellation {
         const hasRun = dependent.ended && dependent.status !== "cancelled";
         if (!hasRun && !reasons.has(dependent)) reasons.set(dependent, reasonByInput(state.key, reason));
       }
+      exposed.delete(state); // other signals that lead here find nothing left to cancel
     }
     this.#host.abort(reasons);
   };
