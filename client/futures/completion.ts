@@ -34,7 +34,8 @@ export interface DoneAndNotDone<T> {
 
 /**
  * Waits until all of `futures` have ended, or one of them. A task that fails has ended, too. Results stay on
- * the cluster. Source: https://distributed.dask.org/en/stable/api.html#distributed.wait
+ * the cluster; one that is lost meanwhile is waited for again. Source:
+ * https://distributed.dask.org/en/stable/api.html#distributed.wait
  *
  * ```ts
  * import { Client, wait } from "jsr:@dask/distributed";
@@ -56,9 +57,12 @@ export async function wait<F extends Future<unknown>>(
   const all = futuresOf("wait", futures as Iterable<Future<ResultOf<F>>>);
   using deadline = new Deadline(options, (ms) => gaveUp(all.length, ms), clockOf(all));
   const enough = options.returnWhen === "first-completed" ? Math.min(1, all.length) : all.length;
-  using ends = new Ends(all);
-  while (ends.count < enough) await ends.next(deadline.signal);
-  const done = all.filter((future) => future.done());
+  let done: Future<ResultOf<F>>[];
+  do { // a task that had ended may run again by now: its result was lost, or it was retried
+    using ends = new Ends(all);
+    while (ends.count < enough) await ends.next(deadline.signal);
+    done = all.filter((future) => future.done());
+  } while (done.length < enough);
   for (const future of done) {
     const state = stateOf(future); // the program itself did not look at it
     if (isReleased(future) || state.status === "cancelled") throw ownerOf(future).errorOf(state);

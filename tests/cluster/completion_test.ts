@@ -1,5 +1,6 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { asCompleted, CancelledError, type Future, TaskError, TimeoutError, wait } from "../../mod.ts";
+import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
 /** Counts its calls by name in its thread. */
@@ -74,6 +75,23 @@ Deno.test("wait returns when all have ended, or when the first has", async () =>
   await assertRejects(() => wait([never, fine], { timeout: 1 }), TimeoutError);
   await never.cancel();
   await assertRejects(() => wait([never, fine]), CancelledError);
+});
+
+Deno.test("wait goes on for a result that is lost while it waits for others", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 0, seed: 1 });
+  const { client } = cluster;
+  await cluster.addWorker({ name: "early" });
+  const lost = client.with({ workers: ["early", "last"] }).submit(() => 1);
+  const late = client.with({ workers: ["late"] }).submit(() => 2);
+  await wait([lost]);
+  const waiting = wait([lost, late]);
+  cluster.killWorker("early");
+  await cluster.until(() => lost.status === "lost");
+  await cluster.addWorker({ name: "late" });
+  await wait([late]);
+  await cluster.addWorker({ name: "last" });
+  const { done, notDone } = await waiting;
+  assertEquals([done.length, notDone.length], [2, 0]);
 });
 
 Deno.test("Future.cancel ends what waits and what depends, and a new submit begins anew", async () => {
