@@ -62,8 +62,10 @@ export class Results<E, T> implements ResultStream<T> {
   /** How many of these are being fetched, or were. The other results stay on their workers. */
   #asked = 0;
   readonly #window = new FetchWindow();
-  /** Set when the source has ended; its error is thrown behind the last result. */
+  /** Set when no more tasks will come; its error is thrown behind the last result. */
   #end: { readonly error?: unknown } | undefined;
+  /** Whether an element could not be submitted. Then the source has not ended. */
+  #wasRefused = false;
   /** Why the signal was aborted, until the loop has heard it. */
   #reason: { readonly error: unknown } | undefined;
   /** Whether nothing more is read. */
@@ -171,7 +173,7 @@ export class Results<E, T> implements ResultStream<T> {
         const step = given instanceof Promise ? await given : given; // elements of an array go together
         if (this.#isOver) return;
         if (step.done === true) break;
-        this.#add(this.#submit(step.value));
+        this.#add(step.value);
       }
       this.#end = {};
     } catch (error) {
@@ -180,7 +182,14 @@ export class Results<E, T> implements ResultStream<T> {
     this.#change.tell();
   }
 
-  #add(future: Future<T>): void {
+  #add(element: E): void {
+    let future: Future<T>;
+    try {
+      future = this.#submit(element);
+    } catch (error) {
+      this.#wasRefused = true;
+      throw error;
+    }
     const one: Unread<T> = { future };
     this.#unread.add(one);
     const isNext = () => {
@@ -207,6 +216,6 @@ export class Results<E, T> implements ResultStream<T> {
     this.#unread.clear();
     this.#next.drop(Infinity);
     this.#change.tell();
-    if (this.#end === undefined) await this.#source.stop(reason);
+    if (this.#end === undefined || this.#wasRefused) await this.#source.stop(reason);
   }
 }

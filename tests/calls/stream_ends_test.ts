@@ -141,3 +141,17 @@ Deno.test("A client that closes fails what waits, and nothing ends as if it was 
     await Promise.all(failures);
   });
 });
+
+Deno.test("A stream stops its source if an element can't be sent", async () => {
+  await withClient(1, async (client) => {
+    const reasons: unknown[] = [];
+    const source = new ReadableStream<unknown>({
+      start: (controller) => [1, Symbol(), 3].forEach((element) => controller.enqueue(element)),
+      cancel: (reason) => void reasons.push(reason),
+    });
+    const results = client.mapStream(double, source as Numbers);
+    assertEquals((await results.next()).value, 2);
+    const error = await assertRejects(() => results.next(), Error, "Element 1");
+    assertEquals([reasons, source.locked], [[error], false]);
+  });
+});
