@@ -131,6 +131,8 @@ export class Results<E, T> implements ResultStream<T> {
       }
       return { done: true, value: undefined };
     } catch (error) {
+      // To leave the loop cancels the task that was waited for.
+      if (this.#isOver && signal?.aborted !== true) return { done: true, value: undefined };
       await this.#stop(error);
       this.#reason = undefined; // thrown now
       throw signal?.aborted === true ? signal.reason : error;

@@ -155,3 +155,15 @@ Deno.test("A stream stops its source if an element can't be sent", async () => {
     assertEquals([reasons, source.locked], [[error], false]);
   });
 });
+
+Deno.test("A stream that is left while a result is waited for ends that wait without an error", async () => {
+  await withClient(0, async (client) => {
+    for (const ordered of [true, false]) {
+      const results = client.mapStream(double, [1], { ordered });
+      const waiting = results.next();
+      await client.nthreads(); // it waits by now
+      await results.return?.();
+      assertEquals(await waiting, { done: true, value: undefined });
+    }
+  });
+});
