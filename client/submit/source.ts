@@ -75,7 +75,9 @@ function streamReader<E>(stream: ReadableStream<E>): Reader<E> {
 function iteratorReader<E>(iterable: Iterable<E> | AsyncIterable<E>): Reader<E> {
   const isAsync = typeof iterable === "object" && Symbol.asyncIterator in iterable; // a text is no object
   const iterator = isAsync ? iterable[Symbol.asyncIterator]() : (iterable as Iterable<E>)[Symbol.iterator]();
-  return { next: () => iterator.next(), stop: () => iterator.return?.() };
+  const stop = () => iterator.return?.();
+  // As in `for await`, a step can be any thenable: a promise of a library, or of another realm.
+  return { next: isAsync ? () => Promise.resolve(iterator.next()) : () => iterator.next(), stop };
 }
 
 /** What a loop over results needs from its client. */

@@ -167,3 +167,13 @@ Deno.test("A stream that is left while a result is waited for ends that wait wit
     }
   });
 });
+
+Deno.test("A stream ends with a source whose promises are those of a library", async () => {
+  await withClient(1, async (client) => {
+    const elements = [1, 2].values();
+    const next = () => ({ then: (resolve: (step: unknown) => void) => resolve(elements.next()) });
+    const source = { [Symbol.asyncIterator]: () => ({ next }) } as unknown as AsyncIterable<number>;
+    const results = client.mapStream(double, source);
+    for (const value of [2, 4, undefined]) assertEquals((await results.next()).value, value);
+  });
+});
