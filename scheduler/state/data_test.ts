@@ -1,9 +1,10 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { ClientStreamMessage } from "../../messages/client_scheduler.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import { A, ALICE, B, BOB, keys, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../testing/scheduler_simulation.ts";
 import { FREED_SECONDS } from "./replicas.ts";
+import { machineOf } from "./scheduler_state.ts";
 
 function given(key: string, workers: readonly Address[], client: ClientId = ALICE): ClientStreamMessage {
   return { op: "update-data", who_has: { [key]: workers }, nbytes: { [key]: 100 }, client };
@@ -186,4 +187,28 @@ Deno.test("updateData refuses a value that was freed for lack of its announcemen
   assertEquals([s.state.willFree(A, "x" as Key, 0), s.state.wasToldToFree(A, "x" as Key)], [true, false]);
   assertEquals([give(0)[0], s.stateOf("x")], [`${A} free-keys x`, "unknown"]);
   assertEquals(give(2), ["alice key-in-memory x"]);
+});
+
+Deno.test("updateData: results are linked to a value that is given again, without a walk over what follows", () => {
+  const s = started();
+  const chain = updateGraph([["y", ["x"]], ["z", ["x", "y"]]]);
+  s.client(ALICE, given("x", [A]));
+  s.client(ALICE, chain);
+  for (const key of ["y", "z"]) s.finish(key);
+  s.client(ALICE, updateGraph([["last", ["z"]]]));
+  s.finish("last");
+  s.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
+  s.client(ALICE, { ...given("x", [A]), frees: { [A]: 1 } } as ClientStreamMessage);
+  const { tasks } = machineOf(s.state);
+  const last = tasks.get("last" as Key);
+  assert(last);
+  let looks = 0;
+  const { dependents } = last;
+  Object.defineProperty(last, "dependents", { get: () => (looks++, dependents) });
+  s.client(ALICE, updateGraph([["y", ["x"]]]));
+  const byChecks = looks;
+  s.client(ALICE, updateGraph([["y", ["x"]]]));
+  assertEquals(looks, 2 * byChecks, "as many looks as if nothing is to be linked");
+  s.client(ALICE, chain);
+  assertEquals([looks, tasks.get("x" as Key)?.dependents.size], [3 * byChecks, 2]);
 });

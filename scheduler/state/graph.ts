@@ -235,10 +235,13 @@ function linkAgain(m: SchedulerMachine, ts: TaskState): void {
   assert(ts.lost !== null, "A task is linked again to inputs that it still has");
   if (ts.group.function === null) return;
   const inputs: TaskState[] = [];
-  const dependents = withDependents([ts]);
+  let dependents: ReadonlySet<TaskState> | undefined;
   for (const [key] of ts.references) {
     const dts = m.tasks.get(key);
-    if (dts === undefined || dependents.has(dts)) return;
+    if (dts === undefined || dts === ts) return;
+    // Only a new input with inputs of its own can close a cycle. Looking for one takes long in a chain.
+    const mayFollow = dts.dependencies.size > 0 && !ts.dependencies.has(dts);
+    if (mayFollow && (dependents ??= withDependents([ts])).has(dts)) return;
     inputs.push(dts);
   }
   for (const dts of inputs) ts.addDependency(dts);
