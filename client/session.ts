@@ -449,17 +449,20 @@ export class Session implements FutureOwner {
       using deadline = this.deadline(options, "the scheduler to cancel tasks");
       await orAborted(confirmation, deadline.signal);
     }
-    const watched = states.filter((state) => !state.ended);
+    let watched = states.filter((state) => !state.ended);
     if (watched.length === 0) return;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const unwatch = watchers.addForAll(watched, resolve);
     using deadline = this.deadline(options, describeTasks(watched));
-    try {
-      await orAborted(promise, deadline.signal);
-    } catch (error) {
-      unwatch();
-      throw error;
-    }
+    do {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const unwatch = watchers.addForAll(watched, resolve);
+      try {
+        await orAborted(promise, deadline.signal);
+      } catch (error) {
+        unwatch();
+        throw error;
+      }
+      watched = states.filter((state) => !state.ended); // lost or retried meanwhile
+    } while (watched.length > 0);
   }
 
   /** Returns the values of states when all have ended. A result that is lost meanwhile is awaited again. */

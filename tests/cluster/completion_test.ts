@@ -1,5 +1,13 @@
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
-import { asCompleted, CancelledError, type Future, TaskError, TimeoutError, wait } from "../../mod.ts";
+import {
+  asCompleted,
+  CancelledError,
+  type Client,
+  type Future,
+  TaskError,
+  TimeoutError,
+  wait,
+} from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
@@ -77,21 +85,34 @@ Deno.test("wait returns when all have ended, or when the first has", async () =>
   await assertRejects(() => wait([never, fine]), CancelledError);
 });
 
-Deno.test("wait goes on for a result that is lost while it waits for others", async () => {
+/** Returns what `use` makes of two Futures. The result of the first is lost until the second has ended. */
+async function withLoss<T>(use: (client: Client, futures: Future<number>[]) => Promise<T>): Promise<T> {
   await using cluster = await TestCluster.start({ nWorkers: 0, seed: 1 });
   const { client } = cluster;
   await cluster.addWorker({ name: "early" });
   const lost = client.with({ workers: ["early", "last"] }).submit(() => 1);
   const late = client.with({ workers: ["late"] }).submit(() => 2);
   await wait([lost]);
-  const waiting = wait([lost, late]);
+  const outcome = use(client, [lost, late]);
+  outcome.catch(() => {}); // awaited below
   cluster.killWorker("early");
   await cluster.until(() => lost.status === "lost");
   await cluster.addWorker({ name: "late" });
   await wait([late]);
   await cluster.addWorker({ name: "last" });
-  const { done, notDone } = await waiting;
+  return await outcome;
+}
+
+Deno.test("wait goes on for a result that is lost while it waits for others", async () => {
+  const { done, notDone } = await withLoss((_, futures) => wait(futures));
   assertEquals([done.length, notDone.length], [2, 0]);
+});
+
+Deno.test("A result that is lost while others are waited for is not taken for a failure", async (t) => {
+  await t.step("by gather", async () => {
+    assertEquals(await withLoss((client, futures) => client.gather(futures, { errors: "skip" })), [1, 2]);
+  });
+  await t.step("by replicate", () => withLoss((client, futures) => client.replicate(futures)));
 });
 
 Deno.test("Future.cancel ends what waits and what depends, and a new submit begins anew", async () => {
