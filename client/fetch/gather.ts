@@ -8,7 +8,7 @@ import { type Deadline, orAborted } from "../../internal/deadline.ts";
 import { oneOf } from "../../internal/kinds.ts";
 import type { Kinds } from "../../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { TaskError } from "../futures/errors.ts";
+import { CancelledError, TaskError } from "../futures/errors.ts";
 import { type Future, type FutureOwner, noteWaitedFor, ownerOf, stateOf } from "../futures/future.ts";
 import { Source } from "../submit/source.ts";
 import { replaceFutures } from "../submit/structure.ts";
@@ -35,24 +35,41 @@ export async function gather(
   const futures: Future<unknown>[] = [];
   replaceFutures(given, (future) => futures.push(future));
   const skipped = new Set<unknown>();
-  if (errors === "skip") {
-    await waitForAll(futures, deadline);
-    for (const future of futures) {
-      if (future.status === "finished") continue;
+  const fetching = errors === "skip"
+    ? valuesOfFine(futures, skipped, deadline)
+    : valuesOfAll(futures, deadline);
+  const values = await fetching.catch((error) => {
+    if (error instanceof TaskError) noteWaitedFor(futures);
+    throw error;
+  });
+  if (errors === "skip" && Array.isArray(given)) given = given.filter((item) => !skipped.has(item));
+  let next = 0;
+  return replaceFutures(given, (future) => skipped.has(future) ? undefined : values[next++]);
+}
+
+/** Fetches the results of those of `futures` that finish, and adds the others to `skipped`. */
+async function valuesOfFine(
+  futures: readonly Future<unknown>[],
+  skipped: Set<unknown>,
+  deadline: Deadline,
+): Promise<unknown[]> {
+  const hasFailed = (future: Future<unknown>) => future.done() && future.status !== "finished";
+  await waitForAll(futures, deadline);
+  noteWaitedFor(futures);
+  for (;;) {
+    for (const future of futures.filter(hasFailed)) {
       ownerOf(future).checkOpen(); // the end of a client cancels its tasks, but is no failure of theirs
       skipped.add(future);
     }
-    noteWaitedFor(futures);
-    if (Array.isArray(given)) given = given.filter((item) => !skipped.has(item));
+    const fine = futures.filter((future) => !skipped.has(future));
+    try {
+      return await valuesOfAll(fine, deadline);
+    } catch (error) {
+      // A result can be lost for good while it is fetched.
+      const isOfTask = error instanceof TaskError || error instanceof CancelledError;
+      if (!isOfTask || !fine.some(hasFailed)) throw error;
+    }
   }
-  const values = await valuesOfAll(futures.filter((future) => !skipped.has(future)), deadline).catch(
-    (error) => {
-      if (error instanceof TaskError) noteWaitedFor(futures);
-      throw error;
-    },
-  );
-  let next = 0;
-  return replaceFutures(given, (future) => skipped.has(future) ? undefined : values[next++]);
 }
 
 /** Converts iterators, and everything asynchronous that can be iterated, to arrays. */

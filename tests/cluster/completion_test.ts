@@ -115,6 +115,16 @@ Deno.test("A result that is lost while others are waited for is not taken for a 
   await t.step("by replicate", () => withLoss((client, futures) => client.replicate(futures)));
 });
 
+Deno.test("gather skips a value that turns out to be lost for good while it is fetched", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 0, seed: 1 });
+  const { client } = cluster;
+  for (const name of ["dies", "stays"]) await cluster.addWorker({ name });
+  const scatter = (name: string) => client.with({ workers: [name] }).scatter(name.repeat(1000));
+  const futures = [await scatter("dies"), await scatter("stays")];
+  cluster.killWorker("dies");
+  assertEquals(await client.gather(futures, { errors: "skip" }), ["stays".repeat(1000)]);
+});
+
 Deno.test("Future.cancel ends what waits and what depends, and a new submit begins anew", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client } = cluster;
