@@ -24,6 +24,7 @@ import { encodeMsgpack } from "./msgpack_encode.ts";
 import { hasOnlyElements, isPlainPrototype } from "./plain_data.ts";
 import { SerializationError, shownPath } from "./serialized.ts";
 import { adviceFor } from "./unsendable.ts";
+import { ALIGNMENT, withoutGaps } from "./view_gaps.ts";
 
 /** Kinds of nodes, the first entry of each. */
 export const CloneKind = {
@@ -44,8 +45,8 @@ export const CloneKind = {
 
 /** Smaller buffers are part of the body. */
 const INLINE_BYTES = 1024;
-/** Alignment that is sufficient for all kinds of views. */
-const ALIGNMENT = 8;
+/** Gaps between views are left out if they have this many bytes more than the views. That takes a copy. */
+const GAP_BYTES = 1024;
 /** An array with more holes than this, and with more holes than entries, is written as a list of entries. */
 const HOLES_MAX = 64;
 /** Fields of an error that are encoded. */
@@ -104,6 +105,8 @@ interface UsedBuffer {
   readonly buffer: ArrayBufferLike;
   start: number;
   end: number;
+  /** Bytes of all its uses together. */
+  shown: number;
 }
 
 class CloneWriter {
@@ -125,12 +128,39 @@ class CloneWriter {
     const root = this.#slot(value, -1, undefined);
     const nodes: Node[] = [];
     while (nodes.length < this.#objects.length) nodes.push(this.#node(nodes.length));
+    this.#closeGaps(nodes);
     const frames: Uint8Array[] = [];
     for (const [id, { buffer, start, end }] of this.#buffers) {
       const used = new Uint8Array(buffer, start, end - start);
       nodes[id] = [CloneKind.Buffer, start, used.byteLength < INLINE_BYTES ? used : frames.push(used) - 1];
     }
     return { body: encodeMsgpack([root, nodes]), buffers: frames };
+  }
+
+  /** Replaces buffers of which views show little by copies of that, and moves the views there. */
+  #closeGaps(nodes: Node[]): void {
+    const sparse = new Map<number, ArrayBufferView[]>();
+    for (const [id, { start, end, shown }] of this.#buffers) {
+      if (end - start - shown > shown + GAP_BYTES) sparse.set(id, []);
+    }
+    if (sparse.size === 0) return;
+    for (const object of this.#objects) {
+      if (ArrayBuffer.isView(object)) sparse.get(this.#bufferIdOf(nodes, object))?.push(object);
+    }
+    for (const [id, views] of sparse) {
+      const { bytes, offsets } = withoutGaps(this.#objects[id] as ArrayBuffer, views);
+      this.#buffers.set(id, { buffer: bytes.buffer, start: 0, end: bytes.length, shown: bytes.length });
+      for (const [view, offset] of offsets) {
+        const viewId = this.#ids.get(view) as number;
+        nodes[viewId] = (nodes[viewId] as Node).with(3, offset);
+      }
+    }
+  }
+
+  /** A small `Buffer` is sent with another buffer than its own, so its node is asked. */
+  #bufferIdOf(nodes: readonly Node[], view: ArrayBufferView): number {
+    const [, , [id]] = nodes[this.#ids.get(view) as number] as readonly [unknown, unknown, readonly [number]];
+    return id;
   }
 
   #slot(value: unknown, parent: number, step: Step): Slot {
@@ -332,10 +362,11 @@ class CloneWriter {
   #use(buffer: ArrayBufferLike, id: number, start: number, end: number): void {
     const used = this.#buffers.get(id);
     if (used === undefined) {
-      this.#buffers.set(id, { buffer, start, end });
+      this.#buffers.set(id, { buffer, start, end, shown: end - start });
     } else {
       used.start = Math.min(used.start, start);
       used.end = Math.max(used.end, end);
+      used.shown += end - start;
     }
   }
 

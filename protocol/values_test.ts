@@ -201,6 +201,34 @@ Deno.test("deserializeValue keeps which views share a buffer, and sends of a buf
   assertEquals([first.buffer.byteLength, first.b.byteOffset], [100_000, 20]);
 });
 
+Deno.test("serializeValue leaves out what lies between views that are far apart", () => {
+  const matrix = Float64Array.from({ length: 1_000_000 }, (_, i) => i);
+  const rows = [matrix.subarray(900_000, 900_100), matrix.subarray(100, 200)];
+  assert(serializeValue(rows).nbytes < 2000);
+  assertEquals(roundTrip(rows), rows);
+  const whole = roundTrip([...rows, matrix.buffer]) as [Float64Array, Float64Array, ArrayBuffer];
+  assertEquals([whole[0].byteOffset, whole[2].byteLength], [7_200_000, 8_000_000]);
+});
+
+Deno.test("deserializeValue keeps the bytes of views that are far apart, and which of them they share", () => {
+  const classes = [Uint8Array, Int16Array, Float32Array, Float64Array];
+  const place = fc.tuple(fc.constantFrom(...classes), fc.nat(3), fc.nat(24), fc.nat(24));
+  const bytesOf = (view: ArrayBufferView) => new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
+  const isKept = fc.property(fc.array(place, { minLength: 2 }), (places) => {
+    const { buffer } = Uint8Array.from({ length: 40_000 }, (_, i) => i % 251);
+    const views = places.map(([View, region, at, length]) =>
+      new View(buffer, 10_000 * region + at * View.BYTES_PER_ELEMENT, length)
+    );
+    const back = roundTrip(views) as typeof views;
+    assertEquals(new Set(back.map((view) => view.buffer)).size, 1);
+    for (let i = 0; i < views.length; i++) {
+      assertEquals(back.map(bytesOf), views.map(bytesOf));
+      for (const all of [views, back]) bytesOf(all[i] as ArrayBufferView).fill(i);
+    }
+  });
+  fc.assert(isKept, { seed });
+});
+
 Deno.test("deserializeValue gives errors back with class, stack, cause and errors", () => {
   const error = new RangeError("outer", { cause: new TypeError("inner", { cause: 5n }) });
   const back = roundTrip({ error }) as { readonly error: RangeError };
