@@ -39,6 +39,7 @@ import {
   type ValueReader,
 } from "./short_forms.ts";
 import { RecordSpecimens } from "./record_specimens.ts";
+import { decodeUtf8 } from "./utf8.ts";
 
 /** Returns the payloads for placeholders in the body of a message. */
 export interface PayloadSource {
@@ -70,7 +71,6 @@ const DIRECT_ENTRIES = 32;
 /** A container was opened, and its first entry is next. */
 const OPENED = Symbol("opened");
 
-const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const NO_BYTES = new Uint8Array(0);
 
 const specimens = new RecordSpecimens(); // of all decoders of this thread
@@ -539,7 +539,7 @@ export class Decoder implements ValueReader {
       );
     }
     try {
-      return utf8.decode(this.#bytes.subarray(at, at + count));
+      return decodeUtf8(this.#bytes.subarray(at, at + count));
     } catch (cause) {
       throw new MsgpackError(`Cannot decode: the string at ${at} is not UTF-8`, { cause });
     }

@@ -403,3 +403,47 @@ Deno.test("decodeMsgpack reads arrays that begin with floats, whatever follows, 
     { seed, numRuns: 500 },
   );
 });
+
+Deno.test("decodeMsgpack takes the texts that a strict decoder takes, also from shared memory", () => {
+  const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+  const edges = [0x41, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc2, 0xe0, 0xed, 0xef, 0xf0, 0xf4, 0xf5];
+  const texts = ["\ufffd", "\ufeff", "é", "漢", "😀", "x".repeat(70), "y".repeat(20_000)];
+  const part = fc.oneof(
+    fc.array(fc.constantFrom(...edges), { maxLength: 4 }),
+    fc.constantFrom(...texts).map((text) => [...new TextEncoder().encode(text)]),
+  );
+  const isSame = fc.property(fc.array(part, { maxLength: 3 }), fc.boolean(), (parts, isShared) => {
+    const text = Uint8Array.from(parts.flat());
+    const bytes = new Uint8Array(new (isShared ? SharedArrayBuffer : ArrayBuffer)(3 + text.length));
+    bytes.set([0xda, text.length >> 8, text.length & 0xff]);
+    bytes.set(text, 3);
+    let expected: string;
+    try {
+      expected = strict.decode(text);
+    } catch {
+      assertThrows(() => decodeMsgpack(bytes), MsgpackError, "not UTF-8");
+      return;
+    }
+    assertEquals(decodeMsgpack(bytes), expected);
+  });
+  fc.assert(isSame, { seed, numRuns: 2000 });
+});
+
+Deno.test("decodeMsgpack keeps texts off the slow ways of TextDecoder: strict, and from shared memory", () => {
+  const texts = ["größer", "x".repeat(100), "Привет ".repeat(100)];
+  const encoded = encodeMsgpack(texts);
+  const shared = new Uint8Array(new SharedArrayBuffer(encoded.length));
+  shared.set(encoded);
+  const { decode } = TextDecoder.prototype;
+  let slow = 0;
+  TextDecoder.prototype.decode = function (bytes: Uint8Array): string {
+    if (this.fatal || bytes.buffer instanceof SharedArrayBuffer) slow++;
+    return decode.call(this, bytes);
+  };
+  try {
+    assertEquals(decodeMsgpack(shared), texts);
+  } finally {
+    TextDecoder.prototype.decode = decode;
+  }
+  assertEquals(slow, 0);
+});
