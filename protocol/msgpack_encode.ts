@@ -112,9 +112,10 @@ export class Encoder implements ValueWriter {
     return this.#values;
   }
 
-  /** Starts over. */
-  begin(prepare?: PreparePayload): void {
+  /** Starts over, with room for so many `bytes`. */
+  begin(prepare?: PreparePayload, bytes = 0): void {
     this.#length = 0;
+    this.#room(bytes);
     this.#values = 0;
     this.#prepare = prepare;
     this.#nextFrame = 1;
@@ -583,12 +584,12 @@ function stringHeadBytes(count: number): number {
 const shared = new Encoder(false);
 
 /**
- * Writes one value without payloads.
+ * Writes one value without payloads. If it has at most `bytes`, they are not copied while they grow.
  *
  * @throws {MsgpackError} If it can't be written as MessagePack.
  */
-export function encodeMsgpack(value: unknown): Uint8Array<ArrayBuffer> {
-  shared.begin();
+export function encodeMsgpack(value: unknown, bytes = 0): Uint8Array<ArrayBuffer> {
+  shared.begin(undefined, bytes);
   shared.value(value);
   if (shared.takePayloads().length > 0) {
     throw new MsgpackError("Cannot encode: a payload needs a message around it");

@@ -19,6 +19,7 @@
 
 import { nameOn } from "../internal/named_views.ts";
 import { classNameOf } from "../internal/short_names.ts";
+import { BIG_FRAME_BYTES } from "./frames.ts";
 import { isIndex } from "./msgpack_containers.ts";
 import { encodeMsgpack } from "./msgpack_encode.ts";
 import { hasOnlyElements, isPlainPrototype } from "./plain_data.ts";
@@ -45,6 +46,13 @@ export const CloneKind = {
 
 /** Smaller buffers are part of the body. */
 const INLINE_BYTES = 1024;
+/**
+ * Of more buffers, only big ones are frames. Links and threads copy the others anyway, each by itself, and a
+ * message has a limited number of frames.
+ */
+const FEW_BUFFERS = 16;
+/** Bytes that are expected in the body for a node, without the data of a buffer. */
+const NODE_BYTES = 32;
 /** Gaps between views are left out if they have this many bytes more than the views. That takes a copy. */
 const GAP_BYTES = 1024;
 /** An array with more holes than this, and with more holes than entries, is written as a list of entries. */
@@ -130,11 +138,15 @@ class CloneWriter {
     while (nodes.length < this.#objects.length) nodes.push(this.#node(nodes.length));
     this.#closeGaps(nodes);
     const frames: Uint8Array[] = [];
+    const frameBytesMin = this.#buffers.size > FEW_BUFFERS ? BIG_FRAME_BYTES : INLINE_BYTES;
+    let bodyBytes = NODE_BYTES * nodes.length;
     for (const [id, { buffer, start, end }] of this.#buffers) {
       const used = new Uint8Array(buffer, start, end - start);
-      nodes[id] = [CloneKind.Buffer, start, used.byteLength < INLINE_BYTES ? used : frames.push(used) - 1];
+      const isInline = used.byteLength < frameBytesMin;
+      if (isInline) bodyBytes += used.byteLength;
+      nodes[id] = [CloneKind.Buffer, start, isInline ? used : frames.push(used) - 1];
     }
-    return { body: encodeMsgpack([root, nodes]), buffers: frames };
+    return { body: encodeMsgpack([root, nodes], bodyBytes), buffers: frames };
   }
 
   /** Replaces buffers of which views show little by copies of that, and moves the views there. */

@@ -229,6 +229,18 @@ Deno.test("deserializeValue keeps the bytes of views that are far apart, and whi
   fc.assert(isKept, { seed });
 });
 
+Deno.test("serializeValue makes no frame for each of many short arrays, and copies no long one", () => {
+  const long = new Uint8Array(2 ** 16).fill(1);
+  const value = { rows: Array.from({ length: 1000 }, (_, i) => new Float32Array(384).fill(i)), long };
+  const { frames } = serializeValue(value);
+  assertEquals(frames.length, 2);
+  assertStrictEquals(frames[1]?.buffer, long.buffer);
+  assert((frames[0]?.buffer.byteLength ?? 0) < 1.1 * 1000 * 384 * 4, "the body has grown by doubling");
+  const back = roundTrip(value) as typeof value;
+  assertEquals(back, value);
+  assert(back.rows.every((row) => row.buffer.byteLength === row.byteLength));
+});
+
 Deno.test("deserializeValue gives errors back with class, stack, cause and errors", () => {
   const error = new RangeError("outer", { cause: new TypeError("inner", { cause: 5n }) });
   const back = roundTrip({ error }) as { readonly error: RangeError };

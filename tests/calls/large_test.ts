@@ -157,9 +157,9 @@ Deno.test("Dataset.get reads a dataset that has one Future more often than a mes
 });
 
 Deno.test("a task that is too large for any message fails alone, with its size, the limit and the cure", async () => {
-  await using cluster = await startSmall({ messageFrames: 100, messageBytes: 500_000 });
+  await using cluster = await startSmall({ messageFrames: 16, messageBytes: 500_000 });
   const { client, kept } = cluster;
-  const many = Array.from({ length: 200 }, () => new Uint8Array(1500));
+  const many = Array.from({ length: 16 }, () => new Uint8Array(1500));
   const count = (xs: unknown[]) => xs.length;
   const refused = (call: () => unknown, text: RegExp) => {
     const error = assertThrows(call, MessageTooLarge);
@@ -167,7 +167,7 @@ Deno.test("a task that is too large for any message fails alone, with its size, 
     assertMatch(error.message, text);
     assertMatch(error.message, /Scatter large arguments/);
   };
-  refused(() => client.submit(count, many), /203 frames, and the scheduler takes 100/);
+  refused(() => client.submit(count, many), /19 frames, and the scheduler takes 16/);
   refused(
     () => client.submit(sum, new Uint8Array(600_000)),
     /6000\d\d bytes, and the scheduler takes 500000/,
@@ -177,7 +177,7 @@ Deno.test("a task that is too large for any message fails alone, with its size, 
     () => client.submit(new Function(`return ${JSON.stringify("y".repeat(600_000))}.length`) as () => number),
     / bytes, and the scheduler takes 500000/,
   );
-  const error = await assertRejects(() => client.scatter(many), MessageTooLarge, "takes 100");
+  const error = await assertRejects(() => client.scatter(many), MessageTooLarge, "takes 16");
   assertEquals(error.code, "MESSAGE_TOO_LARGE");
   assertEquals(await client.submit(inc, kept).result(), 43);
 });
@@ -185,10 +185,10 @@ Deno.test("a task that is too large for any message fails alone, with its size, 
 Deno.test("a task that only its worker does not take fails alone", async () => {
   await using cluster = await startSmall({}, { worker: { messageFrames: 16 } });
   const { client, kept } = cluster;
-  const many = Array.from({ length: 50 }, () => new Uint8Array(1500));
+  const many = Array.from({ length: 16 }, () => new Uint8Array(1500));
   const future = client.submit((xs: unknown[]) => xs.length, many);
   const error = await assertRejects(() => future.result(), TaskError);
-  assertMatch(error.message, /Cannot send task .* to worker .*53 frames: the other end takes 16/);
+  assertMatch(error.message, /Cannot send task .* to worker .*19 frames: the other end takes 16/);
   assertEquals(await client.submit(inc, kept).result(), 43);
 });
 
