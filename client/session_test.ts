@@ -4,8 +4,10 @@ import type { Comm } from "../comm/comm.ts";
 import { connectInproc, listenInproc } from "../comm/inproc.ts";
 import { Config } from "../config/config.ts";
 import type { Address, FunctionHash, Key, RawMessage } from "../messages/common.ts";
+import { encodeMessage } from "../protocol/message.ts";
 import { serializeValue } from "../protocol/values.ts";
 import { LogWatch } from "../testing/logs.ts";
+import { Client } from "./client.ts";
 import { Session } from "./session.ts";
 
 /** Comms by their first request, positioned after it. */
@@ -90,4 +92,19 @@ Deno.test("Session disposes at once of what it gets after it lost its scheduler"
   assertEquals(disposed, 2);
   await session.close();
   await scheduler.close();
+});
+
+Deno.test("Session sends big plain arguments beside the body of their message", async () => {
+  const scheduler = listenFor("register-client");
+  const opening = Client.connect(scheduler.address, { config: new Config() });
+  const stream = (await scheduler.comms[0])?.comm ?? connectInproc(scheduler.address);
+  await stream.write([{ op: "stream-start", warning: "", error: "" }]);
+  const client = await opening;
+  client.map((text: string) => text.length, ["a".repeat(100_000), "b".repeat(100_000), "c".repeat(2000)]);
+  const frames = encodeMessage(await stream.read(), { compression: null });
+  const closing = client.close();
+  stream.abort();
+  await closing;
+  await scheduler.close();
+  assertEquals(frames.map(({ length }) => Math.floor(length / 100_000)), [0, 0, 1, 0, 1]);
 });

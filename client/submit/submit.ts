@@ -12,8 +12,9 @@ import type { Platform } from "../../comm/platform.ts";
 import type { GraphAnnotations, TaskRow } from "../../messages/client_scheduler.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
-import { toInline } from "../../protocol/payload_kinds.ts";
-import { Pickled, SerializationError } from "../../protocol/serialized.ts";
+import { BIG_FRAME_BYTES } from "../../protocol/frames.ts";
+import { PayloadKind, payloadOfKind, toInline } from "../../protocol/payload_kinds.ts";
+import { Pickled, SerializationError, type Serialized } from "../../protocol/serialized.ts";
 import { serializeArguments } from "../../protocol/values.ts";
 import { extractFutures, type Refusal } from "./arguments.ts";
 import type { Later } from "../functions/call_sites.ts";
@@ -275,7 +276,7 @@ export class TaskSubmitter {
     // Buffers are passed by reference and sent later, but the program may change its memory when this
     // returns.
     const isOwn = packed instanceof Uint8Array && !this.#host.sharesMemory;
-    return { row: [key, isOwn ? packed : isolated(packed), references], inputs };
+    return { row: [key, framedIfBig(isOwn ? packed : isolated(packed)), references], inputs };
   }
 
   #send(fn: NamedFunctionBody, task: PreparedTask, isMapped: boolean): Future<unknown> { // hot: per task
@@ -307,6 +308,12 @@ export class TaskSubmitter {
     if (inherited !== undefined) noteInputs(state, inputs, inherited);
     this.#cancellation?.add(state);
   }
+}
+
+/** Makes a frame of big plain arguments. Each role would else copy them into the body of a message. */
+function framedIfBig(args: Uint8Array | Serialized): Uint8Array | Serialized { // hot: per task
+  const isBig = args instanceof Uint8Array && args.byteLength >= BIG_FRAME_BYTES;
+  return isBig ? payloadOfKind(PayloadKind.plain, args) : args;
 }
 
 /** Returns the states of those Futures that are of `host`. */
