@@ -590,6 +590,7 @@ export class Session implements FutureOwner {
     await this.#return;
     tellLastUnseen(this, this.#performer.failures());
     if (this.#lost === undefined) this.#performer.handle([{ op: "flush" }, { op: "disconnect", reason }]);
+    this.#disposeOwned(); // before the goodbye, which gives its locks to others
     await this.#link.leave();
     this.#link.abort();
     await this.#reading;

@@ -211,6 +211,19 @@ Deno.test("The holder of a lock that is cut off is told before another program g
   cluster.heal();
 });
 
+Deno.test("The holder of a lock is told before its client says goodbye", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 0 });
+  const holder = await cluster.connectClient();
+  const leases = [await holder.lock("l").acquire(), await holder.multiLock(["m"]).acquire()];
+  cluster.partition("client-2");
+  const closing = holder.close();
+  await cluster.advance("10ms");
+  const aborted = leases.map(({ signal }) => signal.aborted);
+  cluster.heal();
+  await closing;
+  assertEquals(aborted, [true, true]);
+});
+
 Deno.test("The scheduler does not warn of requests that come after their client has left", async () => {
   using log = new LogWatch();
   await using cluster = await TestCluster.start({ nWorkers: 0, silenceLogs: false });
