@@ -16,6 +16,7 @@ import type { FunctionHash, Key } from "../../messages/common.ts";
 import { KEY_MAX } from "../../messages/keys.ts";
 import { keyKind } from "../../messages/names.ts";
 import type { Reference } from "../../messages/run_spec.ts";
+import { splitFrame } from "../../protocol/payload.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import { shortHash } from "../functions/short_hash.ts";
 
@@ -37,7 +38,7 @@ export function taskToken(
   const short = args instanceof Uint8Array ? shortHash(fn, args, rest) : undefined;
   if (short !== undefined) return short;
   const hash = createHash("sha256").update(fn);
-  if (args instanceof Uint8Array) hash.update(args);
+  if (args instanceof Uint8Array) addBytes(hash, args);
   else addFrames(hash, args);
   return hash.update(rest).digest("hex").slice(0, TOKEN_LENGTH);
 }
@@ -113,7 +114,12 @@ export function keyOf(name: string, token?: string): Key { // hot: per task
 
 function addFrames(hash: Hash, value: Serialized): void {
   hash.update(shapeOf(value));
-  for (const frame of value.frames) hash.update(frame);
+  for (const frame of value.frames) addBytes(hash, frame);
+}
+
+/** Node refuses to hash 2 GiB at once. */
+function addBytes(hash: Hash, bytes: Uint8Array): void {
+  for (const part of splitFrame(bytes, 2 ** 30)) hash.update(part);
 }
 
 /** Has the lengths, too, so that the same bytes with other boundaries have another hash. */

@@ -1,8 +1,9 @@
 import { assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
+import { createHash, type Hash } from "node:crypto";
 import { systemIds } from "../../internal/ids.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
-import { toInline } from "../../protocol/payload_kinds.ts";
+import { PayloadKind, payloadOfKind, toInline } from "../../protocol/payload_kinds.ts";
 import { serializeArguments, serializeValue } from "../../protocol/values.ts";
 import { keyOf, largeValueToken, PIECE_BYTES, randomToken, taskToken, valueToken } from "./token.ts";
 
@@ -82,4 +83,23 @@ Deno.test("largeValueToken tells values apart by any piece, and is the same in t
   assertEquals(await tokens(true), own);
   const aborted = AbortSignal.abort(new RangeError("enough"));
   await assertRejects(() => largeValueToken(serializeValue(marked(0)), true, aborted), RangeError, "enough");
+});
+
+Deno.test("taskToken hashes less than 2 GiB at a time, as Node takes no more", () => {
+  const prototype = Object.getPrototypeOf(createHash("sha256")) as Hash;
+  const { update } = prototype;
+  let bytes = 0;
+  prototype.update = function (this: Hash, data: unknown): Hash {
+    if (!(data instanceof Uint8Array)) return this;
+    if (data.length >= 2 ** 31) throw new RangeError("data is too long");
+    bytes += data.length;
+    return this;
+  };
+  try {
+    const frame = new Uint8Array(2 ** 31 + 1); // never touched, so it takes no memory
+    for (const args of [frame, payloadOfKind(PayloadKind.clone, frame)]) taskToken(F, args, []);
+    assertEquals(bytes, 2 * frame.length);
+  } finally {
+    prototype.update = update;
+  }
 });
