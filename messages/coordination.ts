@@ -65,6 +65,7 @@ function explanations(value: unknown): TaskExplanation[] | undefined {
 }
 
 const isTrue = (value: unknown): boolean => value === true;
+const numberOrNull = (value: unknown): number | null => typeof value === "number" ? value : null;
 const toNumbers = (value: unknown) => value as Readonly<Record<string, number>>;
 const toNumber = (value: unknown): number => Number(value);
 
@@ -215,7 +216,7 @@ export const COORDINATION = {
     name: checkKey(message, "name"),
     max_leases: checkCount(message, "max_leases"),
     lease_timeout: optionalSeconds(message, "lease_timeout"),
-  }), nothing)),
+  }), numberOrNull)), // ours: the time-out that counts, if it is shorter
   semaphore_acquire: forTasks(timed("semaphore_acquire", (message) => ({
     ...leased(message),
     timeout: optionalSeconds(message, "timeout"),

@@ -363,7 +363,10 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   run_function: [{}, NOTHING],
 
   // What tasks and clients coordinate with
-  semaphore_register: [{ name: KEY, max_leases: WHOLE, lease_timeout: SECONDS }, NOTHING],
+  semaphore_register: [
+    { name: KEY, max_leases: WHOLE, lease_timeout: SECONDS },
+    kind([[30, 30], [null, null], ["whatever", null]]),
+  ],
   semaphore_acquire: [{ name: KEY, lease_id: NAME, timeout: SECONDS }, TRUTH],
   semaphore_release: [{ name: KEY, lease_id: NAME }, NOTHING],
   semaphore_refresh_leases: [{ name: KEY, lease_ids: kind([[["a", 1], ["a"]]], [ABSENT, "a"]) }, TRUTH],

@@ -1,7 +1,10 @@
 import { assertEquals, assertMatch } from "@std/assert";
+import { Config } from "../../config/config.ts";
+import { systemPlatform } from "../../comm/platform.ts";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import type { SharedHost } from "./host.ts";
 import { holdLease } from "./lease.ts";
+import { Semaphore } from "./semaphore.ts";
 
 /** Holds a lease of 30 s, whose clock and answers the test makes. */
 function held(isPython = false) {
@@ -69,4 +72,20 @@ Deno.test("Lease that is given back is not lost, whatever a late renewal says", 
   await renew(6, true);
   close();
   assertEquals([lease.signal.reason.name, answers.length], ["AbortError", 1]);
+});
+
+Deno.test("Lease is renewed by the time-out on the scheduler, if that is shorter", async () => {
+  const periods: number[] = [];
+  const every = (ms: number) => (periods.push(ms), () => {});
+  for (const [own, told] of [["10m", 30], ["inf", 30], ["10m", null]] as const) {
+    const host = {
+      config: new Config().with({ "distributed.scheduler.locks.lease-timeout": own }),
+      platform: { ids: systemPlatform.ids, clock: { ...systemPlatform.clock, every } },
+      ask: ({ op }: { op: string }) => Promise.resolve(op === "semaphore_register" ? told : true),
+      checkOpen: () => {},
+      own: () => () => {},
+    } as unknown as SharedHost;
+    await using _lease = await new Semaphore(host, "s", 1).acquire();
+  }
+  assertEquals(periods, [6000, 6000, 120_000]);
 });

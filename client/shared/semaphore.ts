@@ -115,12 +115,12 @@ export class Semaphore {
     const limits = { name, max_leases: this.maxLeases, lease_timeout: leaseSeconds(this.#host.config) };
     // The scheduler says when the time is over: with none at all, a free lease is still taken.
     const left = () => ({ signal, timeout: Math.max(until - this.#host.platform.clock.now(), 0) });
-    await this.#host.ask(register, limits, withPatience(left()), this.#what);
+    const shorter = await this.#host.ask(register, limits, withPatience(left()), this.#what);
     const hasLease = await orGiveBack(
       askWithin(this.#host, acquire, { name, lease_id }, left(), this.#what),
       () => this.#host.ask(release, { name, lease_id }, undefined, "release"),
     ).finally(() => this.#host.checkOpen()); // a client that closes loses its leases, or is refused them
-    return hasLease ? this.#leaseOf(lease_id) : undefined;
+    return hasLease ? this.#leaseOf(lease_id, shorter ?? limits.lease_timeout) : undefined;
   }
 
   /** Returns the number of leases that are taken. */
@@ -134,11 +134,10 @@ export class Semaphore {
     );
   }
 
-  #leaseOf(id: string): Lease {
+  #leaseOf(id: string, seconds: number | null): Lease {
     const { semaphore_refresh_leases: refresh, semaphore_release: release } = SCHEDULER_OPERATIONS;
     const host = this.#host;
     const name = this.name as Key;
-    const seconds = leaseSeconds(host.config);
     const ask = () => host.ask(refresh, { name, lease_ids: [id] }, undefined, "renewal");
     return holdLease(host, {
       what: this.#what,

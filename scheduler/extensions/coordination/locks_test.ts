@@ -310,3 +310,11 @@ Deno.test("Semaphores tells the owner of a lease that it had ended, and Python n
   fixture.ask("semaphore_close", { name: "s" });
   assertEquals(renew(), [true, null]);
 });
+
+Deno.test("Semaphores tells who registers if leases end earlier than it asks for", () => {
+  const fixture = new ExtensionFixture();
+  const register = (name: string) => (seconds: number | null) =>
+    fixture.answer("semaphore_register", { name, max_leases: 1, lease_timeout: seconds });
+  assertEquals([30, 30, 5, 600, null].map(register("s")), [null, null, null, 30, 30]);
+  assertEquals([null, 30].map(register("endless")), [null, null]);
+});

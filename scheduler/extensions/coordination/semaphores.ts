@@ -89,7 +89,9 @@ export class Semaphores implements Extension {
       } else if (known.most !== most) {
         throw new RequestError("ValueError", `Inconsistent max leases: ${most}, expected: ${known.most}`);
       }
-      return null;
+      // The first time-out stays, as in Dask. Who counts on a longer one would renew too seldom.
+      const kept = known?.leaseSeconds ?? Infinity;
+      return kept < (leaseSeconds ?? Infinity) ? kept : null;
     },
     semaphore_acquire: (m, { name, timeout, lease_id: id }, ask) => {
       const semaphore = this.#byName.get(name);
