@@ -75,8 +75,11 @@ async function finished(
   states: readonly KeyState[],
   deadline: ReturnType<Session["deadline"]>,
 ): Promise<void> {
-  await session.waitFor(states, deadline);
-  for (const state of states) if (state.status !== "finished") throw session.errorOf(state);
+  do {
+    await session.waitFor(states, deadline);
+    const failed = states.find((state) => state.ended && state.status !== "finished");
+    if (failed !== undefined) throw session.errorOf(failed);
+  } while (states.some((state) => !state.ended)); // lost meanwhile
 }
 
 function check(replies: readonly (CopyReply | null)[], what: string): void {

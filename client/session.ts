@@ -442,27 +442,27 @@ export class Session implements FutureOwner {
     }
   }
 
-  /** Resolves when all tasks have ended. A cancellation before may still reach them, and is waited for. */
+  /**
+   * Resolves when each task has ended once: by then an early one may be lost again. A cancellation before may
+   * still reach them, and is waited for.
+   */
   async waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void> {
     const { confirmation, watchers } = this.#performer;
     if (confirmation !== undefined) {
       using deadline = this.deadline(options, "the scheduler to cancel tasks");
       await orAborted(confirmation, deadline.signal);
     }
-    let watched = states.filter((state) => !state.ended);
+    const watched = states.filter((state) => !state.ended);
     if (watched.length === 0) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const unwatch = watchers.addForAll(watched, resolve);
     using deadline = this.deadline(options, describeTasks(watched));
-    do {
-      const { promise, resolve } = Promise.withResolvers<void>();
-      const unwatch = watchers.addForAll(watched, resolve);
-      try {
-        await orAborted(promise, deadline.signal);
-      } catch (error) {
-        unwatch();
-        throw error;
-      }
-      watched = states.filter((state) => !state.ended); // lost or retried meanwhile
-    } while (watched.length > 0);
+    try {
+      await orAborted(promise, deadline.signal);
+    } catch (error) {
+      unwatch();
+      throw error;
+    }
   }
 
   /** Returns the values of states when all have ended. A result that is lost meanwhile is awaited again. */

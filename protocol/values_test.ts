@@ -231,11 +231,11 @@ Deno.test("deserializeValue keeps the bytes of views that are far apart, and whi
 
 Deno.test("serializeValue makes no frame for each of many short arrays, and copies no long one", () => {
   const long = new Uint8Array(2 ** 16).fill(1);
-  const value = { rows: Array.from({ length: 1000 }, (_, i) => new Float32Array(384).fill(i)), long };
+  const value = { rows: Array.from({ length: 1500 }, (_, i) => new Float32Array(384).fill(i)), long };
   const { frames } = serializeValue(value);
   assertEquals(frames.length, 2);
   assertStrictEquals(frames[1]?.buffer, long.buffer);
-  assert((frames[0]?.buffer.byteLength ?? 0) < 1.1 * 1000 * 384 * 4, "the body has grown by doubling");
+  assert((frames[0]?.buffer.byteLength ?? 0) < 1.1 * 1500 * 384 * 4, "the body has grown by doubling");
   const back = roundTrip(value) as typeof value;
   assertEquals(back, value);
   assert(back.rows.every((row) => row.buffer.byteLength === row.byteLength));

@@ -67,7 +67,8 @@ export interface ScatterOptions extends WaitOptions {
   /**
    * Whether typed arrays and buffers are copied at the call, so that the program may change them at once. A
    * gigabyte takes most of a second, in which nothing else happens. With `false` they are read where they
-   * are, as in Dask, and must not change until the promise settles. Default: true.
+   * are, as in Dask, and must not change until the promise settles; short ones may still be copied.
+   * Default: true.
    */
   copy?: boolean;
 }
