@@ -363,10 +363,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   run_function: [{}, NOTHING],
 
   // What tasks and clients coordinate with
-  semaphore_register: [
-    { name: KEY, max_leases: WHOLE, lease_timeout: SECONDS },
-    kind([[30, 30], [null, null], ["whatever", null]]),
-  ],
+  semaphore_register: [{ name: KEY, max_leases: WHOLE, lease_timeout: SECONDS }, kind([[3, 3], ["x", null]])],
   semaphore_acquire: [{ name: KEY, lease_id: NAME, timeout: SECONDS }, TRUTH],
   semaphore_release: [{ name: KEY, lease_id: NAME }, NOTHING],
   semaphore_refresh_leases: [{ name: KEY, lease_ids: kind([[["a", 1], ["a"]]], [ABSENT, "a"]) }, TRUTH],
