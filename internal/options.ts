@@ -91,7 +91,8 @@ function isPlain(value: unknown): value is object {
 }
 
 function notOptions(what: string, options: unknown, known: readonly string[]): TypeError {
-  const example = known.includes("timeout") ? `{ timeout: "10s" }` : `{ ${known[0]}: … }`;
+  const usual = known.includes("timeout") ? `{ timeout: "10s" }` : `{ ${known[0]}: … }`;
+  const example = options instanceof AbortSignal && known.includes("signal") ? "{ signal }" : usual;
   return wrongArgument(`${what} takes options as an object such as ${example}, not ${described(options)}`);
 }
 

@@ -55,7 +55,6 @@ Deno.test("checkOptions refuses what is no plain object, which would be without 
     ["10s", 'not "10s"'],
     [null, "not null"],
     [[1], "not a list of 1"],
-    [new AbortController().signal, "not an instance of AbortSignal"],
     [Object.create({ timeout: 1 }), "not an instance of Object"],
     [() => 1, "not a function"],
   ];
@@ -66,6 +65,7 @@ Deno.test("checkOptions refuses what is no plain object, which would be without 
       `start takes options as an object such as { timeout: "10s" }, ${text}`,
     );
   }
+  assertThrows(() => check(new AbortController().signal), TypeError, "such as { signal }, not an instance");
 });
 
 Deno.test("checkOptions refuses wrong values, and tells those of the wrong type from those out of range", () => {
