@@ -443,8 +443,8 @@ export class Session implements FutureOwner {
   }
 
   /**
-   * Resolves when each task has ended once: by then an early one may be lost again. A cancellation before may
-   * still reach them, and is waited for.
+   * Resolves when each task has ended once; the result of an early one may be lost by then. A cancellation
+   * before may still reach them, and is waited for.
    */
   async waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void> {
     const { confirmation, watchers } = this.#performer;

@@ -46,7 +46,7 @@ const TRUSTED_BYTES = 64 * 2 ** 20;
 const TRUSTED_RUN_BYTES = 512 * 2 ** 20;
 /** The same on links that this side opened: their number is its own choice, and results come by them. */
 const ASKED_RUN_BYTES = 4 * 2 ** 30;
-/** A longer run gets its memory when one of so many bytes has arrived. Only those are copied. */
+/** A longer run gets its memory when it is at most this many times what has arrived, which is copied. */
 const RUN_BYTES_PER_ARRIVED = 64;
 /** Minimum size of a read straight into the memory of a frame. */
 const DIRECT_BYTES = 64 * 1024;

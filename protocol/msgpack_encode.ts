@@ -584,7 +584,7 @@ function stringHeadBytes(count: number): number {
 const shared = new Encoder(false);
 
 /**
- * Writes one value without payloads. If it has at most `bytes`, they are not copied while they grow.
+ * Writes one value without payloads. `bytes` is its expected size: room for that is made at once.
  *
  * @throws {MsgpackError} If it can't be written as MessagePack.
  */

@@ -47,8 +47,8 @@ export const CloneKind = {
 /** Smaller buffers are part of the body. */
 const INLINE_BYTES = 1024;
 /**
- * Of more buffers, only big ones are frames. Links and threads copy the others anyway, each by itself, and a
- * message has a limited number of frames.
+ * In a value with more buffers than this, only big ones are frames. Links and threads copy the others anyway,
+ * each by itself, and a message has a limited number of frames.
  */
 const FEW_BUFFERS = 16;
 /** Bytes that are expected in the body for a node, without the data of a buffer. */

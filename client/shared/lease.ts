@@ -33,13 +33,17 @@ export interface Lease extends AsyncDisposable {
    * Aborted when the lease is given back, or when another program may get it. In the latter case its reason
    * is a `DistributedError` with the code `LEASE_LOST`; the lease must still be given back.
    *
-   * That is when the client has ended. For a lock or semaphore it is also when the scheduler has confirmed no
-   * renewal for four fifths of `distributed.scheduler.locks.lease-timeout`, which is before it ends the
-   * lease. A program that computes or is halted at that time learns of it later. So may the holder of a
-   * multi-lock that is cut off, as that has no renewals.
+   * It is lost when the client ends, or the task that has the client is stopped. A lock or semaphore is also
+   * lost when the scheduler has confirmed no renewal for four fifths of
+   * `distributed.scheduler.locks.lease-timeout`, which is before the scheduler ends the lease. The signal can
+   * come too late for a program that computes or is halted at that time, and for a multi-lock, which has no
+   * renewals.
    */
   readonly signal: AbortSignal;
-  /** Gives it back. Idempotent; does nothing if the client is closed, or has lost its scheduler. */
+  /**
+   * Gives it back, and waits for that while the client looks for its scheduler. Idempotent; does nothing if
+   * the client is closed, or has lost its scheduler.
+   */
   release(): Promise<void>;
 }
 

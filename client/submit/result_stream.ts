@@ -64,7 +64,7 @@ export class Results<E, T> implements ResultStream<T> {
   readonly #window = new FetchWindow();
   /** Set when no more tasks will come; its error is thrown behind the last result. */
   #end: { readonly error?: unknown } | undefined;
-  /** Whether an element could not be submitted. Then the source has not ended. */
+  /** Whether an element could not be submitted. Then `#end` is set, but the source is still open. */
   #wasRefused = false;
   /** Why the signal was aborted, until the loop has heard it. */
   #reason: { readonly error: unknown } | undefined;
@@ -131,7 +131,7 @@ export class Results<E, T> implements ResultStream<T> {
       }
       return { done: true, value: undefined };
     } catch (error) {
-      // To leave the loop cancels the task that was waited for.
+      // Leaving the loop cancels the task that a pending read waits for: that is no failure.
       if (this.#isOver && signal?.aborted !== true) return { done: true, value: undefined };
       await this.#stop(error);
       this.#reason = undefined; // thrown now

@@ -89,7 +89,7 @@ export class Semaphores implements Extension {
       } else if (known.most !== most) {
         throw new RequestError("ValueError", `Inconsistent max leases: ${most}, expected: ${known.most}`);
       }
-      // The first time-out stays, as in Dask. Who counts on a longer one would renew too seldom.
+      // The first time-out stays, as in Dask. A client with a longer one is told, or would renew too seldom.
       const kept = known?.leaseSeconds ?? Infinity;
       return kept < (leaseSeconds ?? Infinity) ? kept : null;
     },
