@@ -2,13 +2,14 @@
  * Compares single tasks and many small ones with other systems: Python's Dask, Ray, HyperQueue, BullMQ with
  * Redis, and a plain pool of threads in one process (piscina), the limit of one machine. Each has two workers
  * of one thread, or process. Prints a table, and writes it to `docs/performance.md`. What is not there is
- * installed: `redis-server` by `apt-get`, all else into the user's cache. Without Redis there is no BullMQ.
+ * installed: Redis by `apt-get`, all else into the user's cache. Without Redis there is no BullMQ.
  *
  * `deno task bench:peers [--rounds N] [--only TEXT] [--no-write]`
  *
  * @module
  */
 
+import { dirname } from "node:path";
 import { wholeNumber } from "../cli/flags.ts";
 import { freePort } from "../testing/free_port.ts";
 import { TestProcess } from "../testing/processes.ts";
@@ -41,11 +42,15 @@ export async function onCluster(options: ClusterOptions, ...args: readonly strin
 }
 
 /** Measures BullMQ with a new Redis. `args` are for `peers/measure.mjs`. */
-export async function bullmq(nodeFolder: string, ...args: readonly string[]): Promise<Measured> {
+export async function bullmq(
+  redis: string,
+  nodeFolder: string,
+  ...args: readonly string[]
+): Promise<Measured> {
   await using processes = new AsyncDisposableStack();
   const port = String(freePort());
   const start = (command: Command) => processes.use(new TestProcess({ command }));
-  await start(["redis-server", "--port", port, "--bind", "127.0.0.1", "--save", ""]).line(/Ready to accept/, {
+  await start([redis, "--port", port, "--bind", "127.0.0.1", "--save", ""]).line(/Ready to accept/, {
     stream: "stdout",
   });
   for (let i = 0; i < 2; i++) {
@@ -69,13 +74,18 @@ function pathOf(program: string): string {
   return new URL(program, programs).pathname;
 }
 
-/** Installs Redis if it is missing. Returns whether it is there. */
-export async function provideRedis(): Promise<boolean> {
-  const isThere = () =>
-    run(["redis-server", "--version"], { quiet: true }).then(({ code }) => code === 0, () => false);
-  if (await isThere()) return true;
-  await installPackage("redis-server");
-  return await isThere();
+/** Returns the program of Redis's server, which it installs if it is missing; undefined if that fails. */
+export async function findRedis(): Promise<string | undefined> {
+  const runs = (program: string) =>
+    run([program, "--version"], { quiet: true }).then(({ code }) => code === 0, () => false);
+  if (await runs("redis-server")) return "redis-server";
+  // Debian's package of that name would start a service. Its program is a link to this one of the tools.
+  const link = `${cacheFolder()}/dask-distributed/redis-server`;
+  if (await runs(link)) return link;
+  await installPackage("redis-tools");
+  await Deno.mkdir(dirname(link), { recursive: true });
+  await Deno.symlink("/usr/bin/redis-check-rdb", link).catch(() => {}); // an earlier run may have made it
+  return await runs(link) ? link : undefined;
 }
 
 /** Returns a folder with the programs for Node and what they import. */
@@ -118,6 +128,7 @@ async function main(): Promise<void> {
   const certificates = stack.use(await makeCertificates());
   const python = await pythonWithDask();
   const nodeFolder = await installForNode();
+  const redis = await findRedis();
   const rayPython = await pythonWith("ray");
   const hyperQueuePython = await pythonWith("hyperqueue");
 
@@ -128,7 +139,7 @@ async function main(): Promise<void> {
     "Python Dask, tcp": () => onCluster({ kind: "python", protocol: "tcp", certificates, python }),
     "Ray, tcp": () => measured([rayPython, pathOf("ray_peer.py")]),
     "HyperQueue, a process for each task": () => measured([hyperQueuePython, pathOf("hyperqueue_peer.py")]),
-    ...await provideRedis() && { "BullMQ with Redis, tcp": () => bullmq(nodeFolder) },
+    ...redis !== undefined && { "BullMQ with Redis, tcp": () => bullmq(redis, nodeFolder) },
     "piscina, threads of one process": () => measured(["node", `${nodeFolder}/piscina.mjs`]),
   };
   const results: Record<string, Measured[]> = {};

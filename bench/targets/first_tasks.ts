@@ -6,20 +6,21 @@
 
 import { TestProcess } from "../../testing/processes.ts";
 import type { Kind, Protocol } from "../clusters.ts";
-import { bullmq, installForNode, type Measured, onCluster, provideRedis } from "../peers.ts";
+import { bullmq, findRedis, installForNode, type Measured, onCluster } from "../peers.ts";
 import { quantile } from "../report.ts";
 import { overBoth, type Rows, type Setting } from "./family.ts";
 import { type Line, overLinks, smaller } from "./judge.ts";
 
 async function besideBullmq({ rounds, certificates }: Setting): Promise<Line[]> {
   const target = "below BullMQ's with Redis, which encrypts nothing";
-  if (!await provideRedis()) {
+  const redis = await findRedis();
+  if (redis === undefined) {
     return [{ what: "submit → result", target, readings: "`redis-server` could not be installed" }];
   }
   const nodeFolder = await installForNode();
   const theirs: Measured[] = [];
   const ours = await overBoth(rounds, async (protocol) => {
-    if (protocol === "tls") theirs.push(await bullmq(nodeFolder, "--single"));
+    if (protocol === "tls") theirs.push(await bullmq(redis, nodeFolder, "--single"));
     return await onCluster({ kind: "deno", protocol, certificates }, "--single");
   });
   const spans = [["the first hundred tasks", 0, 100], ["the next 400", 100, 500]] as const;
