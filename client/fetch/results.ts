@@ -202,7 +202,7 @@ export class ResultFetcher {
       return results;
     } catch (error) {
       if (signal.aborted || !isLinkFailure(error)) throw error;
-      if (error instanceof CommTimeoutError) this.#routes.noteSilent(worker);
+      if (error instanceof CommTimeoutError) this.#routes.noteSilent(worker, error);
       // A refused certificate stays refused until it is replaced, so all results take the detour until then.
       const isNews = looksRefused(error) && this.failureOf(worker) !== error.message;
       this.#failures.set(worker, error);

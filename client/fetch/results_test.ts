@@ -8,9 +8,11 @@ import {
 } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { systemClock } from "../../internal/clock.ts";
+import type { Comm } from "../../comm/comm.ts";
 import { CommClosed, CommTimeoutError } from "../../comm/errors.ts";
 import { systemPlatform } from "../../comm/platform.ts";
 import { listen } from "../../comm/listen.ts";
+import { UnansweredError } from "../../rpc/pace.ts";
 import { ConnectionPool } from "../../rpc/pool.ts";
 import { linkOptions } from "../../comm/secure.ts";
 import { orAborted } from "../../internal/deadline.ts";
@@ -67,7 +69,7 @@ Deno.test("ResultFetcher asks the scheduler if a busy worker did not answer anot
       if (address === NOWHERE) return Promise.resolve({ status: "OK", data: { x: serializeValue(7) } });
       const answer = answers.shift();
       if (answer === "busy") return Promise.resolve({ status: "busy" });
-      return Promise.reject(new CommTimeoutError(address, "no answer"));
+      return Promise.reject(new UnansweredError({ peerAddress: address } as Comm, 1000, false));
     },
   } as Pick<ConnectionPool, "call">;
   const sleep = (milliseconds: number, signal?: AbortSignal) =>
@@ -77,6 +79,27 @@ Deno.test("ResultFetcher asks the scheduler if a busy worker did not answer anot
   await Promise.all([1, 2].map(() => fetcher.fetch([finished([WORKER])], new Map(), undefined)));
   assertEquals(asked.filter((address) => address === WORKER).length, 3);
   assertEquals(asked.filter((address) => address === NOWHERE).length, 2);
+});
+
+Deno.test("ResultFetcher asks a worker again that was only slow to take a link, and no other", async () => {
+  const slow = new CommTimeoutError(WORKER, "no answer");
+  const mute = new UnansweredError({ peerAddress: WORKER } as Comm, 1000, false);
+  const cases = [[[slow], 1], [[slow, slow], 3], [[mute], 3]] as const;
+  for (const [errors, expected] of cases) {
+    const failures = [...errors];
+    let relayed = 0;
+    const pool = {
+      call(address: Address, { op }: { op: string }): Promise<unknown> {
+        if (op === "who_has") return Promise.resolve({ x: [] });
+        if (address === NOWHERE) relayed++;
+        else if (failures.length > 0) return Promise.reject(failures.shift());
+        return Promise.resolve({ status: "OK", data: { x: serializeValue(7) } });
+      },
+    } as Pick<ConnectionPool, "call">;
+    const fetcher = new ResultFetcher(pool, NOWHERE, systemPlatform);
+    for (let i = 0; i < 3; i++) await fetcher.fetch([finished([WORKER])], new Map(), undefined);
+    assertEquals(relayed, expected);
+  }
 });
 
 Deno.test("ResultFetcher warns once of a worker that refuses this client, or that it refuses", async () => {

@@ -29,6 +29,8 @@ const UNTRIED_BYTES = 64 * 2 ** 20;
 const SILENT_MS = 60_000;
 /** First and longest pause between two probes, in milliseconds. */
 const PROBE_MS = { first: 1000, most: 60_000 };
+/** The request of a probe. */
+const NO_RESULTS = { keys: [], who: null };
 
 /** What {@linkcode WorkerRoutes} needs from its session. */
 export interface RouteParts {
@@ -106,8 +108,18 @@ export class WorkerRoutes {
   }
 
   /** Notes that a worker could not be dialled, or gave no results in time. */
-  noteSilent(worker: Address): void {
+  noteSilent(worker: Address, error: CommTimeoutError): void {
+    if (isFailedDial(error) && !this.isSilent(worker)) this.#dialOnceMore(worker);
     this.#silent.set(worker, this.#parts.clock.now() + SILENT_MS);
+  }
+
+  /** A dial also fails if this program or the worker is busy meanwhile. An answer ends the silence. */
+  #dialOnceMore(worker: Address): void {
+    // Not by `call`: a second failure of the same worker says nothing about the others.
+    this.#parts.pool.call(worker, WORKER_OPERATIONS.get_data, NO_RESULTS, undefined, SHORT_DIAL).then(() => {
+      this.#hasReached = true;
+      this.#silent.delete(worker);
+    }, () => {});
   }
 
   /** Whether a worker was silent a short while ago. */
@@ -148,8 +160,7 @@ export class WorkerRoutes {
   #probe(worker: Address): void {
     if (this.#parts.mayDial === false || this.#parts.clock.now() < this.#probeAt) return;
     this.#probeAt = Infinity;
-    const request = { keys: [], who: null };
-    this.call(worker, WORKER_OPERATIONS.get_data, request, undefined, SHORT_DIAL).catch(() => {
+    this.call(worker, WORKER_OPERATIONS.get_data, NO_RESULTS, undefined, SHORT_DIAL).catch(() => {
       this.#probeAt = this.#parts.clock.now() + this.#probePauseMs;
       this.#probePauseMs = Math.min(2 * this.#probePauseMs, PROBE_MS.most);
     });
