@@ -31,7 +31,7 @@ import { taskError } from "./futures/task_error.ts";
 import { type Future, isReleased, keyOfFuture, stateOf } from "./futures/future.ts";
 import type { Session } from "./session.ts";
 import { extractFutures } from "./submit/arguments.ts";
-import { isolated } from "./submit/isolate.ts";
+import { argumentsToSend } from "./submit/isolate.ts";
 
 /**
  * Milliseconds for which answers are still taken when an actor is gone. They come by another link than the
@@ -194,7 +194,7 @@ export class RemoteActor {
   call(method: string, given: readonly unknown[]): Promise<unknown> {
     this.#session.checkOpen();
     extractFutures(given, () => "actors take values: await its result() first");
-    const args = isolated(serializeArguments([method, ...given]));
+    const args = argumentsToSend(serializeArguments([method, ...given]), this.#session.sharesMemory);
     const { signal, timeout } = this.#limits;
     if (signal === undefined && timeout === undefined) return this.#enqueue(method, args, undefined);
     return this.#callWithinLimits(method, args);

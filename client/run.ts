@@ -18,7 +18,7 @@ import { taskError } from "./futures/task_error.ts";
 import type { Session } from "./session.ts";
 import { lackOfWorkers, workersOfTypescript } from "./running_workers.ts";
 import { extractFutures } from "./submit/arguments.ts";
-import { isolated } from "./submit/isolate.ts";
+import { argumentsToSend } from "./submit/isolate.ts";
 import { annotationsOf, type TaskOptions } from "./submit/task_options.ts";
 
 /**
@@ -78,7 +78,7 @@ export async function runOnWorkers(
   session.checkOpen();
   const { name, body } = functionBody(fn);
   extractFutures(args, () => "run takes values: await its result() first");
-  const msg = { op: "run", body, args: isolated(serializeArguments(args)) };
+  const msg = { op: "run", body, args: argumentsToSend(serializeArguments(args), session.sharesMemory) };
   const what = `"${name}" on workers`;
   using deadline = session.deadline(options, what);
   const { workers } = options;

@@ -108,3 +108,26 @@ Deno.test("Session sends big plain arguments beside the body of their message", 
   await scheduler.close();
   assertEquals(frames.map(({ length }) => Math.floor(length / 100_000)), [0, 0, 1, 0, 1]);
 });
+
+Deno.test("Session sends big plain arguments of run and of actors beside the body, too", async () => {
+  const scheduler = listenFor("register-client", "broadcast");
+  const worker = listenFor("actor_execute");
+  const opening = Client.connect(scheduler.address, { config: new Config() });
+  const stream = (await scheduler.comms[0])?.comm ?? connectInproc(scheduler.address);
+  await stream.write([{ op: "stream-start", warning: "", error: "" }]);
+  const client = await opening;
+  const making = client.with({ key: "a" }).actor(() => ({ count: (text: string) => text.length }));
+  await stream.read(); // the graph
+  await stream.write([{ op: "key-in-memory", key: "a", workers: [worker.address] }]);
+  const text = "a".repeat(100_000);
+  const calls = Promise.allSettled([client.run((_: string) => 0, text), (await making).count(text)]);
+  const asked = await Promise.all([scheduler.comms[1], worker.comms[0]]);
+  const closing = client.close();
+  stream.abort();
+  await Promise.all([closing, calls]);
+  await Promise.all([scheduler.close(), worker.close()]);
+  for (const one of asked) {
+    const frames = encodeMessage(one?.request, { compression: null });
+    assertEquals(frames.map(({ length }) => Math.floor(length / 100_000)), [0, 0, 1]);
+  }
+});

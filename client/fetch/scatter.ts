@@ -38,6 +38,7 @@ import {
 } from "../../protocol/values.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
+import { isBorrowed } from "../submit/isolate.ts";
 import { keyOf, largeValueToken, PIECE_BYTES, randomToken, valueToken } from "../submit/token.ts";
 import { ScatteredKeys } from "./scattered_keys.ts";
 import { SpareMemory } from "./spare_memory.ts";
@@ -147,7 +148,7 @@ export class Scatterer {
     const { hash = true, copy = true } = options;
     const given = isPython ? payloadOfPython(value) : serializeValue(value);
     // Workers of this program would keep the very memory.
-    const sent = copy || sharesMemory ? this.#memory.copy(given) : given;
+    const sent = (copy && isBorrowed(given)) || sharesMemory ? this.#memory.copy(given) : given;
     const isLarge = hash && sent.nbytes > PIECE_BYTES;
     // The key of a large value is not known yet.
     let key = isLarge ? undefined : keyOf(name, hash ? valueToken(sent) : randomToken(platform.ids));

@@ -12,9 +12,8 @@ import type { Platform } from "../../comm/platform.ts";
 import type { GraphAnnotations, TaskRow } from "../../messages/client_scheduler.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
-import { BIG_FRAME_BYTES } from "../../protocol/frames.ts";
-import { PayloadKind, payloadOfKind, toInline } from "../../protocol/payload_kinds.ts";
-import { Pickled, SerializationError, type Serialized } from "../../protocol/serialized.ts";
+import { toInline } from "../../protocol/payload_kinds.ts";
+import { Pickled, SerializationError } from "../../protocol/serialized.ts";
 import { serializeArguments } from "../../protocol/values.ts";
 import { extractFutures, type Refusal } from "./arguments.ts";
 import type { Later } from "../functions/call_sites.ts";
@@ -22,7 +21,7 @@ import { functionBody, type NamedFunctionBody } from "../functions/function_sour
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";
 import { Cancellation, type CancellationHost, inheritedSignal, noteInputs } from "./cancellation.ts";
-import { isolated } from "./isolate.ts";
+import { argumentsToSend } from "./isolate.ts";
 import type { MessageLimits } from "../../protocol/message_limits.ts";
 import type { KnownTasks } from "./known_tasks.ts";
 import type { LargeArguments } from "./large_arguments.ts";
@@ -273,10 +272,7 @@ export class TaskSubmitter {
         : impureToken ?? randomToken(this.#host.platform.ids),
     );
     checkTaskSize(key, fn.body.byteLength, packed, references, this.#host.limits);
-    // Buffers are passed by reference and sent later, but the program may change its memory when this
-    // returns.
-    const isOwn = packed instanceof Uint8Array && !this.#host.sharesMemory;
-    return { row: [key, framedIfBig(isOwn ? packed : isolated(packed)), references], inputs };
+    return { row: [key, argumentsToSend(packed, this.#host.sharesMemory), references], inputs };
   }
 
   #send(fn: NamedFunctionBody, task: PreparedTask, isMapped: boolean): Future<unknown> { // hot: per task
@@ -308,12 +304,6 @@ export class TaskSubmitter {
     if (inherited !== undefined) noteInputs(state, inputs, inherited);
     this.#cancellation?.add(state);
   }
-}
-
-/** Makes a frame of big plain arguments. Each role would else copy them into the body of a message. */
-function framedIfBig(args: Uint8Array | Serialized): Uint8Array | Serialized { // hot: per task
-  const isBig = args instanceof Uint8Array && args.byteLength >= BIG_FRAME_BYTES;
-  return isBig ? payloadOfKind(PayloadKind.plain, args) : args;
 }
 
 /** Returns the states of those Futures that are of `host`. */

@@ -34,6 +34,17 @@ Deno.test("Client.actor keeps one object, whose calls have the order of the prog
   assertEquals([await second.now(), await second.now(), await counter.add(0)], [5, 6, 16]);
 });
 
+Deno.test("Calls of an actor take large and small arguments as they were at the call", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  using echo = await cluster.client.actor(() => ({ of: (value: unknown) => value }));
+  const bytes = new Uint8Array(100_000);
+  const values = ["a".repeat(100_000), "b", new Set(["c".repeat(100_000)]), bytes];
+  const expected = structuredClone(values);
+  const answers = values.map((value) => echo.of(value));
+  bytes.fill(1);
+  assertEquals(await Promise.all(answers), expected);
+});
+
 Deno.test("Client.actor makes an instance of a class of a remote module", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { URLSearchParams: Params } = remoteModule<typeof import("node:url")>("node:url");

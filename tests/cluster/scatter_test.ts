@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import { Scatterer } from "../../client/fetch/scatter.ts";
+import { SpareMemory } from "../../client/fetch/spare_memory.ts";
 import { Session } from "../../client/session.ts";
 import {
   CancelledError,
@@ -56,6 +57,26 @@ for (const protocol of ["inproc", "tls"] as const) {
     assertEquals(values.map((value) => value.at(-1)), [1, 2, 3]);
   });
 }
+
+Deno.test("Client.scatter copies only values with buffers of the program", async () => {
+  await using cluster = await LocalCluster.start({ nWorkers: 1, protocol: "tls" });
+  const client = await cluster.connectClient();
+  const { copy } = SpareMemory.prototype;
+  using stack = new DisposableStack();
+  stack.defer(() => void (SpareMemory.prototype.copy = copy));
+  let copies = 0;
+  SpareMemory.prototype.copy = function (payload) {
+    copies++;
+    return copy.call(this, payload);
+  };
+  const bytes = new Uint8Array(100_000);
+  const values = ["a".repeat(100_000), new Set([1]), bytes, { bytes }];
+  const expected = structuredClone(values);
+  const futures = values.map((value) => client.scatter(value));
+  bytes.fill(1);
+  assertEquals(await client.gather(await Promise.all(futures)), expected);
+  assertEquals(copies, 2);
+});
 
 Deno.test("Client.scatter of an equal value gives the same key, and sends it once", async () => {
   await using cluster = await startCluster();
