@@ -49,7 +49,8 @@ export type Attempt<T> = (signal: AbortSignal, onLink: () => void) => Promise<T>
 
 /**
  * Tries until it works, the budget is spent, or a failure is final. The first try gets a fifth of the budget,
- * which spreads many peers that start at once; later ones what is left, after a random pause.
+ * which spreads many peers that start at once; later ones what is left, after a random pause. A single try
+ * gets another second if this program was busy when its time ended.
  *
  * @throws {CommAuthError} If one end refused the other.
  * @throws {CommTimeoutError} If the budget is spent; `cause` is the last failure that tells something.
@@ -70,7 +71,7 @@ export async function withRetries<T>(
     if (left <= 0) throw timedOut(address, timeoutMs, cause);
     let last: unknown;
     try {
-      return await capped(attempt, Math.min(cap, left), signal, clock);
+      return await capped(attempt, Math.min(cap, left), most === 1, signal, clock);
     } catch (error) {
       if (signal?.aborted === true) throw signal.reason;
       last = error;
@@ -93,6 +94,8 @@ export async function withRetries<T>(
 
 /** Milliseconds within which a running peer usually answers. */
 const FAIR_TRY_MS = 1000;
+/** A timer that is late by this much shows that this program was busy, and could not hear an answer. */
+const LATE_MS = 250;
 
 /** The peer did not answer within the time of one try. */
 class NoAnswer extends Error {
@@ -121,16 +124,19 @@ export function wasSilence(error: unknown): boolean {
 async function capped<T>(
   attempt: Attempt<T>,
   milliseconds: number,
+  isOnlyTry: boolean,
   signal: AbortSignal | undefined,
   clock: Clock,
 ): Promise<T> {
   const controller = new AbortController();
   const onAbort = () => controller.abort(signal?.reason);
   let isLinked = false;
-  const cancel = clock.timer(
-    milliseconds,
-    () => controller.abort(new NoAnswer(milliseconds, isLinked)),
-  );
+  const giveUp = () => controller.abort(new NoAnswer(milliseconds, isLinked));
+  const due = clock.now() + milliseconds;
+  let cancel = clock.timer(milliseconds, () => {
+    if (isOnlyTry && clock.now() - due >= LATE_MS) cancel = clock.timer(FAIR_TRY_MS, giveUp);
+    else giveUp();
+  });
   signal?.addEventListener("abort", onAbort, { once: true });
   try {
     signal?.throwIfAborted();

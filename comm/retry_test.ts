@@ -1,6 +1,7 @@
 import { assert, assertEquals, assertRejects, assertStrictEquals } from "@std/assert";
 import type { Address } from "../messages/common.ts";
 import { TlsRefusedError } from "../security/verdict.ts";
+import { orAborted } from "../internal/deadline.ts";
 import type { Clock } from "../internal/clock.ts";
 import { CommAuthError, CommClosed, CommTimeoutError } from "./errors.ts";
 import { ClosedBeforeHandshake, HandshakeError, SpeaksTlsError } from "./handshake.ts";
@@ -103,6 +104,26 @@ Deno.test("withRetries tries no more often than told, and a single try has the w
     assertEquals([tries.made, clock.sleeps.length], [most, most - 1]);
     assertEquals(error.message, 'Cannot connect to "tls://10.0.0.7:8786": connection refused');
     assertEquals(clock.timers[0]?.milliseconds, most === 1 ? 1000 : 200);
+  }
+});
+
+Deno.test("withRetries lets a single try go on once, if this program was too busy to hear an answer", async () => {
+  for (const [took, expected] of [[2010, [true]], [5000, [false, true]]] as const) {
+    const clock = new JumpingClock();
+    const signals: AbortSignal[] = [];
+    const attempt = (signal: AbortSignal) => {
+      signals.push(signal);
+      return orAborted(new Promise<never>(() => {}), signal);
+    };
+    const dialling = withRetries(address, attempt, { timeoutMs: 2000, tries: 1, clock });
+    const ends = [];
+    for (const timer of clock.timers) { // also those that are added
+      clock.advance(took);
+      timer.fire();
+      ends.push(signals[0]?.aborted);
+    }
+    await assertRejects(() => dialling, CommTimeoutError, "no answer");
+    assertEquals(ends, [...expected]);
   }
 });
 
