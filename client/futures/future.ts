@@ -6,7 +6,7 @@
 
 import type { Platform } from "../../comm/platform.ts";
 import { getLogger } from "../../config/logging.ts";
-import type { DeadlineOptions } from "../../internal/deadline.ts";
+import type { Deadline, DeadlineOptions } from "../../internal/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN, FUNCTION } from "../../internal/kinds.ts";
 import { showAs } from "../../internal/inspect.ts";
@@ -18,7 +18,7 @@ import type { Address, Key } from "../../messages/common.ts";
 import { REASON } from "../../messages/names.ts";
 import { keyText } from "../../protocol/keys.ts";
 import type { FetchWindow } from "./fetch_window.ts";
-import type { FutureStatus, KeyState } from "../state/key_state.ts";
+import { describeTasks, type FutureStatus, type KeyState } from "../state/key_state.ts";
 import type { ProgressReport } from "./progress_report.ts";
 import { UnseenLog } from "./unseen_log.ts";
 
@@ -41,6 +41,8 @@ export interface FutureOwner {
   readonly platform: Pick<Platform, "clock" | "isSimulated">;
   /** Scheduler that knows the tasks. */
   readonly schedulerAddress: Address;
+  /** Begins a wait that lasts until the result is disposed of; `what` names it in errors. */
+  deadline(options: DeadlineOptions | undefined, what: string): Deadline;
   /** Resolves when the tasks have ended; rejects if the wait is cancelled or times out. */
   waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void>;
   /** Returns the values of tasks, in order, when all have ended. A stream passes its window as `ahead`. */
@@ -270,7 +272,11 @@ export class Future<out T> implements Disposable {
   async exception(options?: WaitOptions): Promise<Error | undefined> {
     checkOptions("Future.exception", options, WAIT_OPTIONS);
     this.#checkHeld();
-    await this.#owner.waitFor([this.#state], options);
+    const states = [this.#state];
+    using deadline = this.#owner.deadline(options, describeTasks(states));
+    do { // it may run again by now: its result was lost, or it was retried
+      await this.#owner.waitFor(states, deadline);
+    } while (!this.#state.ended);
     return this.#state.status === "finished" ? undefined : this.#owner.errorOf(this.#state);
   }
 

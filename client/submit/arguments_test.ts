@@ -16,6 +16,9 @@ const OWNER: FutureOwner = {
   errorOf: () => new Error("unused"),
   checkOpen: () => {},
   drop: () => {},
+  deadline: () => {
+    throw new Error("Nothing is waited for");
+  },
   runToEnd: () => {},
   answered: () => Promise.resolve(),
   watch: () => {},

@@ -253,3 +253,10 @@ Deno.test("asCompleted.batches gives up by time-out, and can be left while it wa
   await batches.return?.();
   assertEquals(await waiting, { done: true, value: undefined });
 });
+
+Deno.test("Future.exception goes on if the task is retried just as it has failed", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const future = cluster.client.submit(failsFirst, "retried by a callback");
+  future.addDoneCallback(() => future.retry());
+  assertEquals(await future.exception(), undefined);
+});
