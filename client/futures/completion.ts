@@ -11,7 +11,7 @@ import { Deadline, orAborted, timeoutMs } from "../../internal/deadline.ts";
 import { oneOf } from "../../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { type Future, futuresOf, isFuture, isReleased, ownerOf, stateOf } from "./future.ts";
+import { type Future, futuresOf, isFuture, isReleased, ownerOf, stateOf, whenDone } from "./future.ts";
 
 /** Options of {@linkcode wait}. */
 export interface WaitForManyOptions extends WaitOptions {
@@ -191,7 +191,7 @@ async function* yieldEnded<T, Step>(
 interface Watch {
   /** How often the Future was given. */
   times: number;
-  readonly watcher: () => void;
+  readonly unwatch: () => void;
 }
 
 /** Futures that ended, in the order of their ends. */
@@ -232,13 +232,12 @@ class Ends<T> implements Disposable {
     if (known !== undefined) return known;
     const watch: Watch = {
       times: 0,
-      watcher: () => {
+      unwatch: whenDone(future, () => {
         this.#watches.delete(future);
         for (let i = 0; i < watch.times; i++) this.#end(future);
-      },
+      }),
     };
     this.#watches.set(future, watch);
-    ownerOf(future).watch(stateOf(future), watch.watcher);
     return watch;
   }
 
@@ -270,9 +269,7 @@ class Ends<T> implements Disposable {
     this.isDisposed = true;
     this.#total = this.#taken;
     this.#change?.resolve();
-    for (const [future, { watcher }] of this.#watches) {
-      ownerOf(future).unwatch(stateOf(future), watcher);
-    }
+    for (const { unwatch } of this.#watches.values()) unwatch();
     this.#watches.clear();
   }
 

@@ -102,6 +102,12 @@ export let ownerOf: (future: Future<unknown>) => FutureOwner;
 /** Whether a Future was released. */
 export let isReleased: (future: Future<unknown>) => boolean;
 
+/**
+ * Calls `watcher` once, when a Future that is not done yet ends or is released, unless the returned function
+ * is called before.
+ */
+export let whenDone: (future: Future<unknown>, watcher: () => void) => () => void;
+
 /** Returns why a client of the scheduler at `address` can't use a Future; undefined if it can. */
 export function whyUnusable(future: Future<unknown>, address: Address): string | undefined {
   if (isReleased(future)) return "it was released; release it after the tasks that take it were submitted";
@@ -210,6 +216,8 @@ export class Future<out T> implements Disposable {
   #owner: FutureOwner;
   #state: KeyState;
   readonly #held: Held;
+  /** Told of a release: the state does not end by that if another Future shares it. */
+  #watchers: Set<() => void> | undefined;
 
   private constructor(owner: FutureOwner, state: KeyState) {
     this.#owner = owner;
@@ -229,6 +237,7 @@ export class Future<out T> implements Disposable {
     stateOf = (future) => future.#state;
     ownerOf = (future) => future.#owner;
     isReleased = (future) => future.#isReleased;
+    whenDone = (future, watcher) => future.#whenDone(watcher);
     isFuture = (value) => typeof value === "object" && value !== null && #held in value;
   }
 
@@ -315,7 +324,7 @@ export class Future<out T> implements Disposable {
     checkArgument("Future.addDoneCallback", "callback", callback, FUNCTION);
     const call = () => queueMicrotask(() => void runCallback(callback, this));
     if (this.done()) call();
-    else this.#owner.watch(this.#state, call);
+    else this.#whenDone(call);
   }
 
   /** Tells the scheduler that this program no longer needs the result. Idempotent. */
@@ -325,11 +334,27 @@ export class Future<out T> implements Disposable {
     forgotten.unregister(this);
     tellUnseen(this.#owner, this.#state);
     this.#owner.drop(this.#state);
+    this.#watchers?.forEach((watcher) => watcher());
   }
 
   /** Same as {@linkcode Future.release}. */
   [Symbol.dispose](): void {
     this.release();
+  }
+
+  #whenDone(watcher: () => void): () => void {
+    const unwatch = () => {
+      this.#watchers?.delete(once);
+      if (this.#watchers?.size === 0) this.#watchers = undefined;
+      this.#owner.unwatch(this.#state, once);
+    };
+    const once = () => {
+      unwatch();
+      watcher();
+    };
+    (this.#watchers ??= new Set()).add(once);
+    this.#owner.watch(this.#state, once);
+    return unwatch;
   }
 
   #checkHeld(): void {

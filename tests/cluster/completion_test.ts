@@ -260,3 +260,19 @@ Deno.test("Future.exception goes on if the task is retried just as it has failed
   future.addDoneCallback(() => future.retry());
   assertEquals(await future.exception(), undefined);
 });
+
+Deno.test("Waits for a Future end with its release, also if a twin of it is kept", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 0 });
+  const [released, twin] = cluster.client.map((x: number) => x, [1, 1]) as [Future<number>, Future<number>];
+  const options = { timeout: "1m" };
+  const completed = asCompleted([twin, released], options);
+  const waiting = assertRejects(() => wait([released], options), CancelledError);
+  let calls = 0;
+  released.addDoneCallback(() => calls++);
+  released.release();
+  await waiting;
+  assertEquals([(await completed.next()).value === released, calls, twin.status], [true, 1, "pending"]);
+  await cluster.addWorker();
+  const rest = await Array.fromAsync(completed);
+  assertEquals([rest.map((future) => future === twin), calls], [[true], 1]);
+});
