@@ -271,27 +271,39 @@ export class Scatterer {
   ): Promise<readonly [workers: readonly Address[], payload: Serialized, isDirect: boolean]> {
     const host = this.#host;
     if (host.isPython) return [await host.runningWorkers(1, names, { signal }), payload, false];
-    const ofTypescript = () => {
-      const request = { n: 1, workers: names, timeout: 0, typescript: true } as const;
-      return host.pool.call(host.schedulerAddress, SCHEDULER_OPERATIONS.wait_for_workers, request, signal);
-    };
-    const now = await ofTypescript();
+    const now = await this.#ofTypescript(names, signal);
     if (now !== null) return [now, payload, true];
     const all = await host.runningWorkers(1, names, { signal });
-    const later = await ofTypescript();
+    const later = await this.#ofTypescript(names, signal);
     // Python's workers may be about to free the same key: the scheduler knows, and waits for that.
     return later === null ? [all, convertedForPython(payload), false] : [later, payload, true];
   }
 
-  /** Stores the payload on workers, and tells the scheduler. */
+  /** Returns the workers of TypeScript that run now, of those with `names`; null if there are none. */
+  #ofTypescript(
+    names: readonly string[] | null,
+    signal: AbortSignal | undefined,
+  ): Promise<readonly Address[] | null> {
+    const { pool, schedulerAddress } = this.#host;
+    const request = { n: 1, workers: names, timeout: 0, typescript: true } as const;
+    return pool.call(schedulerAddress, SCHEDULER_OPERATIONS.wait_for_workers, request, signal);
+  }
+
+  /**
+   * Stores the payload on workers, and tells the scheduler.
+   *
+   * @param mayChooseAgain Whether it turns to those that run now if chosen workers are gone. It does so
+   * once: the value may be what kills them.
+   */
   async #give(
     key: Key,
     value: Serialized,
     options: ScatterOptions,
     signal: AbortSignal | undefined,
+    mayChooseAgain = true,
   ): Promise<Future<unknown>> {
-    const { broadcast = false } = options;
-    const [candidates, payload, isDirect] = await this.#place(value, options.workers ?? null, signal);
+    const { broadcast = false, workers: names = null } = options;
+    const [candidates, payload, isDirect] = await this.#place(value, names, signal);
     this.#isForPython = !isDirect;
     if (!isDirect) return await this.#throughScheduler(key, payload, candidates, broadcast, signal);
     const copies = copiesOf(broadcast, candidates.length);
@@ -322,7 +334,14 @@ export class Scatterer {
       future.release(); // else the workers that took the value would keep it for ever
     }
     if (failure !== undefined) throw failure;
-    return await this.#throughScheduler(key, payload, candidates, broadcast, signal);
+    try {
+      return await this.#throughScheduler(key, payload, candidates, broadcast, signal);
+    } catch (error) {
+      if (!mayChooseAgain || !(error instanceof RpcError)) throw error;
+      const running = await this.#ofTypescript(names, signal);
+      if (running === null || candidates.every((worker) => running.includes(worker))) throw error;
+      return await this.#give(key, value, options, signal, false);
+    }
   }
 
   /** Whether a large value takes the way through the scheduler. A small one has tried that before. */

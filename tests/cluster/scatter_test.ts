@@ -15,6 +15,7 @@ import type { ClientId } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
 import { call } from "../../rpc/call.ts";
+import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
 async function holdersOf(client: Client, future: Future<unknown>): Promise<string[]> {
@@ -240,4 +241,14 @@ Deno.test("Client.scatter heeds a signal that is aborted, also if the cluster ha
   const signal = AbortSignal.abort(new RangeError("enough"));
   await assertRejects(() => client.scatter([1, 2, 3], { signal }), RangeError, "enough");
   assertEquals(await known.result(), [1, 2, 3]);
+});
+
+Deno.test("Client.scatter turns to a worker that took the place of the one that it chose", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  cluster.killWorker("w1", { silently: true }); // so the scheduler still names it
+  const scattered = cluster.client.scatter("value");
+  scattered.catch(() => {}); // awaited below
+  await cluster.advance("1s");
+  await cluster.addWorker();
+  assertEquals(await (await scattered).result(), "value");
 });
