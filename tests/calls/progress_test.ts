@@ -88,3 +88,25 @@ Deno.test("progressOf opens no link for each of very many calls, which count onl
   assertEquals(counts, [...Array(32).fill(3), 1, 1]);
   assertEquals(await counted(), 3);
 });
+
+Deno.test("progressOf ignores the failure of an input that is no longer needed", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const { client } = cluster;
+  await cluster.addWorker({ name: "stays" });
+  const input = client.with({ workers: ["w1", "again"] }).submit(() => {
+    if (Reflect.has(globalThis, "inputWasRead")) throw new Error("it can be read once");
+    return Number(Reflect.set(globalThis, "inputWasRead", true));
+  });
+  const first = client.with({ workers: ["stays"] }).submit(square, input);
+  const total = client.with({ workers: ["last"] }).submit(sum, [first]);
+  await first.result();
+  await cluster.advance("10s"); // the memory manager drops the copy of the input
+  const during = progressOf([total]);
+  await during.next();
+  cluster.killWorker("w1");
+  await cluster.addWorker({ name: "again" });
+  await cluster.until(() => input.status === "error");
+  await cluster.addWorker({ name: "last" });
+  assertEquals((await Array.fromAsync(during)).at(-1)?.status, "finished");
+  assertEquals((await Array.fromAsync(progressOf([total]))).at(-1)?.status, "finished");
+});

@@ -35,6 +35,8 @@ interface Watch {
   readonly by: Grouping | null;
   /** All of them, with the groups that they are in. */
   readonly groups: ReadonlyMap<TaskState, string>;
+  /** Those that were asked for. */
+  readonly wanted: ReadonlySet<TaskState>;
   /** Those that are not done. */
   readonly left: Set<TaskState>;
   end: Pick<ProgressReport, "status" | "key" | "exception"> | null;
@@ -105,18 +107,21 @@ function begin(
   by: Grouping | null,
 ): Watch {
   const { found, failed } = needed(tasks, complete);
-  const left = complete ? needed(tasks, false).found : new Set(found);
+  const open = complete ? needed(tasks, false) : { found: new Set(found), failed };
+  const left = open.found;
   for (const ts of tasks) found.add(ts);
   const watch: Watch = {
     by,
     groups: new Map(Array.from(found, (ts) => [ts, groupOf(ts, by)])),
+    wanted: new Set(tasks),
     left,
     end: null,
     waiter: null,
   };
   for (const ts of found) m.watch(ts);
-  for (const ts of failed) if (found.has(ts)) left.add(ts);
-  const first = [...failed].find((ts) => found.has(ts));
+  // An input may have failed when it was computed again, after the tasks here had used it.
+  const first = [...open.failed].find((ts) => found.has(ts));
+  if (first !== undefined) { for (const ts of failed) if (found.has(ts)) left.add(ts); }
   if (first !== undefined) note(m, watch, first);
   else if (left.size === 0) end(m, watch, { status: "finished" });
   return watch;
@@ -144,6 +149,8 @@ function needed(tasks: readonly TaskState[], complete: boolean): Record<"found" 
 
 function note(m: SchedulerMachine, watch: Watch, ts: TaskState): void {
   if (ts.state === State.ERRED) {
+    // It was done before. If a task here needs it again, that one fails next.
+    if (!watch.left.has(ts) && !watch.wanted.has(ts)) return;
     end(m, watch, { status: "error", key: ts.key, exception: ts.failure?.exception ?? null });
   } else if (ts.state === State.MEMORY) {
     watch.left.delete(ts);
