@@ -121,9 +121,10 @@ function begin(
   for (const ts of found) m.watch(ts);
   // An input may have failed when it was computed again, after the tasks here had used it.
   const first = [...open.failed].find((ts) => found.has(ts));
-  if (first !== undefined) { for (const ts of failed) if (found.has(ts)) left.add(ts); }
-  if (first !== undefined) note(m, watch, first);
-  else if (left.size === 0) end(m, watch, { status: "finished" });
+  if (first !== undefined) {
+    for (const ts of failed) if (found.has(ts)) left.add(ts);
+    note(m, watch, first);
+  } else if (left.size === 0) end(m, watch, { status: "finished" });
   return watch;
 }
 
