@@ -110,3 +110,20 @@ Deno.test("progressOf ignores the failure of an input that is no longer needed",
   assertEquals((await Array.fromAsync(during)).at(-1)?.status, "finished");
   assertEquals((await Array.fromAsync(progressOf([total]))).at(-1)?.status, "finished");
 });
+
+Deno.test("progressOf names an input that was done, and fails when it is needed again", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const { client } = cluster;
+  const input = client.submit(() => {
+    if (Reflect.has(globalThis, "inputWasNeeded")) throw new Error("it can be read once");
+    return Number(Reflect.set(globalThis, "inputWasNeeded", true));
+  });
+  const total = client.submit(sum, [client.with({ workers: ["never"] }).submit(square, input)]);
+  await input.result();
+  const reports = progressOf([total]);
+  await reports.next();
+  cluster.killWorker("w1");
+  await cluster.addWorker();
+  const last = (await Array.fromAsync(reports)).at(-1);
+  assertEquals([last?.status, last?.failed], ["error", input.key]);
+});

@@ -150,9 +150,11 @@ function needed(tasks: readonly TaskState[], complete: boolean): Record<"found" 
 
 function note(m: SchedulerMachine, watch: Watch, ts: TaskState): void {
   if (ts.state === State.ERRED) {
-    // It was done before. If a task here needs it again, that one fails next.
+    // It was done before. If a task here needs it again, that one fails next, and names it.
     if (!watch.left.has(ts) && !watch.wanted.has(ts)) return;
-    end(m, watch, { status: "error", key: ts.key, exception: ts.failure?.exception ?? null });
+    const culprit = m.tasks.get(ts.failure?.culprit ?? ts.key) ?? ts;
+    const { key } = watch.groups.has(culprit) && !watch.left.has(culprit) ? culprit : ts;
+    end(m, watch, { status: "error", key, exception: ts.failure?.exception ?? null });
   } else if (ts.state === State.MEMORY) {
     watch.left.delete(ts);
     if (watch.left.size === 0) end(m, watch, { status: "finished" });
