@@ -4,6 +4,7 @@
  * @module
  */
 
+import type { Deadline } from "../internal/deadline.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { whole } from "../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../internal/options.ts";
@@ -13,6 +14,7 @@ import type { CopyReply } from "../messages/coordination.ts";
 import { PLACES } from "../messages/names.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { inParts } from "../rpc/in_parts.ts";
+import { firstError } from "./futures/future.ts";
 import type { Session } from "./session.ts";
 import type { KeyState } from "./state/key_state.ts";
 
@@ -70,16 +72,9 @@ export async function rebalance(
   check(states === null ? [await ask(null)] : await inParts(states.map(({ key }) => key), ask), "moved");
 }
 
-async function finished(
-  session: Session,
-  states: readonly KeyState[],
-  deadline: ReturnType<Session["deadline"]>,
-): Promise<void> {
-  do {
-    await session.waitFor(states, deadline);
-    const failed = states.find((state) => state.ended && state.status !== "finished");
-    if (failed !== undefined) throw session.errorOf(failed);
-  } while (states.some((state) => !state.ended)); // lost meanwhile
+async function finished(session: Session, states: readonly KeyState[], deadline: Deadline): Promise<void> {
+  const error = await firstError(session, states, deadline);
+  if (error !== undefined) throw error;
 }
 
 function check(replies: readonly (CopyReply | null)[], what: string): void {

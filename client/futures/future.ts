@@ -132,6 +132,23 @@ export function futuresOf<T>(what: string, futures: Iterable<Future<T>>): Future
   throw wrongArgument(`${what} takes Futures, and item ${wrong} is ${described(all[wrong])}`);
 }
 
+/**
+ * Waits for tasks. Returns the error of the first that failed or was cancelled; undefined once all have a
+ * result at the same time.
+ */
+export async function firstError(
+  owner: Pick<FutureOwner, "waitFor" | "errorOf">,
+  states: readonly KeyState[],
+  deadline: Deadline,
+): Promise<Error | undefined> {
+  do { // a task that had ended may run again by now: its result was lost, or it was retried
+    await owner.waitFor(states, deadline);
+    const failed = states.find((state) => state.ended && state.status !== "finished");
+    if (failed !== undefined) return owner.errorOf(failed);
+  } while (states.some((state) => !state.ended));
+  return undefined;
+}
+
 /** What is to be released if a Future is collected. */
 interface Held {
   readonly owner: FutureOwner;
@@ -283,10 +300,7 @@ export class Future<out T> implements Disposable {
     this.#checkHeld();
     const states = [this.#state];
     using deadline = this.#owner.deadline(options, describeTasks(states));
-    do { // it may run again by now: its result was lost, or it was retried
-      await this.#owner.waitFor(states, deadline);
-    } while (!this.#state.ended);
-    return this.#state.status === "finished" ? undefined : this.#owner.errorOf(this.#state);
+    return await firstError(this.#owner, states, deadline);
   }
 
   /**
