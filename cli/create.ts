@@ -137,12 +137,12 @@ async function makeFiles(name: string, days: number, pairs: ReadonlySet<string>)
   // A unique name, so that a new CA can be told apart from the old one.
   const id = toHex(crypto.getRandomValues(new Uint8Array(3)));
   const authority = await Authority.make([["O", name], ["CN", `${name} CA ${id}`]], days);
-  const files = filesOf("ca", { cert: authority.cert, key: await authority.key() });
+  const files = [filesOf("ca", { cert: authority.cert, key: await authority.key() })];
   for (const pair of pairs) {
     const names = pair === PER_ROLE.client ? {} : namesOfPlace(pair);
-    files.push(...filesOf(pair, await authority.issue([["O", name], ["OU", pair], ["CN", pair]], names)));
+    files.push(filesOf(pair, await authority.issue([["O", name], ["OU", pair], ["CN", pair]], names)));
   }
-  return files;
+  return files.flat();
 }
 
 /** Reads the CA of an earlier run. */

@@ -79,7 +79,7 @@ async function explainAll(
   for (let i = 0; i < keys.length; i += AT_ONCE) {
     const some = keys.slice(i, i + AT_ONCE);
     const answers = await call(comm, SCHEDULER_OPERATIONS.explain, { keys: some }, signal);
-    all.push(...answers.map((answer) => [keyText(answer.key), answer] satisfies [string, TaskExplanation]));
+    for (const answer of answers) all.push([keyText(answer.key), answer]);
   }
   return Object.fromEntries(all);
 }

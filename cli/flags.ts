@@ -76,7 +76,7 @@ export function parseFlags(args: readonly string[], flags: Flags): ParsedFlags {
     const arg = args[i] as string;
     if (arg === "--") {
       beforeDashes = positional.length;
-      positional.push(...args.slice(i + 1));
+      for (const rest of args.slice(i + 1)) positional.push(rest);
       break;
     }
     if (!arg.startsWith("-") || arg === "-") {

@@ -260,7 +260,8 @@ export class RemoteActor {
       }
       return;
     }
-    this.#waiting.unshift(...calls.slice(answered)); // they did not begin, as the actor was lost before
+    // The others did not begin, as the actor was lost before.
+    if (answered < calls.length) this.#waiting = [...calls.slice(answered), ...this.#waiting];
   }
 
   #settle(worker: Address, call: Call | undefined, reply: ActorReply): void {

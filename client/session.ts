@@ -427,18 +427,18 @@ export class Session implements FutureOwner {
     states.forEach(noteRun);
     const { retrying } = this.#performer.handle([{ op: "retry", wants: states }]);
     if (retrying.length === 0) return;
-    const running: Key[] = [];
+    const answers: (readonly Key[])[] = [];
     using deadline = this.deadline(options, "retry");
     try {
       const ask = async (keys: readonly Key[]) => {
-        running.push(
-          ...await this.ask(SCHEDULER_OPERATIONS.retry, { keys, client: this.id }, deadline, "retry"),
+        answers.push(
+          await this.ask(SCHEDULER_OPERATIONS.retry, { keys, client: this.id }, deadline, "retry"),
         );
       };
       await inParts(retrying.map((state) => state.key), ask);
       await this.caughtUp(deadline); // with the news that their dependents run again, too
     } finally {
-      this.#performer.handleNow([{ op: "retry-answer", wants: retrying, running }]);
+      this.#performer.handleNow([{ op: "retry-answer", wants: retrying, running: answers.flat() }]);
     }
   }
 

@@ -37,7 +37,7 @@ class ByteWriter {
   #last: number[] = [];
 
   push(...bytes: number[]): void {
-    this.#last.push(...bytes);
+    for (const byte of bytes) this.#last.push(byte);
     if (this.#last.length < COLLECTED_MAX) return;
     this.#chunks.push(new Uint8Array(this.#last));
     this.#last = [];
@@ -149,7 +149,8 @@ function writeNumber(out: ByteWriter, value: number): void {
   }
   const bytes = new Uint8Array(8);
   new DataView(bytes.buffer).setFloat64(0, value);
-  out.push(0x47, ...bytes); // BINFLOAT
+  out.push(0x47); // BINFLOAT
+  out.add(bytes);
 }
 
 function writeLong(out: ByteWriter, value: bigint): void {

@@ -72,7 +72,7 @@ export class TaskRunner implements Executor {
   collectGarbage(): void {} // the program's memory is not the worker's
 
   execute(batch: readonly ExecutionRequest[]): void {
-    this.#queue.push(...batch);
+    for (const request of batch) this.#queue.push(request);
     this.#later(0, () => this.#begin());
   }
 

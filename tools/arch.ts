@@ -1,7 +1,7 @@
 /**
  * Checks rules that the compiler does not check: imports follow the table of `docs/architecture.md` downwards
  * and form no cycle; pure folders use neither Deno nor Node nor a clock; files stay short; no type is `any`;
- * comments and documents are at most 110 columns wide.
+ * no list is spread into `push`; comments and documents are at most 110 columns wide.
  *
  * Run with `deno task arch`.
  *

@@ -112,6 +112,7 @@ export function findings(files: readonly SourceFile[], rules: Rules): string[] {
     if (isTestFile(file.path)) continue;
     graph.set(file.path, imports.filter((one) => !one.typeOnly).map((one) => one.to));
     addFolders(folders, file.path, imports);
+    found.push(...spreadsIntoLists(file.path, tree));
     const layer = layerOf(file.path, rules);
     if (layer === undefined) {
       found.push(`${file.path}:1: in no layer; add its folder to tools/arch.ts`);
@@ -259,6 +260,18 @@ function anyTypes(path: string, tree: ts.SourceFile): string[] {
   const found: string[] = [];
   visit(tree, (node) => {
     if (node.kind === ts.SyntaxKind.AnyKeyword) found.push(`${path}:${lineOf(tree, node)}: typed any`);
+  });
+  return found;
+}
+
+/** A call takes about 120,000 arguments. Few tests have lists that long, and clusters do. */
+function spreadsIntoLists(path: string, tree: ts.SourceFile): string[] {
+  const found: string[] = [];
+  visit(tree, (node) => {
+    if (!ts.isCallExpression(node) || !ts.isPropertyAccessExpression(node.expression)) return;
+    const method = node.expression.name.text;
+    if (!["push", "unshift", "splice"].includes(method) || !node.arguments.some(ts.isSpreadElement)) return;
+    found.push(`${path}:${lineOf(tree, node)}: spreads a list into ${method}, which fails for a long one`);
   });
   return found;
 }

@@ -39,6 +39,13 @@ Deno.test("findings names an import against the direction", () => {
   );
 });
 
+Deno.test("findings names a list that is spread into push", () => {
+  const text = "const all = [...some];\nall.push(1, ...more);";
+  assertEquals(check({ "low/b.ts": text, "low/b_test.ts": text }), [
+    "low/b.ts:2: spreads a list into push, which fails for a long one",
+  ]);
+});
+
 Deno.test("findings sees dynamic imports and re-exports as imports", () => {
   assertEquals(
     check({ "low/b.ts": `export * from "../top/a.ts";\nawait import("../top/c.ts");` }),

@@ -108,9 +108,9 @@ export class ResultFetcher {
     if (wanted.size === 0) return [];
     if (this.#routes.shouldGather(nbytes, holder)) await this.#byShortcut(wanted, fetched, signal);
     if (wanted.size > 0) await this.#directly(wanted, fetched, signal);
-    const missing: KeyState[] = [];
-    while (wanted.size > 0) missing.push(...await this.#fromScheduler(wanted, fetched, signal));
-    return missing;
+    const missing: KeyState[][] = [];
+    while (wanted.size > 0) missing.push(await this.#fromScheduler(wanted, fetched, signal));
+    return missing.flat();
   }
 
   /** Takes the keys out of `wanted` that the scheduler gives at the first try. */
@@ -259,7 +259,7 @@ export class ResultFetcher {
     const failed = parts.flat();
     const missing: KeyState[] = [];
     for (const key of failed.some((name) => wanted.has(name)) ? failed : keys) {
-      missing.push(...wanted.get(key) ?? []);
+      for (const state of wanted.get(key) ?? []) missing.push(state);
       wanted.delete(key);
     }
     return missing;

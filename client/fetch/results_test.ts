@@ -102,6 +102,16 @@ Deno.test("ResultFetcher asks a worker again that was only slow to take a link, 
   }
 });
 
+Deno.test("ResultFetcher tells of more lost results than a call takes arguments", async () => {
+  const pool = { call: () => Promise.resolve({ status: "error", keys: ["x"] }) } as Pick<
+    ConnectionPool,
+    "call"
+  >;
+  const states = Array.from({ length: 200_000 }, () => finished([]));
+  const missing = await new ResultFetcher(pool, NOWHERE, systemPlatform).fetch(states, new Map(), undefined);
+  assertEquals(missing.length, states.length);
+});
+
 Deno.test("ResultFetcher warns once of a worker that refuses this client, or that it refuses", async () => {
   const [ours, other] = [await TestCa.make(), await TestCa.make("other")];
   const worker = await linkOptions(await ours.security(), "worker");

@@ -168,7 +168,7 @@ export class GraphSubmission {
     const plan = isDelayed(handle) ? planOf(handle) : handle;
     if (isFuture(plan)) {
       open.references.push(referenceTo(plan, path, refusalBy(this.#host)));
-      open.inputs.push(...ownStates(this.#host, [plan]));
+      for (const state of ownStates(this.#host, [plan])) open.inputs.push(state);
       return;
     }
     const task = handle as Delayed<unknown>;

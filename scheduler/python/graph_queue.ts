@@ -97,7 +97,7 @@ export class GraphQueue {
     const mailbox = this.#mailboxes.get(client);
     for (const message of messages) if (isPickled(message)) this.#coming.add(client, message);
     if (mailbox !== undefined) {
-      mailbox.messages.push(...messages);
+      for (const message of messages) mailbox.messages.push(message);
     } else if (messages.some(isPickled)) {
       const end = Promise.withResolvers<void>();
       const opened = { taken: [], messages: [...messages], gone: new AbortController(), end };
@@ -312,11 +312,9 @@ export class GraphQueue {
     signal: AbortSignal,
     tried: ReadonlySet<Address>,
   ): Promise<readonly (PythonGraph | FailedGraph)[]> {
-    const made: (PythonGraph | FailedGraph)[] = [];
-    for (const graph of graphs) {
-      made.push(...await this.#materialise(client, [graph], signal, new Set(tried)));
-    }
-    return made;
+    const made: (readonly (PythonGraph | FailedGraph)[])[] = [];
+    for (const graph of graphs) made.push(await this.#materialise(client, [graph], signal, new Set(tried)));
+    return made.flat();
   }
 }
 

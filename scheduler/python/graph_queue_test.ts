@@ -354,3 +354,12 @@ Deno.test("A release that waits behind a graph does not free a value that was sc
   await host.until(() => host.keys.length === 3);
   assertEquals(host.keys, ["a", "old", "old"]);
 });
+
+Deno.test("GraphQueue keeps more messages behind a graph than a call takes arguments", () => {
+  const { queue } = new HeldHost();
+  queue.receive(ALICE, [graphOf("one")]);
+  const releases = new Array(200_000).fill({ op: "client-releases-keys", keys: ["x"] });
+  queue.receive(ALICE, [...releases, { op: "fire-and-forget", keys: ["one"] }]);
+  assert(queue.whenFiredAreDelivered(ALICE) !== undefined);
+  queue.close();
+});

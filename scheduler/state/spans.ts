@@ -91,7 +91,8 @@ export function joinSpans(
     }
     if (described.has(span)) continue;
     described.add(span);
-    span.collections.push(...collections.slice(0, COLLECTIONS_MAX - span.collections.length));
+    const room = COLLECTIONS_MAX - span.collections.length;
+    for (const collection of collections.slice(0, room)) span.collections.push(collection);
     assert(span.collections.length <= COLLECTIONS_MAX, "A span keeps more than there is room for");
   }
 }

@@ -121,7 +121,7 @@ export function derOid(dotted: string): Uint8Array<ArrayBuffer> {
   for (const arc of rest) {
     const groups = [arc & 0x7f];
     for (let left = arc >>> 7; left > 0; left >>>= 7) groups.unshift((left & 0x7f) | 0x80);
-    bytes.push(...groups);
+    for (const group of groups) bytes.push(group);
   }
   return der(Tag.oid, Uint8Array.from(bytes));
 }

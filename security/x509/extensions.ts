@@ -83,7 +83,7 @@ export function readExtensions(rest: DerReader): Extensions {
   const all = rest.done ? [] : extensionList(rest.enter(CERTIFICATE_EXTENSIONS).enter(Tag.sequence));
   for (const { oid, critical, value } of all) {
     if (oid === SUBJECT_ALT_NAME) {
-      names.push(...readGeneralNames(new DerReader(value).enter(Tag.sequence)));
+      for (const name of readGeneralNames(new DerReader(value).enter(Tag.sequence))) names.push(name);
     } else if (oid === BASIC_CONSTRAINTS) {
       const constraints = new DerReader(value).enter(Tag.sequence);
       isCa = constraints.peek() === Tag.boolean && constraints.next().content[0] !== 0;

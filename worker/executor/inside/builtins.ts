@@ -205,15 +205,19 @@ function makeCheck(
   slots: readonly Slot[],
   watched: readonly Watched[],
 ): () => boolean {
-  const checks = slots.map(({ owner, key, before }, i) => {
+  const slotChecks = slots.map(({ owner, key, before }, i) => {
     const name = typeof key === "symbol" ? `k${i}` : JSON.stringify(key);
     const place = `o${owners.indexOf(owner)}`;
     const plain = `${place}[${name}] === v${i}`;
     if (before === ABSENT) return `lookup(${place}, ${name}) === undefined && ${plain}`;
     return before.get === undefined ? plain : `lookup(${place}, ${name}) === v${i}`;
   });
-  checks.unshift(...watched.map((_, i) => `isSame(w${i}, ownKeys(w${i}.owner))`));
-  checks.push(...owners.map((_, i) => `isExtensible(o${i})`), "!(0 in none)");
+  const checks = [
+    ...watched.map((_, i) => `isSame(w${i}, ownKeys(w${i}.owner))`),
+    ...slotChecks,
+    ...owners.map((_, i) => `isExtensible(o${i})`),
+    "!(0 in none)",
+  ];
   const names = slots.map((_, i) => `v${i}`).join();
   const keys = slots.flatMap(({ key }, i) => typeof key === "symbol" ? [`k${i}`] : []).join();
   const make = new Function(
