@@ -18,6 +18,7 @@ import type { Afterwards, SchedulerMachine } from "./machine.ts";
 import { isActorOf, removeWorker } from "./membership.ts";
 import type { Pool } from "./pool.ts";
 import { memoryUsed } from "./memory.ts";
+import { Receivers } from "./receivers.ts";
 import { holders } from "./reports.ts";
 import type { DownscaleOptions, Retirement, RetireOptions, RetireRequest } from "./retirement.ts";
 import type { Retire } from "./stimulus.ts";
@@ -95,11 +96,12 @@ export function retirementDeadline(m: SchedulerMachine): number { // hot: per ba
 /** Requests missing copies. Yields workers that are empty, and workers that can't be emptied. */
 export function* emptiedWorkers(m: SchedulerMachine, now: number): IterableIterator<Outcome> {
   let isLate = false;
+  const plans = new Map<Pool, Plan>(); // made when a result needs a receiver, which most looks don't find
   for (const retirement of [...m.retirements.values()]) {
     if (retirement.worker.hasLeft) {
       yield { retirement, stuck: 0 };
     } else if (now >= retirement.renewAt || (m.hasReplicaNews && now >= retirement.lookAt)) {
-      const stuck = look(m, retirement, now);
+      const stuck = look(m, retirement, plans, now);
       if (stuck !== null) yield { retirement, stuck };
     } else {
       isLate = true;
@@ -109,15 +111,18 @@ export function* emptiedWorkers(m: SchedulerMachine, now: number): IterableItera
 }
 
 /** Returns null while copies are being made, else the number of results that no other worker can hold. */
-function look(m: SchedulerMachine, retirement: Retirement, now: number): number | null {
+function look(
+  m: SchedulerMachine,
+  retirement: Retirement,
+  plans: Map<Pool, Plan>,
+  now: number,
+): number | null {
   const { worker, asked, stimulusId } = retirement;
   assert(!worker.hasLeft, () => `Worker ${worker.address} has left, and is to be emptied`);
   assert(m.retirements.get(worker) === retirement, "A worker is emptied after its retirement has ended");
   assert(!worker.pool.running.has(worker), "A worker takes tasks again while it is being emptied");
   const isRenewal = now >= retirement.renewAt;
   m.reach.isWhole(now); // forgets what has ended
-  const planned = new Map<WorkerState, number>();
-  for (const [ts, ws] of asked) planned.set(ws, (planned.get(ws) ?? 0) + ts.size);
   const orders = new Map<WorkerState, TaskState[]>();
   let unsafe = 0;
   let stuck = 0;
@@ -135,8 +140,8 @@ function look(m: SchedulerMachine, retirement: Retirement, now: number): number 
     }
     unsafe++;
     const before = asked.get(ts);
-    const isAsked = before !== undefined && before.pool.running.has(before) && m.reach.canHave(before, ts);
-    const receiver = isAsked ? before : findReceiver(m, worker.pool, ts, planned);
+    const isAsked = before !== undefined && canTake(m, before, ts);
+    const receiver = isAsked ? before : planOf(m, worker.pool, plans).receiverOf(ts);
     if (receiver === null) {
       isHomeless = true;
       stuck++;
@@ -144,7 +149,6 @@ function look(m: SchedulerMachine, retirement: Retirement, now: number): number 
     }
     asked.set(ts, receiver);
     if (isAsked && !isRenewal) continue;
-    if (!isAsked) planned.set(receiver, (planned.get(receiver) ?? 0) + ts.size);
     const order = orders.get(receiver);
     if (order === undefined) orders.set(receiver, [ts]);
     else order.push(ts);
@@ -248,25 +252,52 @@ function isSafe(ts: TaskState): boolean {
   return false;
 }
 
-/** Returns the running worker of a pool that uses least memory and has no copy (`_find_recipient`). */
-function findReceiver(
-  m: SchedulerMachine,
-  { running }: Pool,
-  ts: TaskState,
-  planned: ReadonlyMap<WorkerState, number>,
-): WorkerState | null {
-  let found: WorkerState | null = null;
-  let least = Infinity;
-  for (const ws of running) {
-    if (ts.whoHas.has(ws) || !m.reach.canHave(ws, ts)) continue;
-    const nbytes = memoryUsed(ws, m.memoryMeasure) + (planned.get(ws) ?? 0);
-    if (nbytes < least) {
-      found = ws;
-      least = nbytes;
+/** Whether a worker can be asked for a copy. */
+function canTake(m: SchedulerMachine, ws: WorkerState, ts: TaskState): boolean {
+  return ws.pool.running.has(ws) && m.reach.canHave(ws, ts);
+}
+
+/**
+ * Where the results of a pool's leaving workers go. If each planned for itself, all would choose the same
+ * receivers, which have none of it yet.
+ */
+class Plan {
+  readonly #m: SchedulerMachine;
+  readonly #chosen = new Map<TaskState, WorkerState>();
+  readonly #receivers: Receivers;
+
+  constructor(m: SchedulerMachine, pool: Pool) {
+    this.#m = m;
+    const coming = new Map<WorkerState, number>();
+    for (const { worker, asked } of m.retirements.values()) {
+      if (worker.pool !== pool) continue;
+      for (const [ts, ws] of asked) {
+        if (!ts.whoHas.has(worker) || ts.whoHas.has(ws) || this.#chosen.get(ts) === ws) continue;
+        this.#chosen.set(ts, ws);
+        coming.set(ws, (coming.get(ws) ?? 0) + ts.size);
+      }
     }
+    const bytesOf = (ws: WorkerState) => memoryUsed(ws, m.memoryMeasure) + (coming.get(ws) ?? 0);
+    this.#receivers = new Receivers(pool.running, bytesOf);
   }
-  assert(found === null || !found.hasLeft, "A worker is to take results after it has left");
-  return found;
+
+  /** Returns the worker that gets a result anyway, or the one that uses least memory (`_find_recipient`). */
+  receiverOf(ts: TaskState): WorkerState | null {
+    const fits = (ws: WorkerState) => !ts.whoHas.has(ws) && canTake(this.#m, ws, ts);
+    const before = this.#chosen.get(ts);
+    if (before !== undefined && fits(before)) return before;
+    const [found] = this.#receivers.choose(1, ts.size, fits);
+    if (found === undefined) return null;
+    assert(!found.hasLeft, "A worker is to take results after it has left");
+    this.#chosen.set(ts, found);
+    return found;
+  }
+}
+
+function planOf(m: SchedulerMachine, pool: Pool, plans: Map<Pool, Plan>): Plan {
+  let plan = plans.get(pool);
+  if (plan === undefined) plans.set(pool, plan = new Plan(m, pool));
+  return plan;
 }
 
 /**

@@ -406,3 +406,35 @@ Deno.test("A worker keeps running for its actors, which can't be moved, whoever 
   assertEquals(fixture.stateOf("actor"), "memory");
   assertEquals(retired(fixture, fixture.state.retire({ workers: [B] }, fixture.now++)), [B]);
 });
+
+/** Workers that hold one value each, by the key that `held` gives, and as many empty ones. */
+function withLeaving(count: number, held: (i: number) => string): [SchedulerFixture, Address[]] {
+  const fixture = new SchedulerFixture();
+  const leaving = Array.from({ length: count }, (_, i) => `tls://10.0.1.${i}:1` as Address);
+  for (const [i, address] of leaving.entries()) {
+    fixture.addWorker(address);
+    fixture.addWorker(`tls://10.0.2.${i}:1` as Address);
+    const [who_has, nbytes] = [{ [held(i)]: [address] }, { [held(i)]: 100 }];
+    fixture.client(ALICE, { op: "update-data", who_has, nbytes, client: ALICE });
+  }
+  return [fixture, leaving];
+}
+
+Deno.test("retire spreads the results of several workers over those that stay", () => {
+  for (const isTogether of [true, false]) {
+    const [fixture, leaving] = withLeaving(4, (i) => `x${i}`);
+    if (!isTogether) {
+      for (const address of leaving) fixture.worker(address, status("paused")); // so they take nothing
+    }
+    for (const workers of isTogether ? [leaving] : leaving.map((address) => [address])) {
+      fixture.state.retire({ workers }, fixture.now);
+    }
+    assertEquals(Object.values(orders(fixture)), [["x0"], ["x1"], ["x2"], ["x3"]]);
+  }
+});
+
+Deno.test("retire has one copy made of a result that several workers take with them", () => {
+  const [fixture, workers] = withLeaving(4, () => "x");
+  fixture.state.retire({ workers }, fixture.now++);
+  assertEquals(Object.values(orders(fixture)), [["x"]]);
+});
