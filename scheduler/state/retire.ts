@@ -210,6 +210,7 @@ function release(m: SchedulerMachine, ws: WorkerState, request: RetireRequest): 
   request.retired[ws.address] = factsOf(ws);
   let afterwards: Afterwards = undefined;
   const isMember = !ws.hasLeft;
+  ws.isEmptied = true;
   if (isMember && remove) {
     m.begin(stimulusId, m.now);
     afterwards = removeWorker(m, ws, { expected: true, close: closeWorkers });

@@ -438,3 +438,34 @@ Deno.test("retire has one copy made of a result that several workers take with t
   fixture.state.retire({ workers }, fixture.now++);
   assertEquals(Object.values(orders(fixture)), [["x"]]);
 });
+
+/** A runs `y` over the value `x`, which nobody else needs. It was emptied, and is yet to be closed. */
+function emptiedWhileRunning(annotations = {}): SchedulerFixture {
+  const fixture = new SchedulerFixture();
+  fixture.addWorker(A);
+  const x = "x" as Key;
+  fixture.client(ALICE, { op: "update-data", who_has: { [x]: [A] }, nbytes: { [x]: 1 }, client: ALICE });
+  fixture.client(ALICE, updateGraph([["y", ["x"]]], annotations));
+  fixture.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
+  fixture.addWorker(B);
+  const ask = fixture.state.retire({ workers: [A], remove: false }, fixture.now++);
+  fixture.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: "s" });
+  assertEquals(retired(fixture, ask), [A]);
+  return fixture;
+}
+
+Deno.test("A task that ends on an emptied worker runs again elsewhere, while its inputs are still there", () => {
+  const fixture = emptiedWhileRunning();
+  fixture.finish("y");
+  assertEquals(fixture.state.tasks.get("y" as Key)?.processingOn?.address, B);
+  assertEquals(fixture.stateOf("x"), "memory");
+});
+
+Deno.test("The result of an emptied worker counts if no other may run the task, or if it stays after all", () => {
+  const [only, stays] = [emptiedWhileRunning({ workers: [A] }), emptiedWhileRunning()];
+  stays.worker(A, status("running"));
+  for (const fixture of [only, stays]) {
+    fixture.finish("y");
+    assertEquals(fixture.stateOf("y"), "memory");
+  }
+});

@@ -26,7 +26,7 @@ import { checkData } from "./data.ts";
 import { canComputeAgain, computeAgain } from "./detour.ts";
 import { TaskTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
-import { checkIdleSaturated } from "./placement.ts";
+import { checkIdleSaturated, poolOf, possibleWorkers } from "./placement.ts";
 import { decideOtherWorker } from "./thieves.ts";
 import {
   addReplica,
@@ -109,6 +109,9 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
     // again.
     if (ts.processingOn === ws) m.recommendations.add(ts, State.RELEASED);
     else m.outbox.freeKey(ws, message.key, m.stimulusId);
+  } else if (ts.processingOn === ws && ws.isEmptied && hasOtherWorker(m, ts)) {
+    // The result would be lost with the worker, and scattered inputs would have been released by then.
+    m.recommendations.add(ts, State.RELEASED);
   } else if (ts.processingOn === ws) {
     transition(m, ts, State.MEMORY, message);
     m.extensions.taskRan(m, ts, ws, message);
@@ -116,6 +119,10 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
     // In the state "waiting" it was released meanwhile, and the message to free it was already sent.
     m.outbox.freeKey(ws, message.key, m.stimulusId);
   }
+}
+
+function hasOtherWorker(m: SchedulerMachine, ts: TaskState): boolean {
+  return (possibleWorkers(m, ts) ?? poolOf(ts).running).size > 0;
 }
 
 function taskErred(m: SchedulerMachine, ws: WorkerState, message: TaskErred): void {
@@ -393,6 +400,7 @@ export function changeStatus(m: SchedulerMachine, ws: WorkerState, status: Worke
     "stimulus_id": m.stimulusId,
   });
   ws.status = status;
+  if (status === "running" || status === "paused") ws.isEmptied = false;
   m.hasReplicaNews = true;
   if (status !== "running") {
     ws.pool.running.delete(ws);
