@@ -15,7 +15,7 @@ import { handOverCarried } from "./carried_inputs.ts";
 import { KilledWorker } from "./errors.ts";
 import { EVENT_KEYS_MAX } from "./extension.ts";
 import type { Afterwards, SchedulerMachine } from "./machine.ts";
-import { checkIdleSaturated, possibleWorkers } from "./placement.ts";
+import { checkIdleSaturated, isPossibleWorker } from "./placement.ts";
 import { removeReplica } from "./replicas.ts";
 import { State, type TaskState } from "./task_state.ts";
 import { transition } from "./transitions.ts";
@@ -71,9 +71,14 @@ function refusalOf(m: SchedulerMachine, worker: WorkerInfo): string | undefined 
 export function scheduleUnrunnable(m: SchedulerMachine, ws: WorkerState): void {
   assert(ws.pool.running.has(ws), "Tasks are to begin on a worker that takes none");
   const runnable: TaskState[] = [];
+  let last: TaskState | undefined; // tasks of a graph share their restrictions
+  let isPossible = false;
   for (const ts of ws.pool.unrunnable) {
-    const possible = possibleWorkers(m, ts);
-    if (possible === null || possible.has(ws)) runnable.push(ts);
+    const isAlike = ts.restrictions === last?.restrictions && ts.resources === last.resources &&
+      ts.looseRestrictions === last.looseRestrictions;
+    if (!isAlike) isPossible = isPossibleWorker(m, ts, ws);
+    if (isPossible) runnable.push(ts);
+    last = ts;
   }
   m.recommendAll(runnable, State.PROCESSING);
 }

@@ -283,7 +283,23 @@ function validWorkers(m: SchedulerMachine, ts: TaskState): Set<WorkerState> | nu
   const { restrictions, resources } = ts;
   const valid = restrictions === null ? null : namedWorkers(m, ts, restrictions);
   if (resources === null) return valid;
-  return new Set([...valid ?? poolOf(ts).running].filter((ws) => hasResources(ws, resources)));
+  if (valid === null) return workersWith(poolOf(ts), resources);
+  return new Set([...valid].filter((ws) => hasResources(ws, resources)));
+}
+
+/** Returns the running workers that have these resources. Tasks in a row mostly need the same. */
+function workersWith(pool: Pool, needed: Readonly<Record<string, number>>): Set<WorkerState> {
+  if (pool.suppliers === null || !isSameNeed(pool.suppliers.needed, needed)) {
+    const workers = new Set(pool.running.values().filter((ws) => hasResources(ws, needed)));
+    pool.suppliers = { needed, workers };
+  }
+  return pool.suppliers.workers;
+}
+
+function isSameNeed(left: Readonly<Record<string, number>>, right: typeof left): boolean {
+  if (left === right) return true;
+  const names = Object.keys(left);
+  return names.length === Object.keys(right).length && names.every((name) => left[name] === right[name]);
 }
 
 /** Like {@linkcode validWorkers}, but loose restrictions exclude nobody. */
@@ -291,7 +307,14 @@ export function possibleWorkers(m: SchedulerMachine, ts: TaskState): Set<WorkerS
   if (!ts.looseRestrictions) return validWorkers(m, ts);
   const { resources } = ts;
   if (resources === null) return null;
-  return new Set([...poolOf(ts).running].filter((ws) => hasResources(ws, resources)));
+  return workersWith(poolOf(ts), resources);
+}
+
+/** Whether a running worker is among the {@linkcode possibleWorkers} of a task. */
+export function isPossibleWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
+  const { restrictions, resources } = ts;
+  if (resources !== null && !hasResources(ws, resources)) return false;
+  return restrictions === null || ts.looseRestrictions || namedWorkers(m, ts, restrictions).has(ws);
 }
 
 function namedWorkers(m: SchedulerMachine, ts: TaskState, restrictions: readonly string[]): Set<WorkerState> {

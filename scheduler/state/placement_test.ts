@@ -161,3 +161,26 @@ Deno.test("Tasks that become ready leave the room that a batch of results made t
   assertEquals(given("low"), []);
   assert(given("high").length >= messages.length - 1);
 });
+
+Deno.test("SchedulerState does not ask all workers for their resources with each task", () => {
+  const fixture = new SchedulerFixture({ validate: false });
+  let reads = 0;
+  const join = (i: number, given: Record<string, number>) => {
+    const resources = new Proxy(given, {
+      getOwnPropertyDescriptor(target, name) {
+        reads++;
+        return Reflect.getOwnPropertyDescriptor(target, name);
+      },
+    });
+    const address = `tls://10.0.1.${i}:1` as Address;
+    const info = { address, status: "running", nthreads: 1, name: address, memory_limit: null } as const;
+    fixture.state.addWorker({ ...info, resources }, fixture.now++);
+    return address;
+  };
+  for (let i = 0; i < 100; i++) join(i, {});
+  for (let i = 0; i < 100; i++) fixture.client(ALICE, updateGraph([[`x${i}`]], { resources: { GPU: 1 } }));
+  join(100, {});
+  const able = join(101, { GPU: 1 });
+  assertEquals(fixture.state.processing().get(able)?.length, 100);
+  assert(reads < 1000, `Resources were read ${reads} times`);
+});

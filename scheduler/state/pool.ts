@@ -43,6 +43,10 @@ export class Pool {
    * First number of the priority of the least urgent task that workers process; it may have ended by now.
    */
   leastUrgent = -Infinity;
+  /** Running workers with the resources that were asked for last; null once any of them has changed. */
+  suppliers:
+    | { readonly needed: Readonly<Record<string, number>>; readonly workers: Set<WorkerState> }
+    | null = null;
   /** Number of threads of the workers. */
   nthreads = 0;
   /** Bytes that the workers must fetch. */
@@ -65,6 +69,7 @@ export class Pool {
     assert(ws.pool === this, () => `Worker ${ws.address} is of another pool`);
     assert(ws.nthreads > 0, () => `Worker ${ws.address} joins without threads`);
     this.nthreads += ws.nthreads;
+    this.suppliers = null;
     this.workers = [...this.workers, ws].sort(byAddress);
   }
 
@@ -81,6 +86,7 @@ export class Pool {
   remove(ws: WorkerState): void {
     assert(!this.running.has(ws), () => `Worker ${ws.address} leaves its pool, and takes tasks`);
     this.nthreads -= ws.nthreads;
+    this.suppliers = null;
     if (this.warm === ws) this.warm = null;
     this.workers = this.workers.filter((other) => other !== ws);
     assert(this.running.size <= this.workers.length, "More workers take tasks than a pool has");

@@ -400,6 +400,7 @@ export function changeStatus(m: SchedulerMachine, ws: WorkerState, status: Worke
     "stimulus_id": m.stimulusId,
   });
   ws.status = status;
+  ws.pool.suppliers = null;
   if (status === "running" || status === "paused") ws.isEmptied = false;
   m.hasReplicaNews = true;
   if (status !== "running") {
