@@ -10,6 +10,7 @@ import type { Key } from "../../../messages/common.ts";
 import type { CopyReply } from "../../../messages/coordination.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
+import { Receivers } from "../../state/receivers.ts";
 import { LATER, RequestError } from "../../state/requests.ts";
 import { askFor } from "../../state/retire.ts";
 import { State, type TaskState } from "../../state/task_state.ts";
@@ -60,18 +61,22 @@ export class Copies implements Extension {
       const missing = keys.filter((_, i) => tasks[i]?.state !== State.MEMORY);
       if (missing.length > 0) return failure(missing);
       const receivers = new Map<TaskState, Set<WorkerState>>();
-      const planned = new Map<WorkerState, number>();
+      const pools = m.pools.map((pool) => {
+        const members = workers.values().filter((ws) => ws.pool === pool);
+        return { pool, candidates: new Receivers(members, ({ nbytes }) => nbytes) };
+      });
       for (const ts of new Set(tasks as TaskState[])) {
         const holders = [...ts.whoHas].filter((ws) => workers.has(ws));
         if (holders.length > count && isDeleting) drop(m, ts, holders.sort(byLoad).slice(count));
-        const others = [...workers].filter((ws) => !ts.whoHas.has(ws));
         const [maker] = ts.whoHas; // a worker of its language can use it best
-        others.sort((a, b) =>
-          Number(b.pool === maker?.pool) - Number(a.pool === maker?.pool) ||
-          loadOf(a, planned) - loadOf(b, planned)
-        );
-        const chosen = others.slice(0, Math.max(count - holders.length, 0));
-        for (const ws of chosen) planned.set(ws, (planned.get(ws) ?? 0) + ts.size);
+        const chosen: WorkerState[] = [];
+        for (const isOwn of [true, false]) {
+          for (const { pool, candidates } of pools) {
+            if ((pool === maker?.pool) !== isOwn) continue;
+            const lacking = count - holders.length - chosen.length;
+            for (const ws of candidates.choose(lacking, ts.size, (ws) => !ts.whoHas.has(ws))) chosen.push(ws);
+          }
+        }
         if (chosen.length > 0) receivers.set(ts, new Set(chosen));
       }
       return this.#order(m, ask, { receivers, senders: new Map() }, null);
@@ -224,10 +229,6 @@ function drop(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[
     loseCopy(m, ws, ts.key);
     m.outbox.tellWorker(ws, { op: "remove-replicas", keys: [ts.key], stimulus_id: m.stimulusId });
   }
-}
-
-function loadOf(ws: WorkerState, planned: ReadonlyMap<WorkerState, number>): number {
-  return ws.nbytes + (planned.get(ws) ?? 0);
 }
 
 function byLoad(left: WorkerState, right: WorkerState): number {

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../messages/common.ts";
 import type { WorkerStreamMessage } from "../../../messages/worker_scheduler.ts";
 import type { MemoryMeasure } from "../../../messages/diagnostics.ts";
@@ -229,4 +229,21 @@ Deno.test("Copies gives up in time although the clock was set back", () => {
   fixture.pass(-500);
   for (let i = 0; i < 16; i++) fixture.pass(2);
   assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys: ["x"], reason: LATE });
+});
+
+Deno.test("Copies spreads copies evenly, and does not compare all workers for each", () => {
+  const fixture = new ExtensionFixture();
+  const keys = Array.from({ length: 50 }, (_, i) => `x${i}`);
+  fixture.compute(...keys);
+  let reads = 0;
+  for (let i = 0; i < 100; i++) {
+    const address = `tls://10.0.1.${i}:1` as Address;
+    fixture.addWorker(address);
+    Object.defineProperty(fixture.machine.workers.get(address), "nbytes", { get: () => (reads++, 0) });
+  }
+  fixture.commands.length = 0;
+  reads = 0;
+  fixture.ask("replicate", { keys, n: 3 });
+  assertEquals(fixture.commands.length, 100);
+  assert(reads < 1000, `What workers hold was read ${reads} times`);
 });
