@@ -60,6 +60,8 @@ export interface Extension {
   copiesChanged?(m: SchedulerMachine): void;
   /** Whether a worker was told to fetch a result, so that it is believed to have it. */
   isToFetch?(ts: TaskState, ws: WorkerState): boolean;
+  /** A worker has fetched a result. */
+  fetched?(ts: TaskState, ws: WorkerState): void;
   /** A worker tried to fetch a result from one of its holders, and gave up. */
   notFetched?(ts: TaskState, ws: WorkerState): void;
   /** Keys became known that {@linkcode SchedulerMachine.awaitedKeys} has. */
@@ -104,6 +106,7 @@ export class Extensions {
   readonly #all: readonly Extension[];
   /** By what is called often: the extensions that have it. */
   readonly #copying: readonly Extension[];
+  readonly #fetching: readonly Extension[];
   readonly #recording: readonly Extension[];
   readonly #placing: readonly Extension[];
   readonly #refusing: readonly Extension[];
@@ -121,6 +124,7 @@ export class Extensions {
     this.#all = all;
     const having = (member: keyof Extension) => all.filter((extension) => member in extension);
     this.#copying = having("copiesChanged");
+    this.#fetching = having("fetched");
     this.#recording = having("taskRan");
     this.#placing = having("taskPlaced");
     this.#refusing = having("refusal");
@@ -171,6 +175,11 @@ export class Extensions {
   /** Whether one of them says so; see {@linkcode Extension.isToFetch}. */
   isToFetch(ts: TaskState, ws: WorkerState): boolean {
     return this.#all.some((extension) => extension.isToFetch?.(ts, ws) === true);
+  }
+
+  /** See {@linkcode Extension.fetched}. */
+  fetched(ts: TaskState, ws: WorkerState): void { // hot: per copy
+    for (const extension of this.#fetching) extension.fetched?.(ts, ws);
   }
 
   /** See {@linkcode Extension.notFetched}. */

@@ -28,6 +28,8 @@ import { factsOf, type WorkerState } from "./worker_state.ts";
 
 /** Seconds after which missing copies are requested again, as in `retire_workers`. */
 const RENEW = 2;
+/** See {@linkcode isTimeToAskAgain}. */
+export const RENEWED_MAX = 5000;
 /** Seconds between two checks of the copies: seconds per result, minimum and maximum. */
 const LOOK = { perResult: 0.0025, least: 0.01, most: 0.5 };
 
@@ -71,6 +73,7 @@ export function emptyWorker(m: SchedulerMachine, ws: WorkerState, stimulusId: st
     isTold: false,
     lookAt: 0,
     renewAt: 0,
+    renewals: 0,
   });
   changeStatus(m, ws, "closing_gracefully");
   assert(!ws.pool.running.has(ws), "A worker is to be emptied, and goes on taking tasks");
@@ -122,6 +125,8 @@ function look(
   assert(m.retirements.get(worker) === retirement, "A worker is emptied after its retirement has ended");
   assert(!worker.pool.running.has(worker), "A worker takes tasks again while it is being emptied");
   const isRenewal = now >= retirement.renewAt;
+  const asksAgain = isRenewal && isTimeToAskAgain(++retirement.renewals, asked.size);
+  if (asksAgain) retirement.renewals = 0;
   m.reach.isWhole(now); // forgets what has ended
   const orders = new Map<WorkerState, TaskState[]>();
   let unsafe = 0;
@@ -148,7 +153,7 @@ function look(
       continue;
     }
     asked.set(ts, receiver);
-    if (isAsked && !isRenewal) continue;
+    if (isAsked && !asksAgain) continue;
     const order = orders.get(receiver);
     if (order === undefined) orders.set(receiver, [ts]);
     else order.push(ts);
@@ -221,6 +226,14 @@ function release(m: SchedulerMachine, ws: WorkerState, request: RetireRequest): 
   m.tell({ event: "worker-retired", worker: ws.address, close, stimulusId });
   m.extensions.logEvent(m, [ws.address], { action: "retired", stimulus_id: stimulusId });
   return afterwards;
+}
+
+/**
+ * Whether to ask again for missing copies, so many renewals after the last request. Long lists wait longer,
+ * or their receivers would do nothing but read them.
+ */
+export function isTimeToAskAgain(renewals: number, missing: number): boolean {
+  return missing <= renewals * RENEWED_MAX;
 }
 
 /** Tells a worker to fetch copies of results. */

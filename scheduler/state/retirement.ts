@@ -60,6 +60,8 @@ export interface Retirement {
   lookAt: number;
   /** Time at which missing copies are requested again. */
   renewAt: number;
+  /** Number of renewals since the missing copies were last requested. */
+  renewals: number;
 }
 
 /** A request that waits for workers to be retired. */

@@ -12,7 +12,7 @@ import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { Receivers } from "../../state/receivers.ts";
 import { LATER, RequestError } from "../../state/requests.ts";
-import { askFor } from "../../state/retire.ts";
+import { askFor, isTimeToAskAgain } from "../../state/retire.ts";
 import { State, type TaskState } from "../../state/task_state.ts";
 import type { WorkerState } from "../../state/worker_state.ts";
 import { loseCopy } from "../../state/worker_stimuli.ts";
@@ -22,6 +22,8 @@ import { planMoves, type RebalanceLimits } from "./rebalance.ts";
 const RENEW = 2;
 /** Seconds without a new copy after which the missing ones are given up. */
 const PATIENCE = 30;
+/** With more results than this, an order looks at all of them only at its renewals. */
+const FEW = 1000;
 const LATE = `no copy came within ${PATIENCE} s. See the logs of the workers, or try again`;
 
 /** Copies that are being made for one request. */
@@ -35,8 +37,12 @@ interface Order {
   readonly refused: Map<TaskState, Set<WorkerState>>;
   /** Results that were given up, and why. */
   readonly failed: Map<TaskState, string>;
+  /** Results that were fetched since the last look, or tried to be. */
+  readonly news: Set<TaskState>;
   until: number;
   renewAt: number;
+  /** Number of renewals since the missing copies were last asked for. */
+  renewals: number;
   /** The answer if all copies are made. */
   readonly success: CopyReply | null;
 }
@@ -107,10 +113,10 @@ export class Copies implements Extension {
     for (const order of this.#orders.values()) {
       if (m.now < order.renewAt) continue;
       order.renewAt = m.now + RENEW;
-      this.#look(m, order); // a worker may have left since the last one
+      this.#look(m, order, order.receivers.keys()); // a worker may have left since the last one
       if (!this.#orders.has(order.ask)) continue;
       if (m.now >= order.until) this.#end(m, order);
-      else request(m, order);
+      else if (isTimeToAskAgain(++order.renewals, countMissing(order))) request(m, order);
     }
   }
 
@@ -127,16 +133,26 @@ export class Copies implements Extension {
     return this.#orders.values().some(({ receivers }) => receivers.get(ts)?.has(ws) === true);
   }
 
+  /** See {@linkcode Extension.fetched}. */
+  fetched(ts: TaskState): void { // hot: per copy
+    if (this.#orders.size === 0) return;
+    for (const { receivers, news } of this.#orders.values()) if (receivers.has(ts)) news.add(ts);
+  }
+
   /** See {@linkcode Extension.notFetched}. */
   notFetched(ts: TaskState, ws: WorkerState): void {
-    for (const { receivers, refused } of this.#orders.values()) {
-      if (receivers.get(ts)?.has(ws) === true) refused.set(ts, (refused.get(ts) ?? new Set()).add(ws));
+    for (const { receivers, refused, news } of this.#orders.values()) {
+      if (receivers.get(ts)?.has(ws) !== true) continue;
+      refused.set(ts, (refused.get(ts) ?? new Set()).add(ws));
+      news.add(ts);
     }
   }
 
   /** Ends orders whose copies are there. */
   copiesChanged(m: SchedulerMachine): void {
-    for (const order of this.#orders.values()) this.#look(m, order);
+    for (const order of this.#orders.values()) {
+      this.#look(m, order, order.receivers.size <= FEW ? order.receivers.keys() : order.news);
+    }
   }
 
   #order(
@@ -152,8 +168,10 @@ export class Copies implements Extension {
       senders,
       refused: new Map(),
       failed: new Map(),
+      news: new Set(),
       until: m.now + PATIENCE,
       renewAt: m.now + RENEW,
+      renewals: 0,
       success,
     };
     this.#orders.set(ask, order);
@@ -166,8 +184,9 @@ export class Copies implements Extension {
     return LATER;
   }
 
-  #look(m: SchedulerMachine, order: Order): void {
-    for (const [ts, receivers] of order.receivers) {
+  #look(m: SchedulerMachine, order: Order, tasks: Iterable<TaskState>): void {
+    for (const ts of tasks) {
+      const receivers = order.receivers.get(ts) as Set<WorkerState>;
       for (const ws of receivers) {
         if (ts.whoHas.has(ws)) order.until = m.now + PATIENCE;
         if (ts.whoHas.has(ws) || m.workers.get(ws.address) !== ws) receivers.delete(ws);
@@ -178,6 +197,7 @@ export class Copies implements Extension {
       if (reason !== undefined) order.failed.set(ts, reason);
       if (isThere || reason !== undefined || ts.state !== State.MEMORY) order.receivers.delete(ts);
     }
+    order.news.clear();
     if (order.receivers.size === 0) this.#end(m, order);
   }
 
@@ -209,9 +229,14 @@ function failure(keys: readonly Key[]): CopyReply {
   return { status: "partial-fail", keys };
 }
 
-function request(m: SchedulerMachine, { receivers }: Order): void {
+function countMissing({ receivers }: Order): number {
+  return receivers.values().reduce((count, { size }) => count + size, 0);
+}
+
+function request(m: SchedulerMachine, order: Order): void {
+  order.renewals = 0;
   const byWorker = new Map<WorkerState, TaskState[]>();
-  for (const [ts, workers] of receivers) {
+  for (const [ts, workers] of order.receivers) {
     if (ts.state !== State.MEMORY) continue;
     for (const ws of workers) {
       const own = byWorker.get(ws);

@@ -5,6 +5,8 @@ import type { MemoryMeasure } from "../../../messages/diagnostics.ts";
 import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
 import { A, ALICE, B, METRICS } from "../../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../../testing/scheduler_simulation.ts";
+import { RENEWED_MAX } from "../../state/retire.ts";
+import { State, type TaskState } from "../../state/task_state.ts";
 
 const LIMITS = { rebalance: { senderMin: 0, recipientMax: 1, gap: 0, measure: "optimistic" } } as const;
 const LATE = "no copy came within 30 s. See the logs of the workers, or try again";
@@ -246,4 +248,45 @@ Deno.test("Copies spreads copies evenly, and does not compare all workers for ea
   fixture.ask("replicate", { keys, n: 3 });
   assertEquals(fixture.commands.length, 100);
   assert(reads < 1000, `What workers hold was read ${reads} times`);
+});
+
+/** A holds so many values, and B is to have copies. Returns their keys and the number of the answer. */
+function replicateMany(fixture: ExtensionFixture, length: number): [string[], number] {
+  const keys = Array.from({ length }, (_, i) => `x${i}`);
+  const each = (value: unknown) => Object.fromEntries(keys.map((key) => [key, value]));
+  fixture.say(ALICE, { op: "update-data", who_has: each([A]), nbytes: each(1), client: ALICE });
+  return [keys, fixture.ask("replicate", { keys })];
+}
+
+Deno.test("Copies and retirements ask less often for many copies", () => {
+  for (const isRetired of [false, true]) {
+    const fixture = new ExtensionFixture();
+    const [, ask] = replicateMany(fixture, RENEWED_MAX + 1);
+    if (isRetired) {
+      fixture.handle({ op: "forget", ask });
+      fixture.handle({ op: "retire", ask: 1000, options: { workers: [A] }, stimulusId: "s" });
+    }
+    const asked = [1, 2, 3].map(() => {
+      fixture.commands.length = 0;
+      fixture.pass(2);
+      return fixture.commands.length;
+    });
+    assertEquals(asked, [0, 1, 0]);
+  }
+});
+
+Deno.test("Copies looks at those of many results whose copies have come, not at all", () => {
+  const fixture = new ExtensionFixture();
+  const [keys, ask] = replicateMany(fixture, 2000);
+  let looks = 0;
+  for (const key of keys.slice(1)) {
+    const ts = fixture.machine.tasks.get(key as Key) as TaskState;
+    Object.defineProperty(ts, "state", { get: () => (looks++, State.MEMORY) });
+  }
+  fixture.handle();
+  const byValidation = looks;
+  fetched(fixture, "x0");
+  assertEquals(looks, 2 * byValidation);
+  fetched(fixture, ...keys.slice(1));
+  assertEquals(fixture.answers.get(ask), null);
 });
