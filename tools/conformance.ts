@@ -10,7 +10,7 @@
 
 import { fileURLToPath } from "node:url";
 import { TestCa } from "../testing/pki/pki.ts";
-import { pythonWithDask } from "./interop.ts";
+import { pythonWithDask, QUICK_PYTHON } from "./interop.ts";
 import { root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
 import { run, say } from "./run.ts";
@@ -145,7 +145,8 @@ async function runLane(
       RESULTS: results,
       CERTS: `${folder}/certificates`,
       SECONDS: String(SECONDS),
-      PYTHONPATH: `${fileURLToPath(FOLDER)}:${folder}`,
+      ...QUICK_PYTHON,
+      PYTHONPATH: `${fileURLToPath(FOLDER)}:${folder}:${QUICK_PYTHON.PYTHONPATH}`,
       PYTHONDONTWRITEBYTECODE: "1",
       DENO_NO_UPDATE_CHECK: "1",
       NO_COLOR: "1",

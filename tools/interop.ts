@@ -13,6 +13,12 @@ import { closingLine, denoCounts, none, sum } from "./summary.ts";
 
 const folder = new URL("tests/interop/", root);
 
+/** Variables with which Python starts sooner. Not for benchmarks, which measure Dask as users have it. */
+export const QUICK_PYTHON = {
+  PYTHONPATH: fileURLToPath(new URL("start", folder)),
+  OPENBLAS_NUM_THREADS: "1", // further threads spin when NumPy or SciPy is imported
+} as const;
+
 /** Compiles the installed packages on all cores, without their own tests; pip takes three times as long. */
 const COMPILE = `import compileall, re, sysconfig
 compileall.compile_dir(sysconfig.get_path("purelib"), quiet=2, workers=0, rx=re.compile(r"[/\\\\]tests?[/\\\\]"))`;
@@ -75,7 +81,7 @@ async function main(args: readonly string[]): Promise<number> {
     ].map((name) => new URL(name, folder).href);
     const ran = await run([Deno.execPath(), "test", "-A", ...TIME_LIMIT, ...args, ...files], {
       cwd: root,
-      env: { DASK_PYTHON: python, DASK_PYTHON_OLDEST: oldest, NO_COLOR: "1" },
+      env: { ...QUICK_PYTHON, DASK_PYTHON: python, DASK_PYTHON_OLDEST: oldest, NO_COLOR: "1" },
       limit: 30, // for what hangs: a busy machine takes several times as long as an idle one
     });
     code = ran.code;

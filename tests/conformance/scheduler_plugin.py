@@ -14,6 +14,7 @@ import ast
 import asyncio
 import contextlib
 import ctypes
+import gc
 import inspect
 import os
 import re
@@ -224,6 +225,12 @@ def pytest_collection_modifyitems(items):
         items[:] = [item for item in items if id_of(item) in only]
     else:
         items[:] = [item for item in items if reason_against(inspect.unwrap(item.function)) is None]
+
+
+def pytest_collection_finish():
+    """Tests get Python's usual collector, which need not search what was imported."""
+    gc.freeze()
+    gc.set_threshold(700)
 
 
 @pytest.hookimpl(hookwrapper=True)
