@@ -16,6 +16,7 @@ import contextlib
 import ctypes
 import gc
 import inspect
+import multiprocessing
 import os
 import re
 import shlex
@@ -31,6 +32,10 @@ from distributed.core import Status, rpc
 
 COMMAND = shlex.split(os.environ["SCHEDULER"])
 LIMIT = int(os.environ.get("SECONDS", "30"))
+# Each process of a synchronous test would import these anew, which takes longer than the test. Not `utils_test`: it
+# starts a thread, which a fork lacks. Nannies spawn their workers as ever.
+FORKS = multiprocessing.get_context("forkserver")
+FORKS.set_forkserver_preload(["distributed", "dask.array", "pytest"])
 SECTIONS = ("distributed", "array", "dataframe", "optimization", "tokenize", "admin")
 
 
@@ -163,6 +168,7 @@ class SchedulerProcess:
 if "CERTS" in os.environ:
     fixtures.certs_dir = os.environ["CERTS"]
 fixtures.run_scheduler = run_scheduler
+fixtures.get_mp_context = lambda: FORKS
 fixtures.Scheduler = SchedulerProcess
 fixtures.check_process_leak = lambda **kwargs: contextlib.nullcontext()
 fixtures.validate_state = lambda *args: None
