@@ -130,6 +130,7 @@ class SchedulerProcess:
             if address := address_in(line):
                 break
         self.address = address
+        self.starting = True
         self.background = [asyncio.create_task(self.drain()), asyncio.create_task(self.follow())]
         return self
 
@@ -140,7 +141,7 @@ class SchedulerProcess:
     async def follow(self):
         """The fixture waits until its workers are registered."""
         args = self.security.get_connection_args("client") if self.security else None
-        while True:
+        while self.starting:
             with contextlib.suppress(Exception):
                 async with rpc(self.address, connection_args=args) as scheduler:
                     identity = await scheduler.identity(n_workers=-1)
@@ -165,11 +166,19 @@ class SchedulerProcess:
         return ()
 
 
+async def start_cluster(*args, start=fixtures.start_cluster, **kwargs):
+    """Only the start needs to know who is registered: no test that counts looks into its scheduler."""
+    scheduler, workers = await start(*args, **kwargs)
+    scheduler.starting = False
+    return scheduler, workers
+
+
 if "CERTS" in os.environ:
     fixtures.certs_dir = os.environ["CERTS"]
 fixtures.run_scheduler = run_scheduler
 fixtures.get_mp_context = lambda: FORKS
 fixtures.Scheduler = SchedulerProcess
+fixtures.start_cluster = start_cluster
 fixtures.check_process_leak = lambda **kwargs: contextlib.nullcontext()
 fixtures.validate_state = lambda *args: None
 
