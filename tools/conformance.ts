@@ -135,6 +135,8 @@ async function runLane(
     configuration,
     "--rootdir",
     folder,
+    // Rewriting all assertions takes seconds, and only serves to explain a failure, which is tried again.
+    `--assert=${lane === "again" ? "rewrite" : "plain"}`,
     ...files,
   ], {
     cwd: new URL(`file://${folder}/`),
