@@ -142,11 +142,15 @@ export function pairwise(cases: readonly Case[]): readonly Case[] {
   const pairs = new Map(cases.map((one) => [one, pairsOf(one)]));
   const missing = new Set([...pairs.values()].flat());
   const chosen: Case[] = [];
+  // A case only loses new pairs, so one that had too few when it was last counted need not be counted again.
+  const counted = new Map<Case, number>();
   while (missing.size > 0) {
     let [best, most] = [cases[0], 0];
     for (const [one, its] of pairs) {
+      if ((counted.get(one) ?? Infinity) <= most) continue;
       let news = 0;
       for (const pair of its) if (missing.has(pair)) news++;
+      counted.set(one, news);
       if (news > most) [best, most] = [one, news];
     }
     if (best === undefined) break;
