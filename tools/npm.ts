@@ -42,7 +42,7 @@ export function npmPackage({ name, version, exports, files }: RegistryPackage): 
     packed.set(path, rewritten(".js"));
     packed.set(
       path.replace(/\.ts$/, ".js"),
-      ts.transpileModule(rewritten(".js"), { compilerOptions }).outputText,
+      ts.transpileModule(rewritten(".js"), { compilerOptions, jsDocParsingMode }).outputText,
     );
     packed.set(`_dist/${path.replace(/\.ts$/, ".d.ts")}`, declarationsOf(path, rewritten(".d.ts")));
   }
@@ -70,9 +70,12 @@ const compilerOptions: ts.CompilerOptions = {
   isolatedDeclarations: true,
 };
 
+/** Comments are copied as they are, without being parsed. */
+const jsDocParsingMode = ts.JSDocParsingMode.ParseNone;
+
 /** What can't be declared from its file alone is no part of the public API, and is left without a type. */
 function declarationsOf(fileName: string, text: string): string {
-  return ts.transpileDeclaration(text, { fileName, compilerOptions }).outputText;
+  return ts.transpileDeclaration(text, { fileName, compilerOptions, jsDocParsingMode }).outputText;
 }
 
 function textOf(files: RegistryPackage["files"], path: string): string {

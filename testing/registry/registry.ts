@@ -124,27 +124,48 @@ export async function packageOf(
 
 /** Puts into a module what its bare specifiers stand for, as publishing does. */
 export function rewriteSpecifiers(text: string, imports: Readonly<Record<string, string>>): string {
+  if (!Object.keys(imports).some((name) => text.includes(name))) return text; // most need not be parsed
   return replaceSpecifiers(text, (specifier) => standsFor(specifier, imports));
 }
 
 /** Replaces the specifiers of a module's imports and exports; those for which there is nothing else stay. */
 export function replaceSpecifiers(text: string, replace: (specifier: string) => string | undefined): string {
-  const tree = ts.createSourceFile("module.ts", text, ts.ScriptTarget.Latest, true);
-  const edits: { readonly start: number; readonly end: number; readonly to: string }[] = [];
+  const edits = specifiersIn(text).map((found) => ({ ...found, to: replace(found.specifier) }));
+  let rewritten = text;
+  for (const { start, end, to } of edits.reverse()) {
+    if (to !== undefined) rewritten = rewritten.slice(0, start) + JSON.stringify(to) + rewritten.slice(end);
+  }
+  return rewritten;
+}
+
+/** A specifier, and where its literal is in a module's text. */
+interface Found {
+  readonly specifier: string;
+  readonly start: number;
+  readonly end: number;
+}
+
+/** By the text of a module: a package for npm is rewritten several times, and parsing is most of the work. */
+const parsed = new Map<string, readonly Found[]>();
+
+function specifiersIn(text: string): readonly Found[] {
+  const known = parsed.get(text);
+  if (known !== undefined) return known;
+  const tree = ts.createSourceFile("module.ts", text, {
+    languageVersion: ts.ScriptTarget.Latest,
+    jsDocParsingMode: ts.JSDocParsingMode.ParseNone,
+  });
+  const found: Found[] = [];
   const visit = (node: ts.Node): void => {
-    const specifier = specifierOf(node);
-    const to = specifier === undefined ? undefined : replace(specifier.text);
-    if (specifier !== undefined && to !== undefined) {
-      edits.push({ start: specifier.getStart(tree), end: specifier.end, to: JSON.stringify(to) });
+    const literal = specifierOf(node);
+    if (literal !== undefined) {
+      found.push({ specifier: literal.text, start: literal.getStart(tree), end: literal.end });
     }
     ts.forEachChild(node, visit);
   };
   visit(tree);
-  let rewritten = text;
-  for (const { start, end, to } of edits.reverse()) {
-    rewritten = rewritten.slice(0, start) + to + rewritten.slice(end);
-  }
-  return rewritten;
+  parsed.set(text, found);
+  return found;
 }
 
 function specifierOf(node: ts.Node): ts.StringLiteral | undefined {
