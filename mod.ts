@@ -35,6 +35,7 @@ export type { RebalanceOptions, ReplicateOptions } from "./client/copies.ts";
 export {
   type ClusterVersions,
   ClusterView,
+  type DumpOptions,
   type HardwareSpeeds,
   type LogLine,
   type LogsOptions,

@@ -7,6 +7,8 @@
 
 import type { Comm } from "../comm/comm.ts";
 import { isPython } from "../comm/handshake.ts";
+import { getLogger } from "../config/logging.ts";
+import { messageOf } from "../internal/errors.ts";
 import { runtime } from "../internal/runtime.ts";
 import { isRecord, type Key } from "../messages/common.ts";
 import type { StoryRow } from "../messages/coordination.ts";
@@ -15,11 +17,14 @@ import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { canonicalKey, keyText } from "../protocol/keys.ts";
 import { similarKeys } from "../protocol/similar_keys.ts";
 import { call } from "../rpc/call.ts";
+import { isTooLarge } from "../rpc/in_parts.ts";
 import { askStatus, type ClusterStatus } from "./cluster_status.ts";
 import { asciiJson } from "./json.ts";
 import { theOne } from "./meant_key.ts";
 import { printText } from "./run.ts";
 import { parseQuestion, type Question, searchOf, type Subcommand } from "./subcommand.ts";
+
+const logger = getLogger("distributed.client");
 
 /** What the file says that it is. */
 const FORMAT = "dask-distributed-dump-1";
@@ -62,12 +67,23 @@ export const DUMP: Subcommand = {
 export async function fetchDump(question: Question): Promise<ClusterDump> {
   using search = searchOf(question);
   await using comm = await search.reach();
-  const { get_cluster_state: operation } = SCHEDULER_OPERATIONS;
   const status = await askStatus(comm, question.address, search.signal);
-  const state = await call(comm, operation, { exclude: [] }, search.signal) as ClusterDump["state"];
+  const state = await askState(comm, search.signal) as ClusterDump["state"];
   const keys = isPython(comm.peerInfo) ? [] : openTasks(state).slice(0, EXPLAINED_MAX);
   const explanations = await explainAll(comm, keys, search.signal);
   return { format: FORMAT, status, state, explanations };
+}
+
+/** By default a message has room for some 150,000 tasks. What else the scheduler knows is worth having. */
+async function askState(comm: Comm, signal: AbortSignal | undefined): Promise<unknown> {
+  const ask = (exclude: string[]) => call(comm, SCHEDULER_OPERATIONS.get_cluster_state, { exclude }, signal);
+  try {
+    return await ask([]);
+  } catch (error) {
+    if (!isTooLarge(error)) throw error;
+    logger.warning(`The dump has no tasks, as they are too many. ${messageOf(error)}`);
+    return await ask(["tasks"]);
+  }
 }
 
 async function explainAll(

@@ -1,7 +1,8 @@
 import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { linkOptions } from "../comm/secure.ts";
-import type { Key } from "../messages/common.ts";
+import type { Address, Key } from "../messages/common.ts";
 import { startCluster } from "../testing/clusters/cluster.ts";
+import { LogWatch } from "../testing/logs.ts";
 import { fetchDump, placeIn, readDump, storyIn } from "./dump.ts";
 import { explanationFrom } from "./explain.ts";
 import { asciiJson } from "./json.ts";
@@ -39,4 +40,19 @@ Deno.test("dump has what status, story and explain tell, after the cluster is go
   await Deno.writeTextFile(path, "{}");
   await assertRejects(() => readDump(path), TypeError, "is no dump of a cluster");
   await Deno.remove(path);
+});
+
+Deno.test("A dump can leave tasks out, and that of the command does if they are too many", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client, scheduler, security } = cluster;
+  const futures = client.with({ resources: { GPU: 1 } }).map((x: number) => x, Array(500).keys());
+  await client.explain(futures[499] ?? "");
+  const fieldsOf = (state: unknown) => ["tasks", "workers"].filter((name) => name in Object(state).scheduler);
+  assertEquals(fieldsOf(await client.dumpClusterState()), ["tasks", "workers"]);
+  assertEquals(fieldsOf(await client.dumpClusterState({ exclude: ["tasks"] })), ["workers"]);
+  const links = { ...await linkOptions(security, "client"), limits: { messageValues: 20_000 } };
+  using log = new LogWatch();
+  const { state } = await fetchDump({ address: scheduler.address as Address, links, timeoutMs: 60_000 });
+  assertEquals(fieldsOf(state), ["workers"]);
+  assertMatch(log.lines.join("\n"), /The dump has no tasks.*distributed\.comm\.limits\.message-values/);
 });

@@ -9,7 +9,7 @@ import { dashboardLinks } from "../comm/dashboard_link.ts";
 import { getLogger } from "../config/logging.ts";
 import type { DeadlineOptions } from "../internal/deadline.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { BOOLEAN, type Kind, whole } from "../internal/kinds.ts";
+import { BOOLEAN, type Kind, listOf, TEXT, whole } from "../internal/kinds.ts";
 import { checkArgument, checkOptions, type Kinds } from "../internal/options.ts";
 import { ownVersions } from "../internal/versions.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
@@ -135,6 +135,15 @@ export interface TaskStreamOptions extends WaitOptions {
   count?: number;
 }
 
+/** Options of {@linkcode ClusterView.dumpClusterState}. */
+export interface DumpOptions extends WaitOptions {
+  /**
+   * Names of fields to leave out, at any level, such as `"tasks"`: one message has room for some 150,000 of
+   * them, unless `distributed.comm.limits.message-values` is raised. Default: none.
+   */
+  exclude?: readonly string[];
+}
+
 /** Bytes per second by size, such as `"1 MiB"`; see {@linkcode ClusterView.benchmarkHardware}. */
 export interface HardwareSpeeds {
   /** Copying in memory. */
@@ -148,6 +157,7 @@ export interface HardwareSpeeds {
 const DATE = { wanted: "a Date", accepts: (value: unknown) => value instanceof Date };
 
 const TASK_STREAM_OPTIONS: Kinds<TaskStreamOptions> = { ...WAIT_OPTIONS, stop: DATE, count: whole(0) };
+const DUMP_OPTIONS: Kinds<DumpOptions> = { ...WAIT_OPTIONS, exclude: listOf("texts", TEXT, 0, 100) };
 const VERSIONS_OPTIONS: Kinds<VersionsOptions> = { ...WAIT_OPTIONS, check: BOOLEAN };
 const LOGS_OPTIONS: Kinds<LogsOptions> = { ...WAIT_OPTIONS, n: whole(1) };
 const WORKER_LOGS_OPTIONS: Kinds<WorkerLogsOptions> = { ...LOGS_OPTIONS, workers: PLACES };
@@ -390,13 +400,10 @@ export abstract class ClusterView {
    * Returns all that the scheduler and Python's workers know, to find out what went wrong. It has Dask's
    * names, so that Dask's tools can read it, and may change with each version.
    */
-  async dumpClusterState(options?: WaitOptions): Promise<unknown> {
-    return await this.#ask(
-      "dumpClusterState",
-      SCHEDULER_OPERATIONS.get_cluster_state,
-      { exclude: [] },
-      options,
-    );
+  async dumpClusterState(options: DumpOptions = {}): Promise<unknown> {
+    checkOptions("Client.dumpClusterState", options, DUMP_OPTIONS);
+    const { exclude = [], ...wait } = options;
+    return await this.#ask("dumpClusterState", SCHEDULER_OPERATIONS.get_cluster_state, { exclude }, wait);
   }
 
   /**
