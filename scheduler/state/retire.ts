@@ -125,6 +125,8 @@ function look(
   assert(m.retirements.get(worker) === retirement, "A worker is emptied after its retirement has ended");
   assert(!worker.pool.running.has(worker), "A worker takes tasks again while it is being emptied");
   const isRenewal = now >= retirement.renewAt;
+  // What was released since would make the list seem long.
+  if (isRenewal) { for (const ts of asked.keys()) if (!ts.whoHas.has(worker)) asked.delete(ts); }
   const asksAgain = isRenewal && isTimeToAskAgain(++retirement.renewals, asked.size);
   if (asksAgain) retirement.renewals = 0;
   m.reach.isWhole(now); // forgets what has ended

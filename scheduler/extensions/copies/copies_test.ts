@@ -290,3 +290,14 @@ Deno.test("Copies looks at those of many results whose copies have come, not at 
   fetched(fixture, ...keys.slice(1));
   assertEquals(fixture.answers.get(ask), null);
 });
+
+Deno.test("A retirement does not count released results among the copies that it waits for", () => {
+  const fixture = new ExtensionFixture();
+  const [keys, ask] = replicateMany(fixture, RENEWED_MAX + 1);
+  fixture.handle({ op: "forget", ask });
+  fixture.handle({ op: "retire", ask: 1000, options: { workers: [A] }, stimulusId: "s" });
+  fixture.say(ALICE, { op: "client-releases-keys", keys: keys.slice(1), client: ALICE });
+  fixture.commands.length = 0;
+  fixture.pass(2);
+  assertEquals(fixture.commands, [`${B} acquire-replicas x0`]);
+});
