@@ -310,7 +310,7 @@ export function possibleWorkers(m: SchedulerMachine, ts: TaskState): Set<WorkerS
   return workersWith(poolOf(ts), resources);
 }
 
-/** Whether a running worker is among the {@linkcode possibleWorkers} of a task. */
+/** Whether a worker is among the {@linkcode possibleWorkers} of a task. Names count only if it runs. */
 export function isPossibleWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   const { restrictions, resources } = ts;
   if (resources !== null && !hasResources(ws, resources)) return false;

@@ -469,3 +469,12 @@ Deno.test("The result of an emptied worker counts if no other may run the task, 
     assertEquals(fixture.stateOf("y"), "memory");
   }
 });
+
+Deno.test("A task that ends on an emptied worker waits for another that pauses", () => {
+  const fixture = emptiedWhileRunning();
+  fixture.worker(B, status("paused"));
+  fixture.finish("y");
+  fixture.worker(B, status("running"));
+  assertEquals(fixture.state.tasks.get("y" as Key)?.processingOn?.address, B);
+  assertEquals(fixture.stateOf("x"), "memory");
+});

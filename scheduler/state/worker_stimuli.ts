@@ -26,7 +26,7 @@ import { checkData } from "./data.ts";
 import { canComputeAgain, computeAgain } from "./detour.ts";
 import { TaskTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
-import { checkIdleSaturated, poolOf, possibleWorkers } from "./placement.ts";
+import { checkIdleSaturated, isPossibleWorker, poolOf, possibleWorkers } from "./placement.ts";
 import { decideOtherWorker } from "./thieves.ts";
 import {
   addReplica,
@@ -121,8 +121,11 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
   }
 }
 
+/** Whether a worker that stays may run a task. One that pauses counts: the copies that it took may be why. */
 function hasOtherWorker(m: SchedulerMachine, ts: TaskState): boolean {
-  return (possibleWorkers(m, ts) ?? poolOf(ts).running).size > 0;
+  const { running, workers } = poolOf(ts);
+  return (possibleWorkers(m, ts) ?? running).size > 0 ||
+    workers.some((ws) => ws.status === "paused" && isPossibleWorker(m, ts, ws));
 }
 
 function taskErred(m: SchedulerMachine, ws: WorkerState, message: TaskErred): void {
