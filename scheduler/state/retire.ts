@@ -262,9 +262,14 @@ function hasActors(ws: WorkerState): boolean {
   return false;
 }
 
+/** Whether a worker is not about to leave. */
+export function stays({ status }: WorkerState): boolean {
+  return status === "running" || status === "paused";
+}
+
 /** Whether a worker that stays holds a copy. */
 function isSafe(ts: TaskState): boolean {
-  for (const ws of ts.whoHas) if (ws.status === "running" || ws.status === "paused") return true;
+  for (const ws of ts.whoHas) if (stays(ws)) return true;
   return false;
 }
 

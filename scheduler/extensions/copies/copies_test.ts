@@ -301,3 +301,19 @@ Deno.test("A retirement does not count released results among the copies that it
   fixture.pass(2);
   assertEquals(fixture.commands, [`${B} acquire-replicas x0`]);
 });
+
+Deno.test("The memory manager leaves a copy on a worker that stays, whoever uses the result", () => {
+  for (const isUsed of [true, false]) {
+    const fixture = new ExtensionFixture();
+    fixture.say(ALICE, { op: "update-data", who_has: { x: [A] }, nbytes: { x: 1 }, client: ALICE });
+    if (isUsed) {
+      fixture.handle({ op: "client-messages", client: ALICE, messages: [updateGraph([["y", ["x"]]])] });
+    } else fixture.say(ALICE, { op: "update-data", who_has: { z: [B] }, nbytes: { z: 9 }, client: ALICE });
+    fixture.handle({ op: "retire", ask: 1000, options: { workers: [A], remove: false }, stimulusId: "s" });
+    fetched(fixture, "x");
+    const paused = { op: "worker-status-change", status: "paused", stimulus_id: "s" } as const;
+    if (!isUsed) fixture.handle({ op: "worker-messages", worker: B, messages: [paused] });
+    fixture.answer("amm_handler", { method: "run_once" });
+    assertEquals(holders(fixture, "x"), isUsed ? [A, B] : [B]);
+  }
+});

@@ -9,7 +9,7 @@
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { memoryUsed } from "../../state/memory.ts";
-import { emptyWorker } from "../../state/retire.ts";
+import { emptyWorker, stays } from "../../state/retire.ts";
 import type { TaskState } from "../../state/task_state.ts";
 import type { WorkerState } from "../../state/worker_state.ts";
 import { loseCopy } from "../../state/worker_stimuli.ts";
@@ -128,5 +128,8 @@ function needless(m: SchedulerMachine, ts: TaskState): WorkerState[] {
     Number(a.status === "running") - Number(b.status === "running") || used(b) - used(a) ||
     b.nbytes - a.nbytes
   );
-  return free.slice(0, count);
+  // The last copy on a worker that stays is kept: nobody would move those of an emptied worker again.
+  const isUsedSafely = ts.whoHas.list.some((ws) => users.has(ws) && stays(ws));
+  const kept = isUsedSafely ? undefined : free.findLast(stays);
+  return free.filter((ws) => ws !== kept).slice(0, count);
 }
