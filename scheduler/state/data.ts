@@ -10,6 +10,7 @@ import type { UpdateData } from "../../messages/client_scheduler.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import type { ClientState } from "./client_state.ts";
 import { wantTask } from "./graph.ts";
+import { isEmptied } from "./emptied.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import {
   addReplica,
@@ -109,8 +110,7 @@ function holdersOf(
     if (ws === undefined) continue;
     const orders = frees[address];
     if (orders === undefined ? isFreeing(m, ws, key) : willFree(ws, key, orders)) continue;
-    const isEmptied = ws.status === "closing_gracefully" && !m.retirements.has(ws); // nobody would move it
-    if (!isEmptied && (orders === undefined || !mayHaveFreed(ws, orders))) found.push(ws);
+    if (!isEmptied(m, ws) && (orders === undefined || !mayHaveFreed(ws, orders))) found.push(ws);
     else if (isStray(m, ws, key)) freeValue(m, key, ws); // it may still be there
   }
   return found;

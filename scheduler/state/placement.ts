@@ -279,7 +279,7 @@ export function decideWorkerNonRootish(m: SchedulerMachine, ts: TaskState): Work
 /**
  * Returns the running workers of the pool that may run a task, and have the resources for it; `null` for all.
  */
-function validWorkers(m: SchedulerMachine, ts: TaskState): Set<WorkerState> | null {
+function validWorkers(m: SchedulerMachine, ts: TaskState): ReadonlySet<WorkerState> | null {
   const { restrictions, resources } = ts;
   const valid = restrictions === null ? null : namedWorkers(m, ts, restrictions);
   if (resources === null) return valid;
@@ -288,12 +288,12 @@ function validWorkers(m: SchedulerMachine, ts: TaskState): Set<WorkerState> | nu
 }
 
 /** Returns the running workers that have these resources. Tasks in a row mostly need the same. */
-function workersWith(pool: Pool, needed: Readonly<Record<string, number>>): Set<WorkerState> {
-  if (pool.suppliers === null || !isSameNeed(pool.suppliers.needed, needed)) {
+function workersWith(pool: Pool, needed: Readonly<Record<string, number>>): ReadonlySet<WorkerState> {
+  if (pool.lastSuppliers === null || !isSameNeed(pool.lastSuppliers.needed, needed)) {
     const workers = new Set(pool.running.values().filter((ws) => hasResources(ws, needed)));
-    pool.suppliers = { needed, workers };
+    pool.lastSuppliers = { needed, workers };
   }
-  return pool.suppliers.workers;
+  return pool.lastSuppliers.workers;
 }
 
 function isSameNeed(left: Readonly<Record<string, number>>, right: typeof left): boolean {
@@ -303,7 +303,7 @@ function isSameNeed(left: Readonly<Record<string, number>>, right: typeof left):
 }
 
 /** Like {@linkcode validWorkers}, but loose restrictions exclude nobody. */
-export function possibleWorkers(m: SchedulerMachine, ts: TaskState): Set<WorkerState> | null {
+export function possibleWorkers(m: SchedulerMachine, ts: TaskState): ReadonlySet<WorkerState> | null {
   if (!ts.looseRestrictions) return validWorkers(m, ts);
   const { resources } = ts;
   if (resources === null) return null;
@@ -395,7 +395,7 @@ function namesThatCount(m: SchedulerMachine, names: readonly string[]): Iterable
 export function decideWorker(
   m: SchedulerMachine,
   ts: TaskState,
-  valid: Set<WorkerState> | null,
+  valid: ReadonlySet<WorkerState> | null,
 ): WorkerState | null {
   const { running, placements } = poolOf(ts);
   // An actor stays where it is made, so they are spread, wherever their inputs are.
@@ -432,7 +432,7 @@ function fewestActors(candidates: Iterable<WorkerState>): WorkerState | null {
 }
 
 /** Returns the worker that can start first; of equal ones the one that holds least (`worker_objective`). */
-function best(m: SchedulerMachine, ts: TaskState, candidates: Set<WorkerState>): WorkerState | null {
+function best(m: SchedulerMachine, ts: TaskState, candidates: ReadonlySet<WorkerState>): WorkerState | null {
   let found: WorkerState | null = null;
   let foundStart = Infinity;
   for (const ws of candidates) {

@@ -44,8 +44,8 @@ export class Pool {
    */
   leastUrgent = -Infinity;
   /** Running workers with the resources that were asked for last; null once any of them has changed. */
-  suppliers:
-    | { readonly needed: Readonly<Record<string, number>>; readonly workers: Set<WorkerState> }
+  lastSuppliers:
+    | { readonly needed: Readonly<Record<string, number>>; readonly workers: ReadonlySet<WorkerState> }
     | null = null;
   /** Number of threads of the workers. */
   nthreads = 0;
@@ -69,7 +69,7 @@ export class Pool {
     assert(ws.pool === this, () => `Worker ${ws.address} is of another pool`);
     assert(ws.nthreads > 0, () => `Worker ${ws.address} joins without threads`);
     this.nthreads += ws.nthreads;
-    this.suppliers = null;
+    this.lastSuppliers = null;
     this.workers = [...this.workers, ws].sort(byAddress);
   }
 
@@ -86,7 +86,7 @@ export class Pool {
   remove(ws: WorkerState): void {
     assert(!this.running.has(ws), () => `Worker ${ws.address} leaves its pool, and takes tasks`);
     this.nthreads -= ws.nthreads;
-    this.suppliers = null;
+    this.lastSuppliers = null;
     if (this.warm === ws) this.warm = null;
     this.workers = this.workers.filter((other) => other !== ws);
     assert(this.running.size <= this.workers.length, "More workers take tasks than a pool has");

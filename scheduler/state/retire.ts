@@ -28,8 +28,8 @@ import { factsOf, type WorkerState } from "./worker_state.ts";
 
 /** Seconds after which missing copies are requested again, as in `retire_workers`. */
 const RENEW = 2;
-/** See {@linkcode isTimeToAskAgain}. */
-export const RENEWED_MAX = 5000;
+/** Missing copies that one renewal may ask for again; see {@linkcode isTimeToAskAgain}. */
+export const COPIES_PER_RENEWAL = 5000;
 /** Seconds between two checks of the copies: seconds per result, minimum and maximum. */
 const LOOK = { perResult: 0.0025, least: 0.01, most: 0.5 };
 
@@ -217,7 +217,6 @@ function release(m: SchedulerMachine, ws: WorkerState, request: RetireRequest): 
   request.retired[ws.address] = factsOf(ws);
   let afterwards: Afterwards = undefined;
   const isMember = !ws.hasLeft;
-  ws.isEmptied = true;
   if (isMember && remove) {
     m.begin(stimulusId, m.now);
     afterwards = removeWorker(m, ws, { expected: true, close: closeWorkers });
@@ -232,10 +231,10 @@ function release(m: SchedulerMachine, ws: WorkerState, request: RetireRequest): 
 
 /**
  * Whether to ask again for missing copies, so many renewals after the last request. Long lists wait longer,
- * or their receivers would do nothing but read them.
+ * or the scheduler would do nothing but write them, and receivers nothing but read them.
  */
 export function isTimeToAskAgain(renewals: number, missing: number): boolean {
-  return missing <= renewals * RENEWED_MAX;
+  return missing <= renewals * COPIES_PER_RENEWAL;
 }
 
 /** Tells a worker to fetch copies of results. */

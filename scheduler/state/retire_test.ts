@@ -478,3 +478,19 @@ Deno.test("A task that ends on an emptied worker waits for another that pauses",
   assertEquals(fixture.state.tasks.get("y" as Key)?.processingOn?.address, B);
   assertEquals(fixture.stateOf("x"), "memory");
 });
+
+Deno.test("The result of an emptied worker counts if it rests on no scattered value, so it can't be lost", () => {
+  for (const [input, state] of [["made", "memory"], ["derived", "processing"]] as const) {
+    const fixture = new SchedulerFixture();
+    fixture.addWorker(A);
+    const x = "x" as Key;
+    fixture.client(ALICE, { op: "update-data", who_has: { [x]: [A] }, nbytes: { [x]: 1 }, client: ALICE });
+    fixture.client(ALICE, updateGraph([["made"], ["derived", ["x"]], ["y", [input]]]));
+    for (const key of ["made", "derived"]) fixture.finish(key);
+    fixture.addWorker(B);
+    fixture.state.retire({ workers: [A], remove: false }, fixture.now++);
+    fixture.worker(B, { op: "add-keys", keys: keys("x", "made", "derived"), stimulus_id: "s" });
+    fixture.finish("y");
+    assertEquals(fixture.stateOf("y"), state);
+  }
+});

@@ -183,8 +183,6 @@ export class WorkerState {
   isMakingGraphs = false;
   /** Whether it has left. */
   hasLeft = false;
-  /** Whether it was retired, and waits to be closed. Nobody moves what it gets from now on. */
-  isEmptied = false;
   /** Messages to be sent. Owned by `Outbox`. */
   outbox: SchedulerCommand[] = [];
 

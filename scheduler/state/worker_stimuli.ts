@@ -24,9 +24,10 @@ import { assert, unreachable } from "../../internal/assert.ts";
 import { canCarry, isBeforeHandOver } from "./carried_inputs.ts";
 import { checkData } from "./data.ts";
 import { canComputeAgain, computeAgain } from "./detour.ts";
+import { isEmptied, mustRunElsewhere } from "./emptied.ts";
 import { TaskTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
-import { checkIdleSaturated, isPossibleWorker, poolOf, possibleWorkers } from "./placement.ts";
+import { checkIdleSaturated } from "./placement.ts";
 import { decideOtherWorker } from "./thieves.ts";
 import {
   addReplica,
@@ -109,8 +110,7 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
     // again.
     if (ts.processingOn === ws) m.recommendations.add(ts, State.RELEASED);
     else m.outbox.freeKey(ws, message.key, m.stimulusId);
-  } else if (ts.processingOn === ws && ws.isEmptied && hasOtherWorker(m, ts)) {
-    // The result would be lost with the worker, and scattered inputs would have been released by then.
+  } else if (ts.processingOn === ws && isEmptied(m, ws) && mustRunElsewhere(m, ts)) {
     m.recommendations.add(ts, State.RELEASED);
   } else if (ts.processingOn === ws) {
     transition(m, ts, State.MEMORY, message);
@@ -119,13 +119,6 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
     // In the state "waiting" it was released meanwhile, and the message to free it was already sent.
     m.outbox.freeKey(ws, message.key, m.stimulusId);
   }
-}
-
-/** Whether a worker that stays may run a task. One that pauses counts: the copies that it took may be why. */
-function hasOtherWorker(m: SchedulerMachine, ts: TaskState): boolean {
-  const { running, workers } = poolOf(ts);
-  return (possibleWorkers(m, ts) ?? running).size > 0 ||
-    workers.some((ws) => ws.status === "paused" && isPossibleWorker(m, ts, ws));
 }
 
 function taskErred(m: SchedulerMachine, ws: WorkerState, message: TaskErred): void {
@@ -404,8 +397,7 @@ export function changeStatus(m: SchedulerMachine, ws: WorkerState, status: Worke
     "stimulus_id": m.stimulusId,
   });
   ws.status = status;
-  ws.pool.suppliers = null;
-  if (status === "running" || status === "paused") ws.isEmptied = false;
+  ws.pool.lastSuppliers = null;
   m.hasReplicaNews = true;
   if (status !== "running") {
     ws.pool.running.delete(ws);

@@ -243,7 +243,7 @@ def pytest_collection_modifyitems(items):
 
 
 def pytest_collection_finish():
-    """Tests get Python's usual collector, which need not search what was imported."""
+    """This process gets Python's usual collector back, which need not search what was imported."""
     gc.freeze()
     gc.set_threshold(700)
 

@@ -38,7 +38,7 @@ interface Order {
   /** Results that were given up, and why. */
   readonly failed: Map<TaskState, string>;
   /** Results that were fetched since the last look, or tried to be. */
-  readonly news: Set<TaskState>;
+  readonly tried: Set<TaskState>;
   until: number;
   renewAt: number;
   /** Number of renewals since the missing copies were last asked for. */
@@ -136,22 +136,22 @@ export class Copies implements Extension {
   /** See {@linkcode Extension.fetched}. */
   fetched(ts: TaskState): void { // hot: per copy
     if (this.#orders.size === 0) return;
-    for (const { receivers, news } of this.#orders.values()) if (receivers.has(ts)) news.add(ts);
+    for (const { receivers, tried } of this.#orders.values()) if (receivers.has(ts)) tried.add(ts);
   }
 
   /** See {@linkcode Extension.notFetched}. */
   notFetched(ts: TaskState, ws: WorkerState): void {
-    for (const { receivers, refused, news } of this.#orders.values()) {
+    for (const { receivers, refused, tried } of this.#orders.values()) {
       if (receivers.get(ts)?.has(ws) !== true) continue;
       refused.set(ts, (refused.get(ts) ?? new Set()).add(ws));
-      news.add(ts);
+      tried.add(ts);
     }
   }
 
   /** Ends orders whose copies are there. */
   copiesChanged(m: SchedulerMachine): void {
     for (const order of this.#orders.values()) {
-      this.#look(m, order, order.receivers.size <= FEW ? order.receivers.keys() : order.news);
+      this.#look(m, order, order.receivers.size <= FEW ? order.receivers.keys() : order.tried);
     }
   }
 
@@ -168,7 +168,7 @@ export class Copies implements Extension {
       senders,
       refused: new Map(),
       failed: new Map(),
-      news: new Set(),
+      tried: new Set(),
       until: m.now + PATIENCE,
       renewAt: m.now + RENEW,
       renewals: 0,
@@ -197,7 +197,7 @@ export class Copies implements Extension {
       if (reason !== undefined) order.failed.set(ts, reason);
       if (isThere || reason !== undefined || ts.state !== State.MEMORY) order.receivers.delete(ts);
     }
-    order.news.clear();
+    order.tried.clear();
     if (order.receivers.size === 0) this.#end(m, order);
   }
 

@@ -5,7 +5,7 @@ import type { MemoryMeasure } from "../../../messages/diagnostics.ts";
 import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
 import { A, ALICE, B, METRICS } from "../../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../../testing/scheduler_simulation.ts";
-import { RENEWED_MAX } from "../../state/retire.ts";
+import { COPIES_PER_RENEWAL } from "../../state/retire.ts";
 import { State, type TaskState } from "../../state/task_state.ts";
 
 const LIMITS = { rebalance: { senderMin: 0, recipientMax: 1, gap: 0, measure: "optimistic" } } as const;
@@ -261,7 +261,7 @@ function replicateMany(fixture: ExtensionFixture, length: number): [string[], nu
 Deno.test("Copies and retirements ask less often for many copies", () => {
   for (const isRetired of [false, true]) {
     const fixture = new ExtensionFixture();
-    const [, ask] = replicateMany(fixture, RENEWED_MAX + 1);
+    const [, ask] = replicateMany(fixture, COPIES_PER_RENEWAL + 1);
     if (isRetired) {
       fixture.handle({ op: "forget", ask });
       fixture.handle({ op: "retire", ask: 1000, options: { workers: [A] }, stimulusId: "s" });
@@ -293,7 +293,7 @@ Deno.test("Copies looks at those of many results whose copies have come, not at 
 
 Deno.test("A retirement does not count released results among the copies that it waits for", () => {
   const fixture = new ExtensionFixture();
-  const [keys, ask] = replicateMany(fixture, RENEWED_MAX + 1);
+  const [keys, ask] = replicateMany(fixture, COPIES_PER_RENEWAL + 1);
   fixture.handle({ op: "forget", ask });
   fixture.handle({ op: "retire", ask: 1000, options: { workers: [A] }, stimulusId: "s" });
   fixture.say(ALICE, { op: "client-releases-keys", keys: keys.slice(1), client: ALICE });

@@ -86,7 +86,7 @@ export class Inquiries implements Extension {
       const ws = m.workers.get(worker);
       if (ws === undefined) throw new RequestError("KeyError", worker);
       ws.resources = { ...ws.resources, ...resources };
-      ws.pool.suppliers = null;
+      ws.pool.lastSuppliers = null;
       updateOverclaimed(ws);
       if (ws.pool.running.has(ws)) scheduleUnrunnable(m, ws);
       return "OK";

@@ -1,0 +1,42 @@
+/**
+ * Workers that were emptied (`retire.ts`), and are still registered. Nobody moves what they get from then on.
+ *
+ * @module
+ */
+
+import type { SchedulerMachine } from "./machine.ts";
+import { isPossibleWorker, poolOf, possibleWorkers } from "./placement.ts";
+import type { TaskState } from "./task_state.ts";
+import type { WorkerState } from "./worker_state.ts";
+
+/** Tasks that are searched for a scattered value; behind more of them one is assumed. */
+const SEARCHED_MAX = 1000;
+
+/** Whether a worker is to leave, and is not being emptied any more. */
+export function isEmptied(m: SchedulerMachine, ws: WorkerState): boolean { // hot: per task
+  return ws.status === "closing_gracefully" && !m.retirements.has(ws);
+}
+
+/**
+ * Whether the result of a task must not be taken from an emptied worker. It would be lost with that worker,
+ * and the scattered values that it was made of would have been released by then.
+ */
+export function mustRunElsewhere(m: SchedulerMachine, ts: TaskState): boolean {
+  return restsOnData(ts) && hasOtherWorker(m, ts);
+}
+
+function restsOnData(ts: TaskState): boolean {
+  const found = new Set([ts]);
+  for (const task of found) { // also walks what is added
+    if (task.isData || found.size > SEARCHED_MAX) return true;
+    for (const input of task.dependencies) found.add(input);
+  }
+  return false;
+}
+
+/** Whether a worker that stays may run a task. One that pauses counts: the copies that it took may be why. */
+function hasOtherWorker(m: SchedulerMachine, ts: TaskState): boolean {
+  const { running, workers } = poolOf(ts);
+  return (possibleWorkers(m, ts) ?? running).size > 0 ||
+    workers.some((ws) => ws.status === "paused" && isPossibleWorker(m, ts, ws));
+}
