@@ -48,13 +48,14 @@ function placed(count, edges) {
     const path = [first]; // by hand: a chain can be longer than the stack
     while (path.length > 0) {
       const node = path.at(-1) ?? 0;
-      const open = depths[node] === -1 ? (needs[node] ?? []).filter((other) => depths[other] === -1) : [];
-      if (depths[node] === -1 && path.length <= count) depths[node] = -2; // groups can need each other
-      if (open.length > 0) path.push(...open);
-      else {
-        path.pop();
-        depths[node] = 1 + Math.max(-1, ...(needs[node] ?? []).map((other) => depths[other] ?? 0));
+      if (depths[node] === -1) {
+        depths[node] = -2; // entered, and only once: groups can need each other
+        path.push(...(needs[node] ?? []).filter((other) => depths[other] === -1));
+        continue;
       }
+      path.pop();
+      if (depths[node] !== -2) continue;
+      depths[node] = 1 + Math.max(-1, ...(needs[node] ?? []).map((other) => depths[other] ?? 0));
     }
   }
   const columns = Map.groupBy(depths.keys(), (node) => depths[node] ?? 0);

@@ -71,6 +71,14 @@ const test = (name: string, run: (t: Deno.TestContext) => Promise<void>) => {
   Deno.test({ name, fn: run, sanitizeOps: false, sanitizeResources: false });
 };
 
+/** Opens the page of a scheduler without workers. */
+async function openEmpty(stack: AsyncDisposableStack) {
+  const security = await Security.temporary();
+  const { scheduler: { address }, url } = stack.use(await startScheduler(security));
+  const browser = stack.use(await TestBrowser.start());
+  return { ...await browser.open(url, pairOf(security)), address, security, url };
+}
+
 test("The dashboard shows what the scheduler knows", async (t) => {
   await using stack = new AsyncDisposableStack();
   const security = await Security.temporary();
@@ -272,4 +280,17 @@ test("The dashboard says when a certificate is refused", async () => {
   await page.getByText("may not administer here").waitFor({ timeout: PATIENCE });
   await scheduler.reloadSecurity({ ...security, authorization: { rules: rules.slice(0, 2) } });
   await page.getByText(/Refused|no longer takes this browser's certificate/).waitFor({ timeout: PATIENCE });
+});
+
+test("The dashboard draws groups that all need each other", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { page, problems, address, security } = await openEmpty(stack);
+  const client = stack.use(await Client.connect(address, { security }));
+  const fields = [1, 2, 3, 4].map((i) => new Function(`return ${i}`) as (...all: unknown[]) => number);
+  const steps: Future<number>[][] = [];
+  for (let i = 0; i < 1300; i++) steps.push(fields.map((f) => client.submit(f, i, ...steps.at(-1) ?? [])));
+  await shows(page, "#progress .note", ["5,200 tasks of 1 function"]);
+  await page.getByRole("link", { name: "Graph" }).click();
+  await page.getByText("these are their 4 groups").waitFor({ timeout: PATIENCE });
+  assertEquals([problems, steps.length], [[], 1300]);
 });
