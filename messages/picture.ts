@@ -179,6 +179,10 @@ export interface TaskList {
 
 /** All about one task. */
 export interface TaskPage {
+  /** Its key, as people write it. */
+  readonly text: string;
+  /** The same for each of the explanation's blockers. */
+  readonly blockerTexts: readonly string[];
   /** Why it is where it is. Its workers have their names, too. */
   readonly explanation: TaskExplanation;
   /** Facts by their names, as Dask has them. */

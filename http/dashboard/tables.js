@@ -227,7 +227,7 @@ export async function showTask(key) {
     make(
       "section",
       { class: "panel" },
-      make("h2", {}, key),
+      make("h2", {}, page.text),
       make("p", { class: "answer" }, stateMark(state), ` ${reason}`),
       make(
         "dl",
@@ -241,7 +241,10 @@ export async function showTask(key) {
       "It waits for",
       table(
         ["Key", "State", "Why"],
-        blockers.map((one) => [taskLink(one.key, one.key), stateMark(one.state), one.reason]),
+        blockers.map((
+          one,
+          i,
+        ) => [taskLink(one.key, page.blockerTexts[i] ?? ""), stateMark(one.state), one.reason]),
       ),
     ),
     Object.keys(workers).length === 0 ? "" : panel(

@@ -15,7 +15,7 @@ import { presentOf, totalsOf } from "./present.ts";
 import { RunBlocks } from "./run_blocks.ts";
 import { taskGraph } from "./task_graph.ts";
 import { taskList } from "./task_list.ts";
-import { taskPage } from "./task_page.ts";
+import { keyMeant, taskPage } from "./task_page.ts";
 
 /** Seconds for which runs are noted after a question; without another one, nobody looks any more. */
 const WATCHED_SECONDS = 10;
@@ -51,9 +51,9 @@ export class Dashboard implements Extension {
     }),
     task_graph: (m) => taskGraph(m, this.#graphItems),
     task_list: (m, { filter }) => taskList(m, filter),
-    task_page: (m, { key }) => taskPage(m, key),
+    task_page: (m, { key }) => taskPage(m, keyMeant(m, key)),
     task_error: (m, { key }) => {
-      const failure = m.tasks.get(key)?.failure ?? null;
+      const failure = m.tasks.get(keyMeant(m, key))?.failure ?? null;
       return failure === null ? null : decodeError(failure.exception);
     },
   };

@@ -1,6 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../../messages/common.ts";
 import type { Present, TaskFilter, TaskGraph, TaskList, TaskPage } from "../../../messages/picture.ts";
+import { canonicalKey } from "../../../protocol/keys.ts";
 import type { RemoteErrorInfo } from "../../../protocol/remote_error.ts";
 import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
 import { A, ALICE, B } from "../../../testing/scheduler_fixture.ts";
@@ -130,4 +131,17 @@ Deno.test("Dashboard draws the graph of tasks, or of their groups if there are t
   assertEquals([nodes, total], ["groups", 5002]);
   assertEquals(Object.fromEntries(keys.map((key, i) => [key, counts[i]])), { load: 1, sum: 1, more: 5000 });
   assertEquals(Object.fromEntries(keys.map((key, i) => [key, done[i]])), { load: 1, sum: 0, more: 1 });
+});
+
+Deno.test("Dashboard finds the page of a tuple by the text that its graph has", () => {
+  const fixture = new ExtensionFixture();
+  const tuple = canonicalKey(["x", 0]) as Key;
+  const graph = updateGraph([[tuple], ["sum", [tuple]]], { workers: [A] });
+  fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
+  const [key] = (fixture.askItself({ op: "task_graph" }) as TaskGraph).keys as [Key];
+  const pageOf = (key: string) => fixture.askItself({ op: "task_page", key: key as Key }) as TaskPage;
+  assertEquals([key, pageOf(key).explanation.state], ["('x', 0)", "processing"]);
+  assertEquals([pageOf(tuple).text, pageOf("sum").blockerTexts], [key, [key]]);
+  end(fixture, tuple, 1, true);
+  assertEquals((fixture.askItself({ op: "task_error", key }) as RemoteErrorInfo | null)?.name, "Error");
 });

@@ -7,7 +7,7 @@
 import type { Address, Key } from "../../../messages/common.ts";
 import type { TaskExplanation } from "../../../messages/facts.ts";
 import type { RelatedTasks, TaskPage } from "../../../messages/picture.ts";
-import { keyText } from "../../../protocol/keys.ts";
+import { keysWritten, keyText } from "../../../protocol/keys.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import type { Members } from "../../../internal/members.ts";
 import type { TaskState } from "../../state/task_state.ts";
@@ -22,12 +22,19 @@ const PEERS_MAX = 50;
 
 const NO_TASKS: RelatedTasks = { count: 0, first: [] };
 
+/** Returns the key that is meant: the graph, and people, write a tuple as Python shows it. */
+export function keyMeant(m: SchedulerMachine, written: Key): Key {
+  return (keysWritten(written) as Key[]).find((key) => m.tasks.has(key)) ?? written;
+}
+
 /** Describes a task. */
 export function taskPage(m: SchedulerMachine, key: Key): TaskPage {
   const ts = m.tasks.get(key);
   const [explanation = { key, state: null, reason: "", blockers: [], workers: {} }] = explain(m, [key]);
   return {
+    text: keyText(key),
     explanation: { ...explanation, workers: byLabel(m, explanation.workers) },
+    blockerTexts: explanation.blockers.map(({ key }) => keyText(key)),
     facts: ts === undefined ? {} : factsOf(ts),
     clients: Array.from(ts?.whoWants.values().take(PEERS_MAX) ?? [], ({ id }) => id),
     holders: Array.from(ts?.whoHas.values().take(PEERS_MAX) ?? [], ({ label }) => label),
