@@ -30,7 +30,7 @@ export interface PicturedScheduler extends PictureSource {
   workerLog(worker: Address, signal: AbortSignal): Promise<unknown>;
 }
 
-/** A search looks at up to 100,000 tasks. Five a second take some hundredths of the scheduler's time. */
+/** A search reads up to 100,000 keys. Five a second take some hundredths of the scheduler's time. */
 const SEARCH_COST = 40;
 
 /** Returns the answers by path. */

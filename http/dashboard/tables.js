@@ -166,7 +166,9 @@ export async function showTasks(query) {
       "p",
       {},
       tasks.length === 0
-        ? `No such task${where}`
+        ? isPart
+          ? `None found${where}, but there are too many tasks to look at all: give a state, or the whole key`
+          : `No such task${where}`
         : `${isPart ? "The first " : ""}${counted(tasks.length, "task")}${where}`,
     ),
     ...tasks.length === 0 ? [] : [table(

@@ -294,3 +294,11 @@ test("The dashboard draws groups that all need each other", async () => {
   await page.getByText("these are their 4 groups").waitFor({ timeout: PATIENCE });
   assertEquals([problems, steps.length], [[], 1300]);
 });
+
+test("The dashboard does not deny tasks that it has not looked at", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { page } = await openEmpty(stack);
+  await page.route("**/tasks.json?*", (route) => route.fulfill({ json: { tasks: [], isPart: true } }));
+  await page.getByRole("link", { name: "Tasks" }).click();
+  assertMatch(await page.locator("#found p").innerText(), /too many/);
+});

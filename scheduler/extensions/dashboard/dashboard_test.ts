@@ -145,3 +145,22 @@ Deno.test("Dashboard finds the page of a tuple by the text that its graph has", 
   end(fixture, tuple, 1, true);
   assertEquals((fixture.askItself({ op: "task_error", key }) as RemoteErrorInfo | null)?.name, "Error");
 });
+
+Deno.test("Dashboard finds a task by its state behind all those whose keys it would read", () => {
+  const fixture = new ExtensionFixture({ validate: false });
+  const rows = Array.from({ length: 100_001 }, (_, i) => [`load-${i}`] as const);
+  for (const graph of [updateGraph(rows), updateGraph([["sum", ["load-0"]]])]) {
+    fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
+  }
+  const find = (text: string, state: string) => {
+    const filter = { text, state, worker: "" };
+    const { tasks, isPart } = fixture.askItself({ op: "task_list", filter }) as TaskList;
+    return [tasks.map(({ key }) => key), isPart];
+  };
+  assertEquals([find("", "waiting"), find("", "erred")], [[["sum"], false], [[], false]]);
+  assertEquals(
+    [find("sum", ""), find("su", "")],
+    [[["sum"], true], [[], true]],
+    "a whole key needs no search",
+  );
+});

@@ -4,33 +4,40 @@
  * @module
  */
 
-import type { Address } from "../../../messages/common.ts";
+import type { Address, Key } from "../../../messages/common.ts";
 import type { TaskFilter, TaskList } from "../../../messages/picture.ts";
 import { keyText } from "../../../protocol/keys.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import type { TaskState } from "../../state/task_state.ts";
+import { keyMeant } from "./task_page.ts";
 
 /** Tasks in an answer. */
 const FOUND_MAX = 100;
-/** Tasks that are looked at: the scheduler has other things to do. */
+/** Keys that are read: the scheduler has other things to do. */
 const LOOKED_AT = 100_000;
 
 /** Returns the first tasks that fit. */
 export function taskList(m: SchedulerMachine, { text, state, worker }: TaskFilter): TaskList {
-  const found: TaskState[] = [];
+  const fits = (ts: TaskState) => state === "" || ts.stateName === state;
+  const named = worker === "" ? m.tasks.get(keyMeant(m, text as Key)) : undefined;
+  const found = new Set(named !== undefined && fits(named) ? [named] : []);
   let looks = 0;
-  for (const ts of candidates(m, worker)) {
-    if (found.length === FOUND_MAX || looks++ === LOOKED_AT) return { tasks: found.map(row), isPart: true };
-    if ((state === "" || ts.stateName === state) && keyText(ts.key).includes(text)) found.push(ts);
+  for (const tasks of candidates(m, worker)) {
+    for (const ts of tasks) {
+      if (!fits(ts)) continue; // costs little, and the few that failed can be the last of all
+      if (found.size === FOUND_MAX || looks++ === LOOKED_AT) {
+        return { tasks: Array.from(found, row), isPart: true };
+      }
+      if (keyText(ts.key).includes(text)) found.add(ts);
+    }
   }
-  return { tasks: found.map(row), isPart: false };
+  return { tasks: Array.from(found, row), isPart: false };
 }
 
-function* candidates(m: SchedulerMachine, worker: string): Iterable<TaskState> {
-  if (worker === "") return yield* m.tasks.values();
+function candidates(m: SchedulerMachine, worker: string): Iterable<TaskState>[] {
+  if (worker === "") return [m.tasks.values()];
   const ws = m.workers.get(worker as Address);
-  yield* ws?.processing ?? [];
-  yield* ws?.hasWhat ?? [];
+  return ws === undefined ? [] : [ws.processing, ws.hasWhat];
 }
 
 function row(ts: TaskState): TaskList["tasks"][number] {
