@@ -59,6 +59,15 @@ export function* strandedTasks(m: SchedulerMachine): Generator<TaskState, void, 
   }
 }
 
+/** Returns the number of {@linkcode strandedTasks}. */
+export function strandedCount(m: SchedulerMachine): number {
+  let count = 0;
+  for (const pool of m.pools) {
+    count += pool.unrunnable.size + (pool.workers.length === 0 ? pool.queued.size : 0);
+  }
+  return count;
+}
+
 /** Returns what waits, by reason. */
 export function strandedGroups(m: SchedulerMachine): WaitingFacts[] {
   const counts = new TextMap<string, { tasks: number; graphs: number }>();

@@ -164,3 +164,16 @@ Deno.test("Dashboard finds a task by its state behind all those whose keys it wo
     "a whole key needs no search",
   );
 });
+
+Deno.test("Dashboard counts all tasks that can't run, and gives a few of the reasons", () => {
+  const fixture = new ExtensionFixture({ validate: false });
+  const need = (GPU: number, length: number) => {
+    const graph = updateGraph(Array.from({ length }, (_, i) => [`f-${GPU}-${i}`]), { resources: { GPU } });
+    fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
+  };
+  const counts = () => picture(fixture).present.waiting.map(({ tasks }) => tasks);
+  for (let i = 1; i <= 30; i++) need(i, 1);
+  assertEquals(counts(), [1, 1, 1, 1, 1, 25]);
+  need(100, 12_000);
+  assertEquals(counts(), [9970, 1, 1, 1, 1, 2056]);
+});

@@ -5,11 +5,12 @@
  */
 
 import { TextMap } from "../../../internal/text_map.ts";
+import type { WaitingFacts } from "../../../messages/facts.ts";
 import type { Present, ShownPrefix, ShownTotals, ShownWorker } from "../../../messages/picture.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { memoryOf } from "../../state/memory.ts";
 import { occupancy } from "../../state/placement.ts";
-import { strandedGroups } from "../../state/stranded.ts";
+import { strandedCount, strandedGroups } from "../../state/stranded.ts";
 import { State } from "../../state/task_state.ts";
 import type { WorkerState } from "../../state/worker_state.ts";
 
@@ -17,6 +18,8 @@ import type { WorkerState } from "../../state/worker_state.ts";
 const WORKERS_MAX = 1000;
 /** Names of tasks that are shown. */
 const PREFIXES_MAX = 50;
+/** Reasons why tasks can't run that are shown: each task can have its own. */
+const REASONS_MAX = 5;
 
 /** Returns how things are now. */
 export function presentOf(m: SchedulerMachine): Present {
@@ -25,11 +28,21 @@ export function presentOf(m: SchedulerMachine): Present {
   return {
     clients: m.clients.size,
     tasks: m.tasks.size,
-    waiting: strandedGroups(m),
+    waiting: waitingOf(m),
     prefixCount: prefixes.length,
     prefixes: columns(prefixes.slice(0, PREFIXES_MAX), NO_PREFIX),
     workers: columns(workers, NO_WORKER),
   };
+}
+
+/** Returns what can't run: graphs, the reasons of the most tasks, and the number of all other tasks. */
+function waitingOf(m: SchedulerMachine): WaitingFacts[] {
+  const found = strandedGroups(m).sort((a, b) => b.graphs - a.graphs || b.tasks - a.tasks).slice(
+    0,
+    REASONS_MAX,
+  );
+  const tasks = found.reduce((rest, { tasks }) => rest - tasks, strandedCount(m));
+  return tasks > 0 ? [...found, { reason: "as above, or for other reasons", tasks, graphs: 0 }] : found;
 }
 
 /** Returns the sums over all workers: each second, so without an object for each. */
