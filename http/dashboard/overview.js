@@ -217,6 +217,14 @@ export function drawPresent(present) {
     `deno run --allow-net --allow-read jsr:@dask/distributed/worker ${scheduler}${flags}`,
   );
   drawProgress(present);
+}
+
+/**
+ * Draws what can't run, which stands above all parts of the page.
+ *
+ * @param {Present} present
+ */
+export function drawWaiting(present) {
   the("#waiting").hidden = present.waiting.length === 0;
   the("#waiting").replaceChildren(...present.waiting.map(({ tasks, graphs, reason }) => {
     return make("li", {}, `${counted(tasks + graphs, "task")} can't run: ${reason}`);

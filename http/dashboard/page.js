@@ -1,8 +1,8 @@
 /** Which part of the page is seen, and the stream of what it shows. */
 
 import { showGraph } from "./graph.js";
-import { addMoment, clearMoments, drawMoments, drawPresent } from "./overview.js";
-import { drawWorkers, showLinks, showLog, showTask, showTasks } from "./tables.js";
+import { addMoment, clearMoments, drawMoments, drawPresent, drawWaiting } from "./overview.js";
+import { drawLogSources, drawWorkers, showLinks, showLog, showTask, showTasks } from "./tables.js";
 import { clock, the, write } from "./tools.js";
 
 /** @typedef {import("../../messages/picture.ts").Present} Present */
@@ -57,10 +57,12 @@ async function go() {
 
 function draw() {
   if (document.hidden) return;
+  if (present !== undefined) drawWaiting(present);
   if (shown === "overview") {
     drawMoments();
     if (present !== undefined) drawPresent(present);
   } else if (shown === "workers") drawWorkers(present);
+  else if (shown === "log" && present !== undefined) drawLogSources(present);
 }
 
 addEventListener("hashchange", () => {

@@ -149,7 +149,9 @@ const taskForm = /** @type {HTMLFormElement} */ (the("#tasks form"));
 taskForm.addEventListener("submit", (event) => {
   event.preventDefault();
   const { text, state } = Object.fromEntries(new FormData(taskForm));
+  const before = location.hash;
   location.hash = `tasks?${new URLSearchParams({ text: String(text), state: String(state) })}`;
+  if (location.hash === before) dispatchEvent(new Event("hashchange")); // the same search finds other tasks now
 });
 
 /** @param {URLSearchParams} query */
@@ -307,19 +309,28 @@ logForm.addEventListener("submit", (event) => {
 });
 source.addEventListener("change", () => void showLog());
 
+const workerSources = make("optgroup", { label: "Workers" });
+/** Addresses of the workers in it: it is made anew only if they change, as somebody may be choosing. */
+let offered = "";
+
+/** @param {Present} present */
+export function drawLogSources({ workers: { name, address } }) {
+  if (address.join() === offered) return;
+  offered = address.join();
+  const chosen = source.value;
+  workerSources.replaceChildren(
+    ...name.map((text, i) => make("option", { value: `worker ${address[i]}` }, text)),
+  );
+  source.value = chosen;
+}
+
 /** Shows the log of a role, or the events of a topic. */
 export async function showLog() {
   const chosen = source.value;
   const topics = /** @type {Record<string, [number, unknown][]>} */ (await ask("topics"));
   source.replaceChildren(
     make("option", { value: "" }, "the scheduler"),
-    make(
-      "optgroup",
-      { label: "Workers" },
-      ...(latest?.workers.name ?? []).map((name, i) => {
-        return make("option", { value: `worker ${latest?.workers.address[i]}` }, name);
-      }),
-    ),
+    workerSources,
     make(
       "optgroup",
       { label: "Events" },

@@ -302,3 +302,27 @@ test("The dashboard does not deny tasks that it has not looked at", async () => 
   await page.getByRole("link", { name: "Tasks" }).click();
   assertMatch(await page.locator("#found p").innerText(), /too many/);
 });
+
+test("The dashboard's other parts are up to date without a visit to the overview or the workers", async (t) => {
+  await using stack = new AsyncDisposableStack();
+  const { page, problems, address, security, url } = await openEmpty(stack);
+  stack.use(await Worker.start(address, { name: "alice", nthreads: 1, security }));
+  const client = stack.use(await Client.connect(address, { security }));
+  await page.getByRole("link", { name: "Tasks" }).click();
+  await shows(page, "#found p", ["No such task"]);
+  await page.getByRole("button", { name: "Find" }).click();
+  const future = client.with({ resources: { GPU: 1 } }).submit(() => 1);
+  await t.step("what can't run", async () => {
+    await shows(page, "#waiting li", [`1 task can't run: no worker has the resources {"GPU":1}`]);
+  });
+  await t.step("the same search again", async () => {
+    await page.getByRole("button", { name: "Find" }).click();
+    await shows(page, "#found tbody td:nth-child(1)", [future.key]);
+  });
+  await t.step("the workers that have a log, also on a page that is opened there", async () => {
+    await page.goto(`${url}#log`);
+    await page.reload();
+    await page.locator("#log option", { hasText: "alice" }).waitFor({ state: "attached", timeout: PATIENCE });
+  });
+  assertEquals(problems, []);
+});
