@@ -139,6 +139,8 @@ export interface TaskGraph {
   readonly nodes: "tasks" | "groups";
   /** Number of tasks in all. */
   readonly total: number;
+  /** Number of nodes in all; the lists have the first of them. */
+  readonly nodeCount: number;
   /** Keys of tasks, or names of groups. */
   readonly keys: readonly string[];
   /** Names of the tasks. */

@@ -17,13 +17,16 @@ let text = "";
 /** Reads the graph again, and draws it. */
 export async function showGraph() {
   graph = /** @type {TaskGraph} */ (await ask("graph"));
-  const { nodes, total, keys, edges } = graph;
+  const { nodes, total, nodeCount, keys, edges } = graph;
+  const part = keys.length < nodeCount ? `the first ${number(keys.length)} of ` : "";
   places = placed(keys.length, edges);
   text = total === 0
     ? "No tasks. They appear as soon as a client submits some"
     : nodes === "tasks"
     ? `${counted(total, "task")}. Full: done. With a ring: running. Empty: not yet. Red: failed`
-    : `${number(total)} tasks are too many to show each: these are their ${counted(keys.length, "group")}, ` +
+    : `${number(total)} tasks are too many to show each: these are ${part}their ${
+      counted(nodeCount, "group")
+    }, ` +
       "the fuller the more of them is done. With a ring: some run. Red: some failed";
   write(note, text);
   canvas.setAttribute("aria-label", text);

@@ -326,3 +326,16 @@ test("The dashboard's other parts are up to date without a visit to the overview
   });
   assertEquals(problems, []);
 });
+
+test("The dashboard says that it leaves out groups", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { page, address, security } = await openEmpty(stack);
+  const client = stack.use(await Client.connect(address, { security }));
+  const futures = Array.from({ length: 501 }, (_, i) => {
+    return client.map(new Function(`return ${i}`) as (x: number) => number, [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
+  });
+  await page.getByText(/^5,010 tasks of/).waitFor({ timeout: PATIENCE });
+  await page.getByRole("link", { name: "Graph" }).click();
+  const note = await page.getByText("too many to show each").innerText();
+  assertMatch(note, new RegExp(`these are the first 500 of their ${futures.length} groups`));
+});

@@ -35,6 +35,7 @@ function graphOfTasks(m: SchedulerMachine): TaskGraph {
   return {
     nodes: "tasks",
     total: tasks.length,
+    nodeCount: tasks.length,
     keys: tasks.map(({ key }) => keyText(key)),
     names: tasks.map(({ group }) => group.name),
     states: tasks.map((ts) => ts.stateName),
@@ -49,6 +50,7 @@ function graphOfGroups(m: SchedulerMachine): TaskGraph {
   return {
     nodes: "groups",
     total: m.tasks.size,
+    nodeCount: m.groups.size,
     keys: groups.map(({ groupName }) => groupName),
     names: groups.map(({ name }) => name),
     states: groups.map(stateOf),
