@@ -65,6 +65,14 @@ function draw() {
   else if (shown === "log" && present !== undefined) drawLogSources(present);
 }
 
+let frame = 0;
+
+/** Draws once for all events that come together. */
+function drawSoon() {
+  cancelAnimationFrame(frame);
+  frame = requestAnimationFrame(draw);
+}
+
 addEventListener("hashchange", () => {
   trouble.hidden = true;
   void go();
@@ -96,12 +104,13 @@ function listen() {
     if (moment.time <= heard) return; // a new stream begins with what was before
     heard = moment.time;
     addMoment(moment);
+    drawSoon(); // with hundreds of workers, most moments come without the present
   });
   events.addEventListener("present", ({ data }) => {
     present = JSON.parse(data);
     link.className = "live";
     write(link, "Live");
-    draw();
+    drawSoon();
   });
   events.addEventListener("error", async () => {
     // Browsers connect again by themselves, but not all of them after each kind of error.

@@ -339,3 +339,18 @@ test("The dashboard says that it leaves out groups", async () => {
   const note = await page.getByText("too many to show each").innerText();
   assertMatch(note, new RegExp(`these are the first 500 of their ${futures.length} groups`));
 });
+
+test("The dashboard's charts go on between two tables of workers", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { page, url } = await openEmpty(stack);
+  const moment = await page.evaluate(`new Promise((done) => {
+    new EventSource("events").addEventListener("moment", ({ data }) => done(data));
+  })`);
+  const headers = { "content-type": "text/event-stream" };
+  await page.route(
+    "**/events",
+    (route) => route.fulfill({ headers, body: `event: moment\ndata: ${moment}\n\n` }),
+  );
+  await page.goto(url);
+  await shows(page, "#figures section:nth-child(1) span", ["0 on 0 workers"]);
+});
