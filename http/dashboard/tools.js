@@ -97,6 +97,8 @@ const COLOURS = [
 
 /** @type {Map<string, string>} */
 const chosen = new Map();
+/** @type {Set<string>} */
+const taken = new Set();
 
 /**
  * Colour of a name: the same one each time, unless two names of this page would share it.
@@ -109,10 +111,10 @@ export function colourOf(name) {
   if (known !== undefined) return known;
   let hash = 7;
   for (const letter of name) hash = (hash * 31 + (letter.codePointAt(0) ?? 0)) % 65_521;
-  const taken = new Set(chosen.values());
   const order = COLOURS.map((_, i) => COLOURS[(hash + i) % COLOURS.length] ?? "");
   const colour = order.find((one) => !taken.has(one)) ?? order[0] ?? "";
   chosen.set(name, colour);
+  taken.add(colour);
   return colour;
 }
 
