@@ -250,9 +250,10 @@ export function text(status: number, message: string): Response {
   return new Response(`${message}\n`, { status, headers: { "content-type": "text/plain; charset=utf-8" } });
 }
 
-/** Returns an answer of JSON. */
+/** Returns an answer of JSON. Large integers, which peers can send, are texts: readers would round them. */
 export function json(value: unknown): Response {
-  return new Response(JSON.stringify(value), { headers: { "content-type": "application/json" } });
+  const body = JSON.stringify(value, (_, part) => typeof part === "bigint" ? String(part) : part);
+  return new Response(body, { headers: { "content-type": "application/json" } });
 }
 
 /** Returns the address of a comm for one of HTTP. */

@@ -1,5 +1,5 @@
-import { assertRejects } from "@std/assert";
-import { HttpSide } from "./http_side.ts";
+import { assertEquals, assertRejects } from "@std/assert";
+import { HttpSide, json } from "./http_side.ts";
 
 Deno.test("HttpSide closes although an answer never comes", async () => {
   const asked = Promise.withResolvers<void>();
@@ -13,4 +13,8 @@ Deno.test("HttpSide closes although an answer never comes", async () => {
   await asked.promise;
   await side.close();
   await answered;
+});
+
+Deno.test("json writes large integers, such as Python's nanoseconds, with all digits", async () => {
+  assertEquals(await json({ at: [2n ** 62n + 1n] }).json(), { at: ["4611686018427387905"] });
 });
