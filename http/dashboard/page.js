@@ -39,6 +39,7 @@ async function go() {
     else link.removeAttribute("aria-current");
   }
   draw();
+  listenIfNeeded();
   const [show, pause] = ASKING[shown] ?? [];
   if (show === undefined) return;
   const here = location.hash;
@@ -49,7 +50,8 @@ async function go() {
     trouble.hidden = text === "";
   };
   if (!document.hidden) {
-    await show(decodeURIComponent(rest.join("/")), new URLSearchParams(search))
+    await Promise.resolve(rest.join("/"))
+      .then((text) => show(decodeURIComponent(text), new URLSearchParams(search)))
       .then(() => say(""), (/** @type {Error} */ { message }) => say(`Can't show this now: ${message}`));
   }
   if (pause && here === location.hash) timer = setTimeout(go, pause);
@@ -77,15 +79,30 @@ addEventListener("hashchange", () => {
   trouble.hidden = true;
   void go();
 });
-document.addEventListener("visibilitychange", () => {
-  if (!document.hidden) void go();
-});
+document.addEventListener("visibilitychange", () => void go());
 
 const link = the("#link");
 let scheduler = "";
 let heard = 0;
 /** Milliseconds until a page that was refused tries again. */
 const AGAIN_MS = 3000;
+
+/** @type {EventSource | undefined} */
+let stream;
+
+/**
+ * A browser opens six connections to a host, and a stream keeps one. So a hidden tab does without, unless it
+ * shows the overview, whose charts would have a gap.
+ */
+function listenIfNeeded() {
+  const isNeeded = !document.hidden || shown === "overview";
+  if (isNeeded && (stream === undefined || stream.readyState === EventSource.CLOSED)) stream = listen();
+  if (isNeeded || stream === undefined) return;
+  stream.close();
+  stream = undefined;
+  link.className = "";
+  write(link, "Connecting …");
+}
 
 function listen() {
   const events = new EventSource("events");
@@ -114,13 +131,14 @@ function listen() {
   });
   events.addEventListener("error", async () => {
     // Browsers connect again by themselves, but not all of them after each kind of error.
-    if (events.readyState === EventSource.CLOSED) setTimeout(listen, AGAIN_MS);
+    if (events.readyState === EventSource.CLOSED) setTimeout(listenIfNeeded, AGAIN_MS);
     link.className = "lost";
     const reason = await refusal();
     const since = heard > 0 ? ` since ${clock(heard)}` : "";
     const lost = `No answer${since}. The scheduler is gone, or no longer takes this browser's certificate`;
     write(link, reason ?? lost);
   });
+  return events;
 }
 
 /** What the scheduler says if it answers, and refuses. */
@@ -134,4 +152,3 @@ async function refusal() {
 }
 
 void go();
-listen();

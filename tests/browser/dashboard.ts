@@ -354,3 +354,24 @@ test("The dashboard's charts go on between two tables of workers", async () => {
   await page.goto(url);
   await shows(page, "#figures section:nth-child(1) span", ["0 on 0 workers"]);
 });
+
+test("The dashboard opens in more tabs than a browser has connections to a host", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { page, url } = await openEmpty(stack);
+  // Without a screen no tab is hidden.
+  const hide = (is: boolean) =>
+    `Object.defineProperty(document, "hidden", { value: ${is}, configurable: true });
+     document.dispatchEvent(new Event("visibilitychange"))`;
+  let tab = page;
+  for (let i = 0; i < 7; i++) {
+    await tab.evaluate(hide(true));
+    tab = await page.context().newPage();
+    await tab.goto(`${url}#task/100%`, { timeout: PATIENCE });
+    await shows(tab, "#link", ["Live"]);
+  }
+  await tab.getByText("Can't show this now").waitFor({ timeout: PATIENCE });
+  await tab.evaluate(hide(true));
+  await shows(tab, "#link", ["Connecting …"]);
+  await tab.evaluate(hide(false));
+  await shows(tab, "#link", ["Live"]);
+});
