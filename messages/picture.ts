@@ -129,6 +129,8 @@ export interface Present {
   readonly prefixCount: number;
   /** Tasks by name. */
   readonly prefixes: Columns<ShownPrefix>;
+  /** Number of workers. */
+  readonly workerCount: number;
   /** Workers, in the order of their registration; a part if there are very many. */
   readonly workers: Columns<ShownWorker>;
 }

@@ -100,7 +100,11 @@ filter.addEventListener("input", () => drawWorkers());
 export function drawWorkers(present = latest) {
   latest = present;
   if (present === undefined) return;
-  const { workers } = present;
+  const { workers, workerCount } = present;
+  const among = workerCount > workers.name.length
+    ? ` among the first ${number(workers.name.length)} of ${number(workerCount)}`
+    : "";
+  const first = `, the first ${ROWS} of them below`;
   const text = filter.value.toLowerCase();
   const found = [...workers.name.keys()]
     .filter((i) => `${workers.name[i]} ${workers.address[i]}`.toLowerCase().includes(text))
@@ -109,7 +113,7 @@ export function drawWorkers(present = latest) {
     the("#workers .note"),
     workers.name.length === 0
       ? "No worker is here yet"
-      : `${counted(found.length, "worker")}${found.length > ROWS ? `, the first ${ROWS} of them below` : ""}`,
+      : `${counted(found.length, "worker")}${among}${found.length > ROWS ? first : ""}`,
   );
   heads.forEach((head, i) => {
     const isSorted = COLUMNS[i]?.[1] === sortedBy;

@@ -375,3 +375,21 @@ test("The dashboard opens in more tabs than a browser has connections to a host"
   await tab.evaluate(hide(false));
   await shows(tab, "#link", ["Live"]);
 });
+
+test("The dashboard says that its table lacks workers", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { page, url, address, security } = await openEmpty(stack);
+  stack.use(await Worker.start(address, { name: "alice", nthreads: 1, security }));
+  const present = await page.evaluate(`new Promise((done) => {
+    new EventSource("events").addEventListener("present", ({ data }) => data.includes("alice") && done(data));
+  })`);
+  const more = String(present).replace('"workerCount":1', '"workerCount":1200');
+  const headers = { "content-type": "text/event-stream" };
+  await page.route(
+    "**/events",
+    (route) => route.fulfill({ headers, body: `event: present\ndata: ${more}\n\n` }),
+  );
+  await page.goto(`${url}#workers`);
+  await page.reload();
+  await shows(page, "#workers .note", ["1 worker among the first 1 of 1,200"]);
+});

@@ -31,6 +31,7 @@ export function presentOf(m: SchedulerMachine): Present {
     waiting: waitingOf(m),
     prefixCount: prefixes.length,
     prefixes: columns(prefixes.slice(0, PREFIXES_MAX), NO_PREFIX),
+    workerCount: m.workers.size,
     workers: columns(workers, NO_WORKER),
   };
 }
