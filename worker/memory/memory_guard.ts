@@ -9,6 +9,7 @@ import type { Clock } from "../../internal/clock.ts";
 import { onCollected } from "../../internal/garbage.ts";
 import { bytesText } from "../../internal/units.ts";
 import { type MemoryThresholds, reliefFor } from "./memory_pressure.ts";
+import { ReadGate } from "./read_gate.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -70,6 +71,11 @@ export interface MemoryGuardParts {
 
 /** Looks at the memory again and again, until it is disposed. */
 export class MemoryGuard implements Disposable {
+  /** Has reads from disk wait while memory is so scarce that the worker pauses. */
+  readonly reads: ReadGate = new ReadGate((reading) => {
+    const { limit, thresholds } = this.#parts;
+    return !reliefFor(this.#share() + reading, limit, thresholds, this.#stuck).isPaused;
+  });
   readonly #parts: MemoryGuardParts;
   readonly #own: { readonly bytes: number };
   readonly #stops: readonly (() => void)[];
@@ -101,11 +107,16 @@ export class MemoryGuard implements Disposable {
     ];
   }
 
-  #look(): void {
-    const { limit, thresholds, used, evict, onScarce, onPause } = this.#parts;
+  /** Returns this worker's part of the bytes that the process uses. */
+  #share(): number {
     let all = 0;
     for (const { bytes } of limits) all += bytes;
-    const share = used() * limit / all;
+    return this.#parts.used() * this.#parts.limit / all;
+  }
+
+  #look(): void {
+    const { limit, thresholds, evict, onScarce, onPause } = this.#parts;
+    const share = this.#share();
     const isHigh = share > limit * thresholds.pause;
     if (isHigh) this.#countIdleLook(share);
     else this.#stuck = Math.min(this.#stuck, share); // not 0, or a short dip would cost another pause
@@ -120,6 +131,7 @@ export class MemoryGuard implements Disposable {
     }
     const mayTrim = isScarce && this.#quiet.looks <= QUIET_LOOKS;
     this.#trimRoom = mayTrim ? limit * thresholds.terminate - share : undefined;
+    this.reads.look();
     if (relief.isPaused === this.#isPaused) return;
     this.#isPaused = relief.isPaused;
     const at = `Worker is at ${Math.round(100 * share / limit)}% memory usage`;
@@ -176,6 +188,7 @@ export class MemoryGuard implements Disposable {
   /** Looks no more. */
   [Symbol.dispose](): void {
     for (const stop of this.#stops) stop();
+    this.reads[Symbol.dispose]();
     limits.delete(this.#own);
   }
 }

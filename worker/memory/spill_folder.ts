@@ -31,11 +31,11 @@ export interface Spilled {
   /** Bytes of its frames. */
   readonly nbytes: number;
   /**
-   * Reads it.
+   * Reads it, but takes no memory before `room` has settled.
    *
    * @throws {Error} If the file can't be read, or was changed.
    */
-  read(): Promise<Serialized>;
+  read(room?: Promise<void>): Promise<Serialized>;
   /** Gives up its place. Whoever reads it gets it nevertheless. */
   free(): void;
 }
@@ -206,11 +206,11 @@ class SpilledResult implements Spilled {
     this.nbytes = nbytes;
   }
 
-  async read(): Promise<Serialized> {
+  async read(room?: Promise<void>): Promise<Serialized> {
     const lengths = this.#lengths ?? [this.nbytes];
     return new Serialized(
       this.#header,
-      await this.#file.read(this.#offset, lengths, this.#sum, this.#isPacked),
+      await this.#file.read(this.#offset, lengths, this.#sum, this.#isPacked, room),
     );
   }
 
@@ -249,10 +249,11 @@ class SpillFile {
     lengths: readonly number[],
     sum: number,
     isPacked: boolean,
+    room: Promise<void> | undefined,
   ): Promise<Uint8Array[]> {
     this.#uses++;
     this.#reads++;
-    const reading = this.#last.then(() => this.#read(offset, lengths, sum, isPacked));
+    const reading = this.#last.then(() => room).then(() => this.#read(offset, lengths, sum, isPacked));
     this.#last = reading.then(() => {}, () => {}); // without the bytes, which would stay as long as the file
     try {
       return await reading;

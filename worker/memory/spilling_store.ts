@@ -16,6 +16,7 @@ import { noteDropped } from "../../internal/shared_memory.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import { HeldInMemory } from "./memory_store.ts";
+import type { ReadGate } from "./read_gate.ts";
 import type { Spilled, SpillFolder } from "./spill_folder.ts";
 import type { Held, Store, StoredBytes, Traffic } from "./store.ts";
 
@@ -41,6 +42,8 @@ export interface SpillingStoreParts {
   readonly target: number;
   /** Maximum number of bytes on disk. */
   readonly maxSpill: number;
+  /** Returns what has reads wait for memory, if anything does. */
+  readonly gate?: () => ReadGate | undefined;
   /** Owns the writing. */
   readonly scope: Scope;
   /** Time. */
@@ -175,7 +178,8 @@ export class SpillingStore implements Store {
     const known = this.#reading.get(key);
     if (known !== undefined) return known;
     const begun = this.#parts.clock.now();
-    const reading = spilled.read().then((value) => {
+    const read = this.#parts.gate?.()?.pass(spilled.nbytes, (room) => spilled.read(room)) ?? spilled.read();
+    const reading = read.then((value) => {
       this.#count(this.traffic.read, [value], begun);
       if (this.#reading.get(key) !== reading) return value; // deleted meanwhile
       this.#reading.delete(key);

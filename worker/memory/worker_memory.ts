@@ -77,6 +77,7 @@ export class WorkerMemory implements AsyncDisposable {
       openFolder: () => SpillFolder.create(directory, settings.spillCompression),
       target: limit * settings.target,
       maxSpill: settings.maxSpill,
+      gate: () => this.#guard?.reads,
       scope: this.#scope,
       clock,
       onLost,

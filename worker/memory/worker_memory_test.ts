@@ -94,6 +94,32 @@ Deno.test("WorkerMemory keeps a worker paused only if a nanny is about to end it
   assertEquals(await pauses(970_000, false), [true, false], "there is no nanny");
 });
 
+Deno.test("WorkerMemory reads results from disk when there is room, also those that were deleted", async () => {
+  const looks: (() => void)[] = [];
+  const clock: Clock = { ...systemClock, every: (_, look) => (looks.push(look), () => {}) };
+  const directory = await Deno.makeTempDir({ prefix: "dask-spill-" });
+  {
+    await using memory = await WorkerMemory.open({ ...SETTINGS, target: 0, directory }, 1, clock);
+    const { store } = memory;
+    const [early, late] = ["early" as Key, "late" as Key];
+    for (const key of [early, late]) {
+      store.set(key, new Serialized({}, [new Uint8Array(key === early ? 5e6 : 2000)]));
+      while (store.nbytes.memory > 0) await systemClock.sleep(1);
+    }
+    let used = 700_000;
+    memory.watch({ hasNanny: true, used: () => used, isBusy: () => true, onScarce() {}, onPause() {} });
+    const [first, second] = [store.take([early]), store.take([late])];
+    used = 850_000;
+    store.delete(late);
+    await first;
+    assertEquals(store.traffic?.read.count, 1, "the small one would have overtaken it");
+    used = 700_000;
+    for (const look of looks) look();
+    assertEquals((await second).values.length, 1);
+  }
+  await Deno.remove(directory, { recursive: true });
+});
+
 Deno.test("WorkerMemory keeps a single transfer far below its limit", async () => {
   const limitsWith = async (limit: number) => {
     await using memory = await WorkerMemory.open({ ...SETTINGS, limit }, 1, systemClock);

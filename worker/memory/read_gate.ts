@@ -1,0 +1,58 @@
+/**
+ * Has reads from disk wait for memory. They fill it faster than a worker looks at it, and the results that
+ * make room for them stay as garbage for a while. A pause does not stop them: tasks were handed out ahead,
+ * and peers go on asking.
+ *
+ * @module
+ */
+
+/** Looks without room after which reads go on nevertheless: who waits for them may hold the memory. */
+const PATIENCE = 20;
+
+/** Lets reads begin in their order, while there is room. */
+export class ReadGate implements Disposable {
+  readonly #hasRoom: (reading: number) => boolean;
+  readonly #waiting = new Set<{ readonly nbytes: number; readonly begin: () => void }>();
+  /** Bytes of the reads that have begun, and not ended. */
+  #reading = 0;
+  #looksWithoutRoom = 0;
+
+  /** @param hasRoom Whether there is memory left when so many bytes have been read. */
+  constructor(hasRoom: (reading: number) => boolean) {
+    this.#hasRoom = hasRoom;
+  }
+
+  /** Calls `read` at once, with a promise that tells when it may take `nbytes` bytes of memory. */
+  async pass<T>(nbytes: number, read: (room: Promise<void>) => Promise<T>): Promise<T> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#waiting.add({ nbytes, begin: resolve });
+    if (this.#waiting.size === 1) this.#admit();
+    try {
+      return await read(promise);
+    } finally {
+      this.#reading -= nbytes;
+      this.#admit();
+    }
+  }
+
+  /** Called at intervals, after something was done to make room. */
+  look(): void {
+    this.#looksWithoutRoom = this.#hasRoom(0) ? 0 : this.#looksWithoutRoom + 1;
+    this.#admit();
+  }
+
+  #admit(): void {
+    for (const read of this.#waiting) {
+      if (this.#looksWithoutRoom < PATIENCE && !this.#hasRoom(this.#reading)) return;
+      this.#waiting.delete(read);
+      this.#reading += read.nbytes;
+      read.begin();
+    }
+  }
+
+  /** Has no read wait any more. Call it after the last look. */
+  [Symbol.dispose](): void {
+    this.#looksWithoutRoom = Infinity;
+    this.#admit();
+  }
+}

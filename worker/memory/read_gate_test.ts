@@ -1,0 +1,52 @@
+import { assertEquals } from "@std/assert";
+import { ReadGate } from "./read_gate.ts";
+
+/** Reads of 30 bytes each, in a process that may take 100. */
+class Reads {
+  used = 0;
+  readonly gate: ReadGate = new ReadGate((reading) => this.used + reading <= 100);
+  readonly #ends: (() => void)[] = [];
+
+  add(count: number): void {
+    for (let i = 0; i < count; i++) {
+      void this.gate.pass(30, (room) => room.then(() => new Promise<void>((end) => this.#ends.push(end))));
+    }
+  }
+
+  /** Ends the reads that have begun. Returns their number. */
+  async end(): Promise<number> {
+    await new Promise((resolve) => setTimeout(resolve)); // only promises are waited for
+    const ends = this.#ends.splice(0);
+    this.used += 30 * ends.length;
+    for (const end of ends) end();
+    return ends.length;
+  }
+}
+
+Deno.test("ReadGate lets as many reads begin as there is room for", async () => {
+  const reads = new Reads();
+  reads.used = 50;
+  reads.add(10);
+  assertEquals([await reads.end(), await reads.end()], [2, 0]);
+  reads.used = 20;
+  reads.gate.look();
+  assertEquals([await reads.end(), await reads.end()], [3, 0]);
+  reads.gate[Symbol.dispose]();
+  assertEquals(await reads.end(), 5);
+});
+
+Deno.test("ReadGate waits only once for room that does not come", async () => {
+  const reads = new Reads();
+  reads.used = 110;
+  reads.add(2);
+  reads.gate.look();
+  assertEquals(await reads.end(), 0);
+  for (let i = 0; i < 20; i++) reads.gate.look();
+  assertEquals(await reads.end(), 2);
+  reads.add(1);
+  assertEquals([await reads.end(), await reads.end()], [1, 0]);
+  reads.used = 90;
+  reads.gate.look();
+  reads.add(2);
+  assertEquals([await reads.end(), await reads.end()], [1, 0], "there was room in between");
+});
