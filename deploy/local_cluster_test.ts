@@ -6,7 +6,15 @@ import {
   assertStringIncludes,
   assertThrows,
 } from "@std/assert";
-import { Client, DistributedError, type Future, LocalCluster, SchedulerClosed, Security } from "../mod.ts";
+import {
+  Client,
+  DistributedError,
+  type Future,
+  LocalCluster,
+  SchedulerClosed,
+  Security,
+  workerClient,
+} from "../mod.ts";
 import { TestCa } from "../testing/pki/pki.ts";
 import { pollUntil } from "../testing/poll.ts";
 import { programCommand, rolePermissions, runToEnd } from "../testing/processes.ts";
@@ -173,6 +181,23 @@ Deno.test("LocalCluster.scale closes workers with actors last, and says so", asy
   const { code, stdout, stderr } = await runToEnd({ command: programCommand(program, ...rolePermissions) });
   assertEquals([code, stdout], [0, "2 2\ntrue\n"], stderr);
   assertStringIncludes(stderr, 'Closing "2" with an actor');
+});
+
+Deno.test("LocalCluster.scale closes a worker whose task waits for others before one with an actor", async () => {
+  await using cluster = await LocalCluster.start({ nWorkers: 2, threadsPerWorker: 1 });
+  await using client = await cluster.connectClient();
+  using actor = await client.with({ workers: ["1"] }).actor(() => ({ answer: () => 42 }));
+  using parent = client.with({ workers: ["0"], allowOtherWorkers: true }).submit(async () => {
+    await using inner = await workerClient();
+    await inner.event("begun").set();
+    await inner.event("end").wait();
+    return "done";
+  });
+  await client.event("begun").wait();
+  await cluster.scale(1);
+  await client.event("end").set();
+  assertEquals([...cluster.workers.keys()], ["1"]);
+  assertEquals([await actor.answer(), await parent.result()], [42, "done"]);
 });
 
 Deno.test("LocalCluster.scale keeps the values that lie beside an actor", async () => {

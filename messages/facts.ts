@@ -78,6 +78,8 @@ export interface WorkerIdentity {
   readonly services: Readonly<Record<string, number>>;
   /** Its nanny, if any. */
   readonly nanny: Address | null;
+  /** Not in Dask: true if it has an actor, or makes one; else absent. */
+  readonly has_actors?: boolean;
   /** Last metrics. */
   readonly metrics: WorkerMetrics;
 }

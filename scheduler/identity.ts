@@ -68,6 +68,7 @@ export function workerIdentity(worker: WorkerFacts): WorkerIdentity {
     local_directory: worker.localDirectory,
     services: worker.services,
     nanny: worker.nanny,
+    ...worker.hasActors && { has_actors: true },
     ...metrics !== null && { metrics },
   } as WorkerIdentity;
 }

@@ -68,6 +68,9 @@ export class WorkerStatusStreams {
 /** They would be out of date soon. */
 function withoutMetrics(workers: SchedulerIdentity["workers"]): SchedulerIdentity["workers"] {
   return Object.fromEntries(
-    Object.entries(workers).map(([address, { metrics: _, last_seen: __, ...worker }]) => [address, worker]),
+    Object.entries(workers).map(([address, worker]) => {
+      const { metrics: _metrics, last_seen: _seen, has_actors: _actors, ...lasting } = worker;
+      return [address, lasting];
+    }),
   ) as SchedulerIdentity["workers"];
 }

@@ -228,12 +228,16 @@ export class ClusterRoles {
 
   /**
    * Chooses the youngest workers, as Dask does (`SpecCluster.scale`), but spares those that can't be emptied
-   * as long as there are others.
+   * as long as there are others, and those with actors longest: a task can run again.
    */
   async #dispensable(staying: readonly Member[], count: number, signal: AbortSignal): Promise<Member[]> {
     const movable = new Set(await this.#control.workersToClose(0, signal));
     const canLeave = ({ isStarting, name }: Member) => isStarting || movable.has(name);
     const others = staying.filter((member) => !canLeave(member));
+    if (others.length > 1) {
+      const withActors = await this.#control.workersWithActors(signal);
+      others.sort((left, right) => Number(withActors.has(right.name)) - Number(withActors.has(left.name)));
+    }
     const leaving = [...others, ...staying.filter(canLeave)].slice(-count);
     const lossy = leaving.filter((member) => !canLeave(member)).map(({ name }) => `"${name}"`);
     if (lossy.length > 0) {

@@ -47,6 +47,12 @@ export class SchedulerControl implements AsyncDisposable {
     return new Map(Object.values(workers).map(({ name, status }) => [String(name), status]));
   }
 
+  /** Returns the names of the workers that have actors. Dask's own scheduler names none. */
+  async workersWithActors(signal?: AbortSignal): Promise<ReadonlySet<string>> {
+    const { workers } = await this.#ask(SCHEDULER_OPERATIONS.identity, {}, signal);
+    return new Set(Object.values(workers).filter((one) => one.has_actors).map(({ name }) => String(name)));
+  }
+
   /** Waits until the scheduler knows a worker by this name. Returns whether it does after `timeoutMs`. */
   async hasRegistered(name: string, timeoutMs: number, signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#options.platform;

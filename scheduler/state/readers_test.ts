@@ -83,6 +83,7 @@ Deno.test("SchedulerState.workerFacts tells what workers said of themselves, of 
     localDirectory: "",
     services: {},
     nanny: null,
+    hasActors: false,
   });
   assertEquals(b, {
     address: B,
@@ -97,6 +98,7 @@ Deno.test("SchedulerState.workerFacts tells what workers said of themselves, of 
     localDirectory: "/tmp/b",
     services: { dashboard: 8787 },
     nanny: "tls://10.0.0.2:1" as Address,
+    hasActors: false,
   });
   const counts = [0, 1, 2, 3].map((most) => [...state.workerFacts(most)].length);
   assertEquals(counts, [0, 1, 2, 2]);

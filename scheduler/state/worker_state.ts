@@ -92,6 +92,8 @@ export interface WorkerFacts {
   readonly services: Readonly<Record<string, number>>;
   /** Its nanny, if any. */
   readonly nanny: Address | null;
+  /** Whether it has an actor, or makes one. */
+  readonly hasActors: boolean;
 }
 
 /**
@@ -250,5 +252,6 @@ export function factsOf(ws: WorkerState): WorkerFacts {
     localDirectory: info.local_directory ?? "",
     services: info.services ?? {},
     nanny: info.nanny ?? null,
+    hasActors: ws.actors.size > 0,
   };
 }
