@@ -8,6 +8,8 @@
 
 /** Looks without room after which reads go on nevertheless: who waits for them may hold the memory. */
 const PATIENCE = 20;
+/** Bytes of reads that begin on one answer of `hasRoom`, which takes as long as a short read. */
+const BYTES_PER_ANSWER = 2 ** 20;
 
 /** Lets reads begin in their order, while there is room. */
 export class ReadGate implements Disposable {
@@ -16,6 +18,8 @@ export class ReadGate implements Disposable {
   /** Bytes of the reads that have begun, and not ended. */
   #reading = 0;
   #looksWithoutRoom = 0;
+  /** Bytes that may still begin without another question. */
+  #allowed = 0;
 
   /** @param hasRoom Whether there is memory left when so many bytes have been read. */
   constructor(hasRoom: (reading: number) => boolean) {
@@ -38,12 +42,17 @@ export class ReadGate implements Disposable {
   /** Called at intervals, after something was done to make room. */
   look(): void {
     this.#looksWithoutRoom = this.#hasRoom(0) ? 0 : this.#looksWithoutRoom + 1;
+    this.#allowed = 0;
     this.#admit();
   }
 
   #admit(): void {
     for (const read of this.#waiting) {
-      if (this.#looksWithoutRoom < PATIENCE && !this.#hasRoom(this.#reading)) return;
+      if (this.#allowed <= 0) {
+        if (this.#looksWithoutRoom < PATIENCE && !this.#hasRoom(this.#reading)) return;
+        this.#allowed = BYTES_PER_ANSWER;
+      }
+      this.#allowed -= read.nbytes;
       this.#waiting.delete(read);
       this.#reading += read.nbytes;
       read.begin();

@@ -1,15 +1,15 @@
 import { assertEquals } from "@std/assert";
 import { ReadGate } from "./read_gate.ts";
 
-/** Reads of 30 bytes each, in a process that may take 100. */
+/** Reads of 30 MB each, in a process that may take 100. */
 class Reads {
   used = 0;
-  readonly gate: ReadGate = new ReadGate((reading) => this.used + reading <= 100);
+  readonly gate: ReadGate = new ReadGate((reading) => this.used + reading / 1e6 <= 100);
   readonly #ends: (() => void)[] = [];
 
   add(count: number): void {
     for (let i = 0; i < count; i++) {
-      void this.gate.pass(30, (room) => room.then(() => new Promise<void>((end) => this.#ends.push(end))));
+      void this.gate.pass(30e6, (room) => room.then(() => new Promise<void>((end) => this.#ends.push(end))));
     }
   }
 
@@ -49,4 +49,11 @@ Deno.test("ReadGate waits only once for room that does not come", async () => {
   reads.gate.look();
   reads.add(2);
   assertEquals([await reads.end(), await reads.end()], [1, 0], "there was room in between");
+});
+
+Deno.test("ReadGate asks for room once for many short reads", async () => {
+  let questions = 0;
+  const gate = new ReadGate(() => ++questions > 0);
+  for (let i = 0; i < 64; i++) await gate.pass(32 * 1024, (room) => room);
+  assertEquals(questions, 2);
 });
