@@ -242,10 +242,8 @@ export class ClusterRoles {
     const lossy = leaving.filter((member) => !canLeave(member)).map(({ name }) => `"${name}"`);
     if (lossy.length > 0) {
       logger.warning(
-        `Closing ${
-          lossy.join(", ")
-        } with an actor, or a task that waits for others, which are lost: no other ` +
-          `worker is left to close`,
+        `Closing ${lossy.join(", ")} with an actor, which is lost, or a task that waits for others, ` +
+          `which runs again: no other worker is left to close`,
       );
     }
     return leaving;
