@@ -74,7 +74,7 @@ export async function fetchDump(question: Question): Promise<ClusterDump> {
   return { format: FORMAT, status, state, explanations };
 }
 
-/** By default a message has room for some 150,000 tasks. What else the scheduler knows is worth having. */
+/** Asks for the scheduler's state; without its tasks if they don't fit into a message (some 150,000 do). */
 async function askState(comm: Comm, signal: AbortSignal | undefined): Promise<unknown> {
   const ask = (exclude: string[]) => call(comm, SCHEDULER_OPERATIONS.get_cluster_state, { exclude }, signal);
   try {

@@ -82,6 +82,7 @@ export abstract class ClusterControl extends Coordinator {
   /**
    * Copies workers' results to other workers, then closes the workers, so that no result is lost. Returns the
    * addresses of the workers that were closed. A worker whose results no other worker can hold keeps running.
+   * Running tasks are not waited for: they run again on another worker.
    *
    * @throws {TimeoutError} If `timeout` passes first; the scheduler continues with it.
    */

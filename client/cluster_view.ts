@@ -138,8 +138,10 @@ export interface TaskStreamOptions extends WaitOptions {
 /** Options of {@linkcode ClusterView.dumpClusterState}. */
 export interface DumpOptions extends WaitOptions {
   /**
-   * Names of fields to leave out, at any level, such as `"tasks"`: one message has room for some 150,000 of
-   * them, unless `distributed.comm.limits.message-values` is raised. Default: none.
+   * Names of fields to leave out of the scheduler's state and of its tasks, workers and clients, such as
+   * `"tasks"` or `"who_has"`. Python's workers leave them out too. A dump of more than some 150,000 tasks
+   * fails, unless they are left out or the client raises `distributed.comm.limits.message-values`. Default:
+   * none.
    */
   exclude?: readonly string[];
 }

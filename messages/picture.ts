@@ -185,7 +185,7 @@ export interface TaskList {
 export interface TaskPage {
   /** Its key, as people write it. */
   readonly text: string;
-  /** The same for each of the explanation's blockers. */
+  /** Keys of the explanation's blockers, as people write them. */
   readonly blockerTexts: readonly string[];
   /** Why it is where it is. Its workers have their names, too. */
   readonly explanation: TaskExplanation;

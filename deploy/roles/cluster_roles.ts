@@ -228,7 +228,7 @@ export class ClusterRoles {
 
   /**
    * Chooses the youngest workers, as Dask does (`SpecCluster.scale`), but spares those that can't be emptied
-   * as long as there are others, and those with actors longest: a task can run again.
+   * as long as there are others. Those with actors go last: a task can run again, but an actor is lost.
    */
   async #dispensable(staying: readonly Member[], count: number, signal: AbortSignal): Promise<Member[]> {
     const movable = new Set(await this.#control.workersToClose(0, signal));

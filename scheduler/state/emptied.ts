@@ -9,7 +9,7 @@ import { isPossibleWorker, poolOf, possibleWorkers } from "./placement.ts";
 import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
-/** Tasks that are searched for a scattered value; behind more of them one is assumed. */
+/** Inputs, direct or not, that are searched for a scattered value. A task with more is taken to have one. */
 const SEARCHED_MAX = 1000;
 
 /** Whether a worker is to leave, and is not being emptied any more. */
@@ -25,6 +25,7 @@ export function mustRunElsewhere(m: SchedulerMachine, ts: TaskState): boolean {
   return restsOnData(ts) && hasOtherWorker(m, ts);
 }
 
+/** Whether a task depends on a scattered value, directly or not. */
 function restsOnData(ts: TaskState): boolean {
   const found = new Set([ts]);
   for (const task of found) { // also walks what is added
@@ -34,7 +35,10 @@ function restsOnData(ts: TaskState): boolean {
   return false;
 }
 
-/** Whether a worker that stays may run a task. One that pauses counts: the copies that it took may be why. */
+/**
+ * Whether a worker that stays may run a task. A paused one counts, as it may have paused because of the
+ * copies that it took; but not for a task that is bound to workers by name.
+ */
 function hasOtherWorker(m: SchedulerMachine, ts: TaskState): boolean {
   const { running, workers } = poolOf(ts);
   return (possibleWorkers(m, ts) ?? running).size > 0 ||

@@ -310,7 +310,10 @@ export function possibleWorkers(m: SchedulerMachine, ts: TaskState): ReadonlySet
   return workersWith(poolOf(ts), resources);
 }
 
-/** Whether a worker is among the {@linkcode possibleWorkers} of a task. Names count only if it runs. */
+/**
+ * Whether a worker is among the {@linkcode possibleWorkers} of a task. One that does not run can pass too,
+ * unless the task is bound to workers by name.
+ */
 export function isPossibleWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   const { restrictions, resources } = ts;
   if (resources !== null && !hasResources(ws, resources)) return false;

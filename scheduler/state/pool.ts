@@ -43,7 +43,10 @@ export class Pool {
    * First number of the priority of the least urgent task that workers process; it may have ended by now.
    */
   leastUrgent = -Infinity;
-  /** Running workers with the resources that were asked for last; null once any of them has changed. */
+  /**
+   * Cache of the running workers that have the resources last asked for. Set it to null whenever a worker
+   * joins, leaves, or changes its status or resources.
+   */
   lastSuppliers:
     | { readonly needed: Readonly<Record<string, number>>; readonly workers: ReadonlySet<WorkerState> }
     | null = null;

@@ -14,7 +14,7 @@ interface Receiver extends HeapItem {
   bytes: number;
 }
 
-/** Workers by what they hold and are to get. A choice does not compare them all. */
+/** Workers in a heap, by the bytes that they hold and are to get, so that a choice need not compare all. */
 export class Receivers {
   readonly #byBytes = new Heap<Receiver>((left, right) =>
     (left.bytes - right.bytes || left.position - right.position) < 0

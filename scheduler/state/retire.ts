@@ -26,9 +26,9 @@ import type { TaskState } from "./task_state.ts";
 import { changeStatus } from "./worker_stimuli.ts";
 import { factsOf, type WorkerState } from "./worker_state.ts";
 
-/** Seconds after which missing copies are requested again, as in `retire_workers`. */
+/** Seconds between two renewals, at which missing copies may be requested again, as in `retire_workers`. */
 const RENEW = 2;
-/** Missing copies that one renewal may ask for again; see {@linkcode isTimeToAskAgain}. */
+/** For each so many missing copies, the next request waits one renewal; see {@linkcode isTimeToAskAgain}. */
 export const COPIES_PER_RENEWAL = 5000;
 /** Seconds between two checks of the copies: seconds per result, minimum and maximum. */
 const LOOK = { perResult: 0.0025, least: 0.01, most: 0.5 };
@@ -125,7 +125,7 @@ function look(
   assert(m.retirements.get(worker) === retirement, "A worker is emptied after its retirement has ended");
   assert(!worker.pool.running.has(worker), "A worker takes tasks again while it is being emptied");
   const isRenewal = now >= retirement.renewAt;
-  // What was released since would make the list seem long.
+  // Results that were released meanwhile would count as missing, and put off the next request.
   if (isRenewal) { for (const ts of asked.keys()) if (!ts.whoHas.has(worker)) asked.delete(ts); }
   const asksAgain = isRenewal && isTimeToAskAgain(++retirement.renewals, asked.size);
   if (asksAgain) retirement.renewals = 0;

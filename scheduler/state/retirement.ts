@@ -58,7 +58,7 @@ export interface Retirement {
   isTold: boolean;
   /** Earliest time of the next check when copies changed, in seconds since the epoch. */
   lookAt: number;
-  /** Time at which missing copies are requested again. */
+  /** Time of the next renewal, at which missing copies may be requested again. */
   renewAt: number;
   /** Number of renewals since the missing copies were last requested. */
   renewals: number;

@@ -6,9 +6,9 @@
  * @module
  */
 
-/** Looks without room after which reads go on nevertheless: who waits for them may hold the memory. */
+/** Looks without room after which reads go on anyway: what waits for them may be holding the memory. */
 const PATIENCE = 20;
-/** Bytes of reads that begin on one answer of `hasRoom`, which takes as long as a short read. */
+/** Bytes that may be read for each call of `hasRoom`: a call takes as long as a short read. */
 const BYTES_PER_ANSWER = 2 ** 20;
 
 /** Lets reads begin in their order, while there is room. */
@@ -18,7 +18,7 @@ export class ReadGate implements Disposable {
   /** Bytes of the reads that have begun, and not ended. */
   #reading = 0;
   #looksWithoutRoom = 0;
-  /** Bytes that may still begin without another question. */
+  /** Bytes that may still begin without another call of `hasRoom`. */
   #allowed = 0;
 
   /** @param hasRoom Whether there is memory left when so many bytes have been read. */
@@ -59,7 +59,7 @@ export class ReadGate implements Disposable {
     }
   }
 
-  /** Has no read wait any more. Call it after the last look. */
+  /** Lets all reads begin, now and later. Call it after the last look. */
   [Symbol.dispose](): void {
     this.#looksWithoutRoom = Infinity;
     this.#admit();

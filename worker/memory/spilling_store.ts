@@ -42,7 +42,7 @@ export interface SpillingStoreParts {
   readonly target: number;
   /** Maximum number of bytes on disk. */
   readonly maxSpill: number;
-  /** Returns what has reads wait for memory, if anything does. */
+  /** Returns the gate at which reads wait for memory, if there is one. */
   readonly gate?: () => ReadGate | undefined;
   /** Owns the writing. */
   readonly scope: Scope;

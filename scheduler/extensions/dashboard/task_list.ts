@@ -24,7 +24,7 @@ export function taskList(m: SchedulerMachine, { text, state, worker }: TaskFilte
   let looks = 0;
   for (const tasks of candidates(m, worker)) {
     for (const ts of tasks) {
-      if (!fits(ts)) continue; // costs little, and the few that failed can be the last of all
+      if (!fits(ts)) continue; // not counted as a look: the few failed tasks can be the last of all
       if (found.size === FOUND_MAX || looks++ === LOOKED_AT) {
         return { tasks: Array.from(found, row), isPart: true };
       }
