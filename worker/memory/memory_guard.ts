@@ -72,10 +72,7 @@ export interface MemoryGuardParts {
 /** Looks at the memory again and again, until it is disposed. */
 export class MemoryGuard implements Disposable {
   /** Has reads from disk wait while memory is so scarce that the worker pauses. */
-  readonly reads: ReadGate = new ReadGate((reading) => {
-    const { limit, thresholds } = this.#parts;
-    return !reliefFor(this.#share() + reading, limit, thresholds, this.#stuck).isPaused;
-  });
+  readonly reads: ReadGate;
   readonly #parts: MemoryGuardParts;
   readonly #own: { readonly bytes: number };
   readonly #stops: readonly (() => void)[];
@@ -99,6 +96,10 @@ export class MemoryGuard implements Disposable {
   /** Begins to look. */
   constructor(parts: MemoryGuardParts) {
     this.#parts = parts;
+    this.reads = new ReadGate(
+      (reading) => !reliefFor(this.#share() + reading, parts.limit, parts.thresholds, this.#stuck).isPaused,
+      parts.intervalMs,
+    );
     this.#own = { bytes: parts.limit };
     limits.add(this.#own);
     this.#stops = [

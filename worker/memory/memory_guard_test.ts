@@ -260,3 +260,16 @@ Deno.test("MemoryGuard trims after a collection of garbage, but only while memor
   }
   assertEquals(await trimsOfCollection(), []);
 });
+
+Deno.test("MemoryGuard has reads wait for two seconds at most, however rarely it looks", async () => {
+  for (const [intervalMs, patience] of [[100, 20], [1000, 2], [60_000, 0]] as const) {
+    const looks: (() => void)[] = [];
+    const clock: Clock = { ...systemClock, every: (_, look) => (looks.push(look), () => {}) };
+    using guard = guardWith({ clock, intervalMs, limit: 1000, used: () => 900 });
+    let hasBegun = false;
+    void guard.reads.pass(1, (room) => room.then(() => hasBegun = true));
+    for (let i = 0; i < patience; i++) for (const look of looks) look();
+    await Promise.resolve();
+    assertEquals(hasBegun, true, `with a look in ${intervalMs} ms`);
+  }
+});

@@ -8,12 +8,15 @@
 
 /** Looks without room after which reads go on anyway: what waits for them may be holding the memory. */
 const PATIENCE = 20;
+/** They are fewer if they would take longer: a worker that must end has seconds to hand results over. */
+const PATIENCE_MS = 2000;
 /** Bytes that may be read for each call of `hasRoom`: a call takes as long as a short read. */
 const BYTES_PER_ANSWER = 2 ** 20;
 
 /** Lets reads begin in their order, while there is room. */
 export class ReadGate implements Disposable {
   readonly #hasRoom: (reading: number) => boolean;
+  readonly #patience: number;
   readonly #waiting = new Set<{ readonly nbytes: number; readonly begin: () => void }>();
   /** Bytes of the reads that have begun, and not ended. */
   #reading = 0;
@@ -21,8 +24,12 @@ export class ReadGate implements Disposable {
   /** Bytes that may still begin without another call of `hasRoom`. */
   #allowed = 0;
 
-  /** @param hasRoom Whether there is memory left when so many bytes have been read. */
-  constructor(hasRoom: (reading: number) => boolean) {
+  /**
+   * @param hasRoom Whether there is memory left when so many bytes have been read.
+   * @param intervalMs Milliseconds between two looks.
+   */
+  constructor(hasRoom: (reading: number) => boolean, intervalMs: number) {
+    this.#patience = Math.min(PATIENCE, Math.floor(PATIENCE_MS / intervalMs));
     this.#hasRoom = hasRoom;
   }
 
@@ -49,7 +56,7 @@ export class ReadGate implements Disposable {
   #admit(): void {
     for (const read of this.#waiting) {
       if (this.#allowed <= 0) {
-        if (this.#looksWithoutRoom < PATIENCE && !this.#hasRoom(this.#reading)) return;
+        if (this.#looksWithoutRoom < this.#patience && !this.#hasRoom(this.#reading)) return;
         this.#allowed = BYTES_PER_ANSWER;
       }
       this.#allowed -= read.nbytes;

@@ -4,7 +4,7 @@ import { ReadGate } from "./read_gate.ts";
 /** Reads of 30 MB each, in a process that may take 100. */
 class Reads {
   used = 0;
-  readonly gate: ReadGate = new ReadGate((reading) => this.used + reading / 1e6 <= 100);
+  readonly gate: ReadGate = new ReadGate((reading) => this.used + reading / 1e6 <= 100, 100);
   readonly #ends: (() => void)[] = [];
 
   add(count: number): void {
@@ -53,7 +53,7 @@ Deno.test("ReadGate waits only once for room that does not come", async () => {
 
 Deno.test("ReadGate asks for room once for many short reads", async () => {
   let questions = 0;
-  const gate = new ReadGate(() => ++questions > 0);
+  const gate = new ReadGate(() => ++questions > 0, 100);
   for (let i = 0; i < 64; i++) await gate.pass(32 * 1024, (room) => room);
   assertEquals(questions, 2);
 });
