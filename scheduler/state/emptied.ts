@@ -19,10 +19,11 @@ export function isEmptied(m: SchedulerMachine, ws: WorkerState): boolean { // ho
 
 /**
  * Whether the result of a task must not be taken from an emptied worker. It would be lost with that worker,
- * and the scattered values that it was made of would have been released by then.
+ * and the scattered values that it was made of would have been released by then. An actor would lose
+ * its state.
  */
 export function mustRunElsewhere(m: SchedulerMachine, ts: TaskState): boolean {
-  return restsOnData(ts) && hasOtherWorker(m, ts);
+  return (ts.isActor || restsOnData(ts)) && hasOtherWorker(m, ts);
 }
 
 /** Whether a task depends on a scattered value, directly or not. */
@@ -37,7 +38,7 @@ function restsOnData(ts: TaskState): boolean {
 
 /**
  * Whether a worker that stays may run a task. A paused one counts, as it may have paused because of the
- * copies that it took; but not for a task that is bound to workers by name.
+ * copies that it took.
  */
 function hasOtherWorker(m: SchedulerMachine, ts: TaskState): boolean {
   const { running, workers } = poolOf(ts);

@@ -310,14 +310,15 @@ export function possibleWorkers(m: SchedulerMachine, ts: TaskState): ReadonlySet
   return workersWith(poolOf(ts), resources);
 }
 
-/**
- * Whether a worker is among the {@linkcode possibleWorkers} of a task. One that does not run can pass too,
- * unless the task is bound to workers by name.
- */
+/** Whether a worker is among the {@linkcode possibleWorkers} of a task, or will be when it runs. */
 export function isPossibleWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   const { restrictions, resources } = ts;
   if (resources !== null && !hasResources(ws, resources)) return false;
-  return restrictions === null || ts.looseRestrictions || namedWorkers(m, ts, restrictions).has(ws);
+  if (restrictions === null || ts.looseRestrictions) return true;
+  for (const name of namesThatCount(m, restrictions)) {
+    for (const named of m.workersByName.get(name) ?? []) if (named === ws) return true;
+  }
+  return false;
 }
 
 function namedWorkers(m: SchedulerMachine, ts: TaskState, restrictions: readonly string[]): Set<WorkerState> {

@@ -471,12 +471,14 @@ Deno.test("The result of an emptied worker counts if no other may run the task, 
 });
 
 Deno.test("A task that ends on an emptied worker waits for another that pauses", () => {
-  const fixture = emptiedWhileRunning();
-  fixture.worker(B, status("paused"));
-  fixture.finish("y");
-  fixture.worker(B, status("running"));
-  assertEquals(fixture.state.tasks.get("y" as Key)?.processingOn?.address, B);
-  assertEquals(fixture.stateOf("x"), "memory");
+  for (const annotations of [{}, { workers: [A, B] }]) {
+    const fixture = emptiedWhileRunning(annotations);
+    fixture.worker(B, status("paused"));
+    fixture.finish("y");
+    fixture.worker(B, status("running"));
+    assertEquals(fixture.state.tasks.get("y" as Key)?.processingOn?.address, B);
+    assertEquals(fixture.stateOf("x"), "memory");
+  }
 });
 
 Deno.test("The result of an emptied worker counts if it rests on no scattered value, so it can't be lost", () => {
@@ -493,4 +495,15 @@ Deno.test("The result of an emptied worker counts if it rests on no scattered va
     fixture.finish("y");
     assertEquals(fixture.stateOf("y"), state);
   }
+});
+
+Deno.test("An actor that is made on an emptied worker is made again on one that stays", () => {
+  const fixture = new SchedulerFixture();
+  fixture.addWorker(A);
+  fixture.client(ALICE, updateGraph([["actor"]], { actor: true }));
+  fixture.addWorker(B);
+  const ask = fixture.state.retire({ workers: [A], remove: false }, fixture.now++);
+  assertEquals(retired(fixture, ask), [A]);
+  fixture.finish("actor", 0);
+  assertEquals(fixture.state.tasks.get("actor" as Key)?.processingOn?.address, B);
 });
