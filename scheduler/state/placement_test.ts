@@ -164,6 +164,7 @@ Deno.test("Tasks that become ready leave the room that a batch of results made t
 
 Deno.test("SchedulerState does not ask all workers for their resources with each task", () => {
   const fixture = new SchedulerFixture({ validate: false });
+  fixture.state.validateState = () => {}; // it reads them, too
   let reads = 0;
   const join = (i: number, given: Record<string, number>) => {
     const resources = new Proxy(given, {

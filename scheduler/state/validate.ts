@@ -8,7 +8,7 @@ import { AssertionError } from "../../internal/assert.ts";
 import { sum } from "../../internal/sum.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import type { Check } from "./extension.ts";
-import { isWorkerFull } from "./placement.ts";
+import { hasResources, isWorkerFull } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import type { TaskGroup } from "./task_group.ts";
 import { State, STATE_NAMES, type TaskState } from "./task_state.ts";
@@ -175,6 +175,11 @@ function checkPool(check: Check, m: SchedulerMachine, pool: Pool): void {
   for (const ws of workers) check(m.workers.get(ws.address) === ws, `${ws.address} is unknown`);
   for (const ws of running) check(workers.includes(ws), `${ws.address} runs, and is unknown`);
   for (const ws of idle) check(running.has(ws) && !saturated.has(ws), `${ws.address} is not idle`);
+  const { lastSuppliers: cached } = pool;
+  if (cached !== null) {
+    const now = new Set(running.values().filter((ws) => hasResources(ws, cached.needed)));
+    check(now.symmetricDifference(cached.workers).size === 0, "other workers have the resources by now");
+  }
   for (const ws of saturated) check(running.has(ws), `${ws.address} is not saturated`);
   for (const ws of notFull) check(running.has(ws), `${ws.address} takes no tasks`);
   for (const ts of queued.values()) check(ts.state === State.QUEUED, `"${ts.key}" is in a queue`);
