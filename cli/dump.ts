@@ -144,8 +144,15 @@ export function keyIn({ state }: ClusterDump, typed: string): Key {
   return theOne(similarKeys(Object.keys(tasksIn(state)) as Key[], typed), typed);
 }
 
-/** Where a task is: its state, and the workers that have its result. */
+/**
+ * Where a task is: its state, and the workers that have its result.
+ *
+ * @throws {Error} If the dump left its tasks out.
+ */
 export function placeIn({ state }: ClusterDump, key: string): { state: string | null; holders: string[] } {
+  if (isRecord(state["scheduler"]) && !("tasks" in state["scheduler"])) {
+    throw new Error("This dump has no tasks, as they were too many: ask the scheduler, without --from");
+  }
   const task = tasksIn(state)[keyText(key as Key)];
   const holders = Array.isArray(task?.["who_has"]) ? task["who_has"] : [];
   return {

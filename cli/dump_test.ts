@@ -52,7 +52,8 @@ Deno.test("A dump can leave tasks out, and that of the command does if they are 
   assertEquals(fieldsOf(await client.dumpClusterState({ exclude: ["tasks"] })), ["workers"]);
   const links = { ...await linkOptions(security, "client"), limits: { messageValues: 20_000 } };
   using log = new LogWatch();
-  const { state } = await fetchDump({ address: scheduler.address as Address, links, timeoutMs: 60_000 });
-  assertEquals(fieldsOf(state), ["workers"]);
+  const dump = await fetchDump({ address: scheduler.address as Address, links, timeoutMs: 60_000 });
+  assertEquals(fieldsOf(dump.state), ["workers"]);
+  assertThrows(() => explanationFrom(dump, futures[0]?.key ?? ""), Error, "This dump has no tasks");
   assertMatch(log.lines.join("\n"), /The dump has no tasks.*distributed\.comm\.limits\.message-values/);
 });

@@ -31,7 +31,7 @@ export const NOTES: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     compute: ["same", "`compute(value)`, of tasks that `delayed` made"],
     current: ["same", "`Client.current`"],
     dashboard_link: ["same", "`await dashboardLink()`"],
-    dump_cluster_state: ["same", "`dumpClusterState()` returns it"],
+    dump_cluster_state: ["same", "`dumpClusterState({ exclude })` returns it"],
     forward_logging: ["different", "`await consoleLines()` has what tasks write to their `console`"],
     futures_of: ["needless", "collections are Python's own"],
     gather: ["same", "`gather(value, { errors, timeout, signal })`"],
