@@ -61,7 +61,7 @@ export interface Extension {
   /** Whether a worker was told to fetch a result, so that it is believed to have it. */
   isToFetch?(ts: TaskState, ws: WorkerState): boolean;
   /** A worker has fetched a result. */
-  fetched?(ts: TaskState, ws: WorkerState): void;
+  fetched?(ts: TaskState): void;
   /** A worker tried to fetch a result from one of its holders, and gave up. */
   notFetched?(ts: TaskState, ws: WorkerState): void;
   /** Keys became known that {@linkcode SchedulerMachine.awaitedKeys} has. */
@@ -178,8 +178,8 @@ export class Extensions {
   }
 
   /** See {@linkcode Extension.fetched}. */
-  fetched(ts: TaskState, ws: WorkerState): void { // hot: per copy
-    for (const extension of this.#fetching) extension.fetched?.(ts, ws);
+  fetched(ts: TaskState): void { // hot: per copy
+    for (const extension of this.#fetching) extension.fetched?.(ts);
   }
 
   /** See {@linkcode Extension.notFetched}. */

@@ -27,7 +27,7 @@ import { changeStatus } from "./worker_stimuli.ts";
 import { factsOf, type WorkerState } from "./worker_state.ts";
 
 /** Seconds between two renewals, at which missing copies may be requested again, as in `retire_workers`. */
-const RENEW = 2;
+export const RENEW = 2;
 /** For each so many missing copies, the next request waits one renewal; see {@linkcode isTimeToAskAgain}. */
 export const COPIES_PER_RENEWAL = 5000;
 /** Seconds between two checks of the copies: seconds per result, minimum and maximum. */

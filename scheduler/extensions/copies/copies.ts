@@ -12,14 +12,12 @@ import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { Receivers } from "../../state/receivers.ts";
 import { LATER, RequestError } from "../../state/requests.ts";
-import { askFor, isTimeToAskAgain } from "../../state/retire.ts";
+import { askFor, isTimeToAskAgain, RENEW } from "../../state/retire.ts";
 import { State, type TaskState } from "../../state/task_state.ts";
 import type { WorkerState } from "../../state/worker_state.ts";
 import { loseCopy } from "../../state/worker_stimuli.ts";
 import { planMoves, type RebalanceLimits } from "./rebalance.ts";
 
-/** Seconds after which missing copies are asked for again. */
-const RENEW = 2;
 /** Seconds without a new copy after which the missing ones are given up. */
 const PATIENCE = 30;
 /** With more results than this, an order looks at all of them only at its renewals. */
@@ -76,12 +74,12 @@ export class Copies implements Extension {
         if (holders.length > count && isDeleting) drop(m, ts, holders.sort(byLoad).slice(count));
         const [maker] = ts.whoHas; // a worker of its language can use it best
         const chosen: WorkerState[] = [];
-        for (const isOwn of [true, false]) {
-          for (const { pool, candidates } of pools) {
-            if ((pool === maker?.pool) !== isOwn) continue;
-            const lacking = count - holders.length - chosen.length;
-            for (const ws of candidates.choose(lacking, ts.size, (ws) => !ts.whoHas.has(ws))) chosen.push(ws);
-          }
+        const ownFirst = pools.toSorted((a, b) =>
+          Number(b.pool === maker?.pool) - Number(a.pool === maker?.pool)
+        );
+        for (const { candidates } of ownFirst) {
+          const lacking = count - holders.length - chosen.length;
+          for (const ws of candidates.choose(lacking, ts.size, (ws) => !ts.whoHas.has(ws))) chosen.push(ws);
         }
         if (chosen.length > 0) receivers.set(ts, new Set(chosen));
       }
