@@ -45,6 +45,6 @@ function setBack(m: SchedulerMachine, seconds: number): void {
   for (const wait of m.freeWaits.values()) wait.deadline -= seconds;
   for (const retirement of m.retirements.values()) {
     retirement.lookAt -= seconds;
-    retirement.renewAt -= seconds;
+    retirement.renewal.at -= seconds;
   }
 }

@@ -14,22 +14,19 @@ import { sum } from "../../internal/sum.ts";
 import { TextSet } from "../../internal/text_map.ts";
 import type { Address, WorkerStatus } from "../../messages/common.ts";
 import { CLOSES_ANYWAY } from "../../messages/membership.ts";
+import { CopyRequests } from "./copy_requests.ts";
 import type { Afterwards, SchedulerMachine } from "./machine.ts";
 import { isActorOf, removeWorker } from "./membership.ts";
 import type { Pool } from "./pool.ts";
 import { memoryUsed } from "./memory.ts";
 import { Receivers } from "./receivers.ts";
-import { holders } from "./reports.ts";
+import { Renewal } from "./renewal.ts";
 import type { DownscaleOptions, Retirement, RetireOptions, RetireRequest } from "./retirement.ts";
 import type { Retire } from "./stimulus.ts";
 import type { TaskState } from "./task_state.ts";
 import { changeStatus } from "./worker_stimuli.ts";
 import { factsOf, type WorkerState } from "./worker_state.ts";
 
-/** Seconds between two renewals, at which missing copies may be requested again, as in `retire_workers`. */
-export const RENEW = 2;
-/** For each so many missing copies, the next request waits one renewal; see {@linkcode isTimeToAskAgain}. */
-export const COPIES_PER_RENEWAL = 5000;
 /** Seconds between two checks of the copies: seconds per result, minimum and maximum. */
 const LOOK = { perResult: 0.0025, least: 0.01, most: 0.5 };
 
@@ -72,8 +69,7 @@ export function emptyWorker(m: SchedulerMachine, ws: WorkerState, stimulusId: st
     pausedLooks: 0,
     isTold: false,
     lookAt: 0,
-    renewAt: 0,
-    renewals: 0,
+    renewal: new Renewal(),
   });
   changeStatus(m, ws, "closing_gracefully");
   assert(!ws.pool.running.has(ws), "A worker is to be emptied, and goes on taking tasks");
@@ -90,8 +86,8 @@ function tellStatus(m: SchedulerMachine, ws: WorkerState, status: WorkerStatus, 
 export function retirementDeadline(m: SchedulerMachine): number { // hot: per batch
   if (m.retirements.size === 0) return Infinity;
   let next = Infinity;
-  for (const { lookAt, renewAt } of m.retirements.values()) {
-    next = Math.min(next, renewAt, m.hasReplicaNews ? lookAt : Infinity);
+  for (const { lookAt, renewal } of m.retirements.values()) {
+    next = Math.min(next, renewal.at, m.hasReplicaNews ? lookAt : Infinity);
   }
   return next;
 }
@@ -103,7 +99,7 @@ export function* emptiedWorkers(m: SchedulerMachine, now: number): IterableItera
   for (const retirement of [...m.retirements.values()]) {
     if (retirement.worker.hasLeft) {
       yield { retirement, stuck: 0 };
-    } else if (now >= retirement.renewAt || (m.hasReplicaNews && now >= retirement.lookAt)) {
+    } else if (now >= retirement.renewal.at || (m.hasReplicaNews && now >= retirement.lookAt)) {
       const stuck = look(m, retirement, plans, now);
       if (stuck !== null) yield { retirement, stuck };
     } else {
@@ -120,17 +116,16 @@ function look(
   plans: Map<Pool, Plan>,
   now: number,
 ): number | null {
-  const { worker, asked, stimulusId } = retirement;
+  const { worker, asked, renewal, stimulusId } = retirement;
   assert(!worker.hasLeft, () => `Worker ${worker.address} has left, and is to be emptied`);
   assert(m.retirements.get(worker) === retirement, "A worker is emptied after its retirement has ended");
   assert(!worker.pool.running.has(worker), "A worker takes tasks again while it is being emptied");
-  const isRenewal = now >= retirement.renewAt;
+  const isRenewal = now >= renewal.at;
   // Results that were released meanwhile would count as missing, and put off the next request.
   if (isRenewal) { for (const ts of asked.keys()) if (!ts.whoHas.has(worker)) asked.delete(ts); }
-  const asksAgain = isRenewal && isTimeToAskAgain(++retirement.renewals, asked.size);
-  if (asksAgain) retirement.renewals = 0;
+  const asksAgain = isRenewal && renewal.renew(now, asked.size);
   m.reach.isWhole(now); // forgets what has ended
-  const orders = new Map<WorkerState, TaskState[]>();
+  const requests = new CopyRequests();
   let unsafe = 0;
   let stuck = 0;
   let isHomeless = false;
@@ -155,10 +150,7 @@ function look(
       continue;
     }
     asked.set(ts, receiver);
-    if (isAsked && !asksAgain) continue;
-    const order = orders.get(receiver);
-    if (order === undefined) orders.set(receiver, [ts]);
-    else order.push(ts);
+    if (!isAsked || asksAgain) requests.add(receiver, ts);
   }
   assert(stuck <= unsafe, "A result has no place to go, and needs none");
   const waits = retirement.isThorough && isHomeless && retirement.pausedLooks < PAUSED.looks &&
@@ -166,14 +158,13 @@ function look(
   if (!isHomeless) retirement.pausedLooks = 0;
   else if (isRenewal) retirement.pausedLooks++;
   if (stuck > 0 && !waits && (!retirement.isThorough || stuck === unsafe)) return stuck;
-  for (const [receiver, tasks] of orders) askFor(m, receiver, tasks, stimulusId);
+  requests.send(m, stimulusId);
   if (!retirement.isTold || unsafe === 0) {
     m.tell({ event: "worker-retiring", worker: worker.address, unsafe });
   }
   retirement.isTold = true;
   if (unsafe === 0) return 0;
-  if (isRenewal) retirement.renewAt = now + RENEW;
-  if (waits) retirement.renewAt = Math.min(retirement.renewAt, now + PAUSED.seconds);
+  if (waits) renewal.at = Math.min(renewal.at, now + PAUSED.seconds);
   retirement.lookAt = now + Math.min(Math.max(unsafe * LOOK.perResult, LOOK.least), LOOK.most);
   return null;
 }
@@ -188,7 +179,7 @@ export function finishRetirement(m: SchedulerMachine, { retirement, stuck }: Out
   m.begin(stimulusId, m.now);
   if (stuck > 0) {
     assert(!worker.hasLeft, () => `Worker ${worker.address} can't be emptied, for it has left`);
-    const reason = hasActors(worker) ? "actors can't be moved" : m.reach.reason(worker);
+    const reason = hostsActors(worker) ? "actors can't be moved" : m.reach.reason(worker);
     const event = { event: "retire-refused", worker: worker.address, stuck, stimulusId } as const;
     m.tell(reason === undefined ? event : { ...event, reason });
     m.extensions.logEvent(m, [worker.address], { action: "could-not-retire", stimulus_id: stimulusId });
@@ -229,34 +220,8 @@ function release(m: SchedulerMachine, ws: WorkerState, request: RetireRequest): 
   return afterwards;
 }
 
-/**
- * Whether to ask again for missing copies, so many renewals after the last request. Long lists wait longer,
- * or the scheduler would do nothing but write them, and receivers nothing but read them.
- */
-export function isTimeToAskAgain(renewals: number, missing: number): boolean {
-  return missing <= renewals * COPIES_PER_RENEWAL;
-}
-
-/** Tells a worker to fetch copies of results. */
-export function askFor(
-  m: SchedulerMachine,
-  receiver: WorkerState,
-  tasks: readonly TaskState[],
-  stimulusId: string,
-): void {
-  assert(tasks.length > 0, () => `Worker ${receiver.address} is asked for nothing`);
-  // Without a prototype, because a key can have any name.
-  const whoHas: Record<string, readonly Address[]> = Object.create(null);
-  const nbytes: Record<string, number> = Object.create(null);
-  for (const ts of tasks) {
-    whoHas[ts.key] = holders(ts);
-    nbytes[ts.key] = ts.nbytes;
-  }
-  m.outbox.tellWorker(receiver, { op: "acquire-replicas", who_has: whoHas, nbytes, stimulus_id: stimulusId });
-}
-
 /** Whether an actor lives on a worker. It keeps its state there, so the worker has to stay. */
-function hasActors(ws: WorkerState): boolean {
+function hostsActors(ws: WorkerState): boolean {
   for (const ts of ws.hasWhat) if (isActorOf(ts, ws)) return true;
   return false;
 }
@@ -368,7 +333,7 @@ export function workersToClose(m: SchedulerMachine, options: DownscaleOptions): 
   for (const ws of candidates) {
     if (n === undefined && ws.processing.size > 0) break;
     if (total - chosen.length - 1 < minimum) break;
-    if (ws.isMakingGraphs || hasActors(ws)) continue;
+    if (ws.isMakingGraphs || hostsActors(ws)) continue;
     limit -= ws.memoryLimit;
     if (ws.memoryLimit === 0) unlimited--;
     const isWanted = chosen.length < (n ?? 0);

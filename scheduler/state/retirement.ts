@@ -6,6 +6,7 @@
  */
 
 import type { Address, WorkerStatus } from "../../messages/common.ts";
+import type { Renewal } from "./renewal.ts";
 import type { TaskState } from "./task_state.ts";
 import type { WorkerFacts, WorkerState } from "./worker_state.ts";
 
@@ -58,10 +59,8 @@ export interface Retirement {
   isTold: boolean;
   /** Earliest time of the next check when copies changed, in seconds since the epoch. */
   lookAt: number;
-  /** Time of the next renewal, at which missing copies may be requested again. */
-  renewAt: number;
-  /** Number of renewals since the missing copies were last requested. */
-  renewals: number;
+  /** When missing copies are requested again. */
+  readonly renewal: Renewal;
 }
 
 /** A request that waits for workers to be retired. */

@@ -8,11 +8,12 @@
 import { TextSet } from "../../../internal/text_map.ts";
 import type { Key } from "../../../messages/common.ts";
 import type { CopyReply } from "../../../messages/coordination.ts";
+import { CopyRequests } from "../../state/copy_requests.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { Receivers } from "../../state/receivers.ts";
+import { Renewal } from "../../state/renewal.ts";
 import { LATER, RequestError } from "../../state/requests.ts";
-import { askFor, isTimeToAskAgain, RENEW } from "../../state/retire.ts";
 import { State, type TaskState } from "../../state/task_state.ts";
 import type { WorkerState } from "../../state/worker_state.ts";
 import { loseCopy } from "../../state/worker_stimuli.ts";
@@ -37,10 +38,10 @@ interface Order {
   readonly failed: Map<TaskState, string>;
   /** Results that were fetched since the last look, or tried to be. */
   readonly tried: Set<TaskState>;
+  /** When the missing copies are given up, in seconds since the epoch. */
   until: number;
-  renewAt: number;
-  /** Number of renewals since the missing copies were last asked for. */
-  renewals: number;
+  /** When they are asked for again. */
+  readonly renewal: Renewal;
   /** The answer if all copies are made. */
   readonly success: CopyReply | null;
 }
@@ -102,26 +103,25 @@ export class Copies implements Extension {
   /** When copies are asked for again. */
   get deadline(): number {
     let next = Infinity;
-    for (const { renewAt } of this.#orders.values()) next = Math.min(next, renewAt);
+    for (const { renewal } of this.#orders.values()) next = Math.min(next, renewal.at);
     return next;
   }
 
   /** Asks again for what is missing, and gives up what took too long. */
   tick(m: SchedulerMachine): void {
     for (const order of this.#orders.values()) {
-      if (m.now < order.renewAt) continue;
-      order.renewAt = m.now + RENEW;
+      if (m.now < order.renewal.at) continue;
       this.#look(m, order, order.receivers.keys()); // a worker may have left since the last one
       if (!this.#orders.has(order.ask)) continue;
       if (m.now >= order.until) this.#end(m, order);
-      else if (isTimeToAskAgain(++order.renewals, countMissing(order))) request(m, order);
+      else if (order.renewal.renew(m.now, countMissing(order))) request(m, order);
     }
   }
 
   /** The clock was set back. */
   setBack(seconds: number): void {
     for (const order of this.#orders.values()) {
-      order.renewAt -= seconds;
+      order.renewal.at -= seconds;
       order.until -= seconds;
     }
   }
@@ -168,8 +168,7 @@ export class Copies implements Extension {
       failed: new Map(),
       tried: new Set(),
       until: m.now + PATIENCE,
-      renewAt: m.now + RENEW,
-      renewals: 0,
+      renewal: Renewal.after(m.now),
       success,
     };
     this.#orders.set(ask, order);
@@ -232,17 +231,12 @@ function countMissing({ receivers }: Order): number {
 }
 
 function request(m: SchedulerMachine, order: Order): void {
-  order.renewals = 0;
-  const byWorker = new Map<WorkerState, TaskState[]>();
+  const requests = new CopyRequests();
   for (const [ts, workers] of order.receivers) {
     if (ts.state !== State.MEMORY) continue;
-    for (const ws of workers) {
-      const own = byWorker.get(ws);
-      if (own === undefined) byWorker.set(ws, [ts]);
-      else own.push(ts);
-    }
+    for (const ws of workers) requests.add(ws, ts);
   }
-  for (const [ws, tasks] of byWorker) askFor(m, ws, tasks, m.stimulusId);
+  requests.send(m, m.stimulusId);
 }
 
 /** Has workers drop their copies; the last one stays. */

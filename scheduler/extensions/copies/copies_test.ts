@@ -5,7 +5,7 @@ import type { MemoryMeasure } from "../../../messages/diagnostics.ts";
 import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
 import { A, ALICE, B, METRICS } from "../../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../../testing/scheduler_simulation.ts";
-import { COPIES_PER_RENEWAL } from "../../state/retire.ts";
+import { COPIES_PER_RENEWAL } from "../../state/renewal.ts";
 import { State, type TaskState } from "../../state/task_state.ts";
 
 const LIMITS = { rebalance: { senderMin: 0, recipientMax: 1, gap: 0, measure: "optimistic" } } as const;
