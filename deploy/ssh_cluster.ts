@@ -10,6 +10,7 @@ import type { LogLevel } from "../config/logging.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { type Kind, listOf, RECORD, text } from "../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../internal/options.ts";
+import { needsPackageFiles } from "../internal/package_files.ts";
 import { needsDeno } from "../internal/runtime.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
 import { Security } from "../security/security.ts";
@@ -122,6 +123,7 @@ export class SSHCluster extends Cluster {
     checkOptions("connectOptions of SSHCluster.start", connectOptions, SSH_CONNECT_OPTIONS);
     checkOptions("schedulerOptions of SSHCluster.start", schedulerOptions, REMOTE_SCHEDULER_OPTIONS);
     checkOptions("workerOptions of SSHCluster.start", workerOptions, REMOTE_WORKER_OPTIONS);
+    if (options.remotePackage === undefined) needsPackageFiles("An SSHCluster without remotePackage");
     const given = options.config ?? currentConfig();
     const config = options.security === undefined ? given.without("distributed.comm.tls") : given;
     const security = options.security ?? await Security.temporary();

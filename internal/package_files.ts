@@ -5,12 +5,34 @@
  * @module
  */
 
+import { DistributedError } from "./errors.ts";
 import { runtime } from "./runtime.ts";
 
 /** The folder of this package, or its address. */
 export const PACKAGE: URL = new URL("../", import.meta.url);
 
+/**
+ * Whether a bundler has put this package into a program's file. Its modules don't exist then, and files at
+ * their places are somebody else's.
+ */
+const IS_BUNDLED = !/\/internal\/package_files\.[jt]s$/.test(new URL(import.meta.url).pathname);
+
 /** Whether a thread may load this package. */
 export function mayLoadPackage(): boolean {
-  return PACKAGE.protocol !== "file:" || runtime.may({ name: "read", path: PACKAGE });
+  return !IS_BUNDLED && (PACKAGE.protocol !== "file:" || runtime.may({ name: "read", path: PACKAGE }));
+}
+
+/**
+ * Refuses what starts threads or processes that load this package, if it has no files.
+ *
+ * @param what Such as `"A worker"`.
+ * @throws {DistributedError} With code `"BUNDLED"`.
+ */
+export function needsPackageFiles(what: string): void {
+  if (!IS_BUNDLED) return;
+  throw new DistributedError(
+    "BUNDLED",
+    `${what} needs the modules of @dask/distributed as files, and they were bundled into ${import.meta.url}. ` +
+      `Tell the bundler that the package is external, or connect to a running cluster by Client.connect(address)`,
+  );
 }

@@ -7,6 +7,7 @@
 
 import type { Config } from "../config/config.ts";
 import { relayedLine } from "../config/logging.ts";
+import { needsPackageFiles } from "../internal/package_files.ts";
 import { checkVariable } from "../internal/variables.ts";
 import { preloadsOf } from "../plugins/preload.ts";
 import { Child, type ChildOptions, passOn } from "../processes/child.ts";
@@ -34,10 +35,11 @@ export type ProcessListener = Pick<ChildOptions, "onMessage" | "onLine">;
  * Works out how processes are started.
  *
  * @throws {DistributedError} With code `"PROCESS"` or `"PERMISSION"`, if they can't be started, or can't get
- * what they need.
+ * what they need; `"BUNDLED"` in a bundle.
  * @throws {ConfigError} If a setting for them can't be used.
  */
 export async function launchOf(options: NannyOptions, config: Config): Promise<Launch> {
+  needsPackageFiles("A nanny");
   await Child.checkAllowed();
   const flags = await ownFlags({
     needed: ["net", "read"],

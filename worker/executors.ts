@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import type { Config } from "../config/config.ts";
 import { ConfigError } from "../config/errors.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
-import { mayLoadPackage, PACKAGE } from "../internal/package_files.ts";
+import { mayLoadPackage, needsPackageFiles, PACKAGE } from "../internal/package_files.ts";
 import { runtime } from "../internal/runtime.ts";
 import { oneOf, whole } from "../internal/kinds.ts";
 import type { Kinds } from "../internal/options.ts";
@@ -86,11 +86,12 @@ export function processLimitsOf(
 /**
  * Returns what starts the executor that is wanted.
  *
- * @throws {DistributedError} With code `"NO_PROCESSES"`, if processes can't be had.
+ * @throws {DistributedError} With code `"NO_PROCESSES"`, if processes can't be had; `"BUNDLED"` in a bundle.
  * @throws {TypeError} If threads are to do what only processes can.
  * @throws {ConfigError} If a setting can't be used.
  */
 export async function chooseExecutor(wishes: ExecutorChoice, config: Config): Promise<StartExecutor> {
+  needsPackageFiles("A worker");
   const limits = processLimitsOf(wishes, config);
   const sampling = samplingOf(config);
   if (executorKindOf(wishes, config) === "processes") {

@@ -51,7 +51,7 @@ export class Pulse {
     // The package for Node and Bun is JavaScript.
     const entry = new URL(import.meta.url.endsWith(".js") ? "thread.js" : "thread.ts", import.meta.url);
     if (!mayLoadPackage()) {
-      return logger.debug("No signs of life while the program is busy: threads may not read this package");
+      return logger.debug("No signs of life while the program is busy: threads can't load this package");
     }
     const thread = runtime.startThread(entry.href, (message) => {
       logger.debug(`No signs of life while the program is busy: ${message}`);
