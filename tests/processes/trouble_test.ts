@@ -1,4 +1,4 @@
-/** Workers in processes of their own, whose disk is full or whose links are slow. */
+/** Workers in processes of their own, with a full disk, a small container, or slow links. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Client, Scheduler } from "../../mod.ts";
@@ -14,11 +14,37 @@ function onSmallDisk(folder: string): [string, ...string[]] {
   return ["unshare", "--mount", "--map-root-user", "sh", "-c", mount, folder];
 }
 
+/** The same for a command that seems to be in a container (cgroup v2) with so many bytes of memory. */
+function inContainer(bytes: number): [string, ...string[]] {
+  const mount = `mount -t tmpfs tmpfs /sys/fs/cgroup && cd /sys/fs/cgroup && echo $0 >memory.max &&
+    echo 0::/ >own && mount --bind own /proc/$$/cgroup && cd "$OLDPWD" && exec "$@"`;
+  return ["unshare", "--mount", "--map-root-user", "sh", "-c", mount, String(bytes)];
+}
+
+function works([program, ...args]: [string, ...string[]]): Promise<boolean> {
+  return new Deno.Command(program, { args: [...args, "true"], stderr: "null" }).output()
+    .then(({ success }) => success, () => false);
+}
+
 const probe = await Deno.makeTempDir({ prefix: "dask-disk-" });
-const [unshare, ...probeArgs] = onSmallDisk(probe);
-const canMount = await new Deno.Command(unshare, { args: [...probeArgs, "true"], stderr: "null" }).output()
-  .then(({ success }) => success, () => false);
+const canMount = await works(onSmallDisk(probe));
 await Deno.remove(probe);
+
+Deno.test({
+  name: "A worker in a container takes its part of the container's memory (needs unshare)",
+  ignore: !await works(inContainer(1)),
+  fn: async () => {
+    await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
+    const module = new URL("../../worker.ts", import.meta.url).href;
+    const deno = [Deno.execPath(), "run", ...rolePermissions, "--allow-sys=systemMemoryInfo", module];
+    const command = [...inContainer(900 * MB), ...deno, scheduler.address, "--memory-limit", "0.5"] as const;
+    await using worker = new TestProcess({ command, name: "worker" });
+    await worker.line(/Registered to:/);
+    await using client = await Client.connect(scheduler.address);
+    const { workers } = await client.schedulerInfo();
+    assertEquals(Object.values(workers).map(({ memoryLimit }) => memoryLimit), [450 * MB]);
+  },
+});
 
 Deno.test({
   name: "A worker whose disk is full keeps results in memory, says so, and loses none (needs unshare)",

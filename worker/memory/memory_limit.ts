@@ -4,11 +4,12 @@
  * @module
  */
 
+import process from "node:process";
 import { parseBytes } from "../../internal/units.ts";
 
 /** What the machine has; absent without the permission to see it. */
 export interface MachineMemory {
-  /** Bytes. */
+  /** Bytes; in a container, or a service with a limit, only those. */
   readonly total: number | undefined;
   /** Number of cores. */
   readonly cores: number;
@@ -42,6 +43,8 @@ export function parseMemoryLimit(
 /** Looks at the machine, as far as permissions go. Never asks for one. */
 export async function machineMemory(): Promise<MachineMemory> {
   const { state } = await Deno.permissions.query({ name: "sys", kind: "systemMemoryInfo" });
-  const total = state === "granted" ? Deno.systemMemoryInfo().total : undefined;
-  return { total, cores: navigator.hardwareConcurrency };
+  const cores = navigator.hardwareConcurrency;
+  if (state !== "granted") return { total: undefined, cores };
+  const allowed = process.constrainedMemory() || Infinity; // of Linux's control group; 0 for no limit
+  return { total: Math.min(Deno.systemMemoryInfo().total, allowed), cores };
 }
