@@ -11,6 +11,7 @@
  * @module
  */
 
+import { NO_STATE } from "../../../internal/recommendations.ts";
 import { TextMap } from "../../../internal/text_map.ts";
 import type { Key } from "../../../messages/common.ts";
 import { Pickled } from "../../../protocol/serialized.ts";
@@ -91,7 +92,14 @@ export class Shuffles implements Extension {
   taskChanged(m: SchedulerMachine, ts: TaskState): void {
     if (ts.state !== State.RELEASED && ts.state !== State.ERRED && ts.state !== State.FORGOTTEN) return;
     const run = this.#runs.get(ts.key.slice(BARRIER_PREFIX.length));
-    if (run?.barrier === ts) this.#end(m, run, `Shuffle ${run.id} is over`);
+    if (run?.barrier !== ts) return;
+    this.#end(m, run, `Shuffle ${run.id} is over`);
+    if (ts.state !== State.RELEASED || !ts.needed) return;
+    // The barrier will run again, and workers drop what its inputs have sent.
+    for (const input of ts.dependencies) {
+      const hasSent = input.state === State.MEMORY || input.state === State.PROCESSING;
+      if (hasSent && input.recommended === NO_STATE) m.recommendations.add(input, State.RELEASED);
+    }
   }
 
   /** Data that a lost worker had are lost, so its shuffles begin anew. */

@@ -9,15 +9,13 @@ import { taskFinished } from "../../../testing/scheduler_simulation.ts";
 
 const P = "tls://10.0.0.3:1" as Address;
 const Q = "tls://10.0.0.4:1" as Address;
+const R = "tls://10.0.0.5:1" as Address;
 
 /** Two Python workers, and a shuffle of two inputs and two outputs. */
 class Fixture extends ExtensionFixture {
   constructor(...ids: string[]) {
     super();
-    for (const address of [P, Q]) {
-      const worker = { address, name: address, status: "running", nthreads: 2, memory_limit: null } as const;
-      this.handle({ op: "add-worker", ask: 1000, worker: { ...worker, runtime: "python" } });
-    }
+    for (const address of [P, Q]) this.addPython(address);
     const rows = (names: readonly string[], dependencies: readonly string[]): PythonRow[] =>
       names.map((key, order) => ({
         key: key as Key,
@@ -45,6 +43,11 @@ class Fixture extends ExtensionFixture {
         actors: false,
       }],
     });
+  }
+
+  addPython(address: Address): void {
+    const worker = { address, name: address, status: "running", nthreads: 2, memory_limit: null } as const;
+    this.handle({ op: "add-worker", ask: 1000, worker: { ...worker, runtime: "python" } });
   }
 
   /** Returns the number and the workers of the run that a worker gets. */
@@ -189,4 +192,25 @@ Deno.test("Shuffles frees outputs that came later, too, when their worker is los
   assertEquals(status, "error", "an input is no output");
   fixture.handle({ op: "remove-worker", worker: Q, stimulusId: "left" });
   assertEquals(fixture.machine.tasks.get("later" as Key)?.restrictions, null);
+});
+
+Deno.test("Shuffles begins anew when its barrier is lost with a worker that took no part yet", () => {
+  const fixture = new Fixture("s");
+  fixture.join("s", P);
+  fixture.addPython(R);
+  const setStatus = (status: "paused" | "running") => {
+    const messages = [{ op: "worker-status-change", status, stimulus_id: "s" }] as const;
+    for (const worker of [P, Q]) fixture.handle({ op: "worker-messages", worker, messages });
+  };
+  setStatus("paused");
+  fixture.finish("in-s-1", "in-s-2");
+  setStatus("running");
+  assertEquals(fixture.machine.tasks.get("shuffle-barrier-s" as Key)?.processingOn?.address, R);
+  fixture.handle({ op: "remove-worker", worker: R, stimulusId: "left" });
+  assertEquals(fixture.states("in-s-1", "in-s-2", "shuffle-barrier-s"), [
+    "processing",
+    "processing",
+    "waiting",
+  ]);
+  assertEquals(fixture.join("s", P)[0], 2);
 });
