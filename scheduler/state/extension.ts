@@ -95,6 +95,8 @@ export interface Extension {
     digests: Digests,
     executing: Readonly<Record<string, number>>,
   ): void;
+  /** Whether work would be lost with a worker, even if it were emptied first. */
+  needsWorker?(ws: WorkerState): boolean;
   /** A worker left; messages to it are not sent any more. */
   workerLeft?(m: SchedulerMachine, ws: WorkerState): void;
   /** Checks what must hold between two stimuli. */
@@ -273,6 +275,11 @@ export class Extensions {
   ): void {
     assert(!ws.hasLeft, "A worker reports that has left");
     for (const extension of this.#all) extension.workerReported?.(m, ws, digests, executing);
+  }
+
+  /** Whether one of them says so; see {@linkcode Extension.needsWorker}. */
+  needsWorker(ws: WorkerState): boolean {
+    return this.#all.some((extension) => extension.needsWorker?.(ws) === true);
   }
 
   /** See {@linkcode Extension.workerLeft}. */

@@ -323,7 +323,9 @@ export function workersToClose(m: SchedulerMachine, options: DownscaleOptions): 
   const total = m.workers.size;
   const wanted = options.n ?? (options.target === undefined ? undefined : total - options.target);
   const n = wanted === undefined ? undefined : Math.max(wanted, 0);
-  const candidates = [...m.workers.values()].filter((ws) => ws.longRunning.size === 0).sort(byCost);
+  const candidates = [...m.workers.values()]
+    .filter((ws) => ws.longRunning.size === 0 && !m.extensions.needsWorker(ws))
+    .sort(byCost);
   let limit = sum(candidates, (ws) => ws.memoryLimit);
   // One without a limit can take all results; in Dask it counts as one that can take none.
   let unlimited = candidates.filter((ws) => ws.memoryLimit === 0).length;

@@ -102,6 +102,11 @@ export class Shuffles implements Extension {
     }
   }
 
+  /** A worker of a run looks idle, but has data that can't be moved (`valid_workers_downscaling`). */
+  needsWorker(ws: WorkerState): boolean {
+    return this.#runs.values().some(({ participants }) => participants.has(ws));
+  }
+
   /** Data that a lost worker had are lost, so its shuffles begin anew. */
   workerLeft(m: SchedulerMachine, ws: WorkerState): void {
     for (const run of [...this.#runs.values()]) {

@@ -214,3 +214,16 @@ Deno.test("Shuffles begins anew when its barrier is lost with a worker that took
   ]);
   assertEquals(fixture.join("s", P)[0], 2);
 });
+
+Deno.test("Shuffles keeps a cluster that shrinks from choosing the workers of a run", () => {
+  const fixture = new Fixture("s");
+  fixture.join("s", P);
+  fixture.addPython(R);
+  const chosen = () => {
+    const addresses = fixture.answer("workers_to_close", { target: 0 }) as Address[];
+    return [P, Q, R].filter((address) => addresses.includes(address));
+  };
+  assertEquals(chosen(), [R]);
+  fixture.finish("in-s-1", "in-s-2", "shuffle-barrier-s", "out-1", "out-2");
+  assertEquals(chosen(), [P, Q, R]);
+});
