@@ -19,6 +19,7 @@ import type { Check, Extension, RequestHandlers } from "../../state/extension.ts
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { poolOf, possibleWorkers } from "../../state/placement.ts";
 import { RequestError } from "../../state/requests.ts";
+import { stays } from "../../state/retire.ts";
 import { State, type TaskState } from "../../state/task_state.ts";
 import type { WorkerState } from "../../state/worker_state.ts";
 import { type Distribution, inconsistent, pickleRun } from "./pickles.ts";
@@ -141,8 +142,8 @@ export class Shuffles implements Extension {
       return `Expected ${key} to be processing, is ${asking?.stateName}`;
     }
     const allowed = barrier.restrictions === null ? null : possibleWorkers(m, barrier);
-    const all = [...allowed ?? poolOf(barrier).workers];
-    if (all.length === 0 && asking.processingOn !== null) all.push(asking.processingOn); // the others pause
+    const all = [...allowed ?? poolOf(barrier).workers].filter(stays); // one that leaves would run no output
+    if (all.length === 0 && asking.processingOn !== null) all.push(asking.processingOn); // no other can
     const others = this.#sharing(barrier);
     if (others.length >= SHARING_MAX) {
       return `Shuffle ${id} has outputs in common with ${others.length} others`;
@@ -151,6 +152,10 @@ export class Shuffles implements Extension {
     const runId = ++this.#count;
     const participants = new Set(turned(all, runId));
     const workers = Array.from(participants, ({ address }) => address);
+    for (const address of others.flatMap((one) => one.workers)) { // they get data of this run, too
+      const ws = m.workers.get(address);
+      if (ws !== undefined) participants.add(ws);
+    }
     const distributions = [...others, {
       runId,
       barrier: spec,

@@ -227,3 +227,16 @@ Deno.test("Shuffles keeps a cluster that shrinks from choosing the workers of a 
   fixture.finish("in-s-1", "in-s-2", "shuffle-barrier-s", "out-1", "out-2");
   assertEquals(chosen(), [P, Q, R]);
 });
+
+Deno.test("Shuffles gives no outputs to a worker that is to leave, unless the other side of a join did", () => {
+  const options = { workers: [Q], remove: false };
+  const alone = new Fixture("s");
+  alone.handle({ op: "retire", ask: 1000, options, stimulusId: "s" });
+  assertEquals(alone.join("s", P), [1, [P], []]);
+
+  const fixture = new Fixture("left", "right");
+  fixture.join("left", P);
+  fixture.handle({ op: "retire", ask: 1000, options, stimulusId: "s" });
+  assertEquals(fixture.join("right", P), [2, [P], [1]]);
+  assertEquals(fixture.answer("shuffle_barrier", { id: "right", run_id: 2, consistent: true }), [P, Q]);
+});
