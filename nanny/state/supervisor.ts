@@ -222,8 +222,8 @@ export class Supervisor {
       return this.#end(code);
     }
     const how = signal === null ? `exited with status ${code}` : `was killed by ${signal}`;
-    // With 0, the worker ended in order, as at the end of its lifetime.
-    const isDeath = !wasTold && (code !== 0 || signal !== null);
+    // With 0, a worker that was up has ended in order, as at the end of its lifetime.
+    const isDeath = !wasTold && (code !== 0 || signal !== null || this.#phase === "loading");
     if (isDeath) this.#log("warning", `Worker process ${how}`);
     this.#deaths = !isDeath || this.#age >= HEALTHY_SECONDS ? 0 : this.#deaths + 1;
     // At once after the first death, then after 2, 4, 8, … seconds.

@@ -158,7 +158,7 @@ Deno.test("Supervisor tells the operator what happened, and what it does", () =>
     "warning: Worker process exited with status 5",
     "warning: Restarting worker in 2 s: it died 2 times in a row",
   ]);
-  assertEquals(logOf(KILLED, exit(0)).slice(2), ["info: Restarting worker"]); // its lifetime was over
+  assertEquals(logOf(KILLED, UP, exit(0)).slice(2), ["info: Restarting worker"]); // its lifetime was over
   assertEquals(logOf(exit(3)), ["error: Worker ended with 3, and is not started again"]);
   assertEquals(logOf(ALIVE, ...ticks(4)), ["warning: Worker gave no sign of life for 3 s. Restarting..."]);
   assertEquals(logOf({ op: "restart", reason: "why" }, exit(0)), [
@@ -176,4 +176,12 @@ Deno.test("Supervisor starts no process before it is told to, however long that 
     assertEquals(supervisor.handle(early), []);
   }
   assertEquals(supervisor.handle({ op: "start" }).map(short), ["spawn"]);
+});
+
+Deno.test("Supervisor takes an end with 0 for a death if the worker was never up", () => {
+  const { say } = supervise();
+  assertEquals(say(exit(0)), ["spawn"]);
+  assertEquals(say(exit(0), TICK), []);
+  assertEquals(say(TICK), ["spawn"]);
+  assertEquals(say(UP, exit(0), UP, exit(0)), ["spawn", "spawn"], "as at the end of a short lifetime");
 });
