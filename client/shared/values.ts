@@ -84,6 +84,8 @@ export class Variable<T extends PlainValue | Future<unknown>> {
    *
    * @throws {TimeoutError} If `timeout` passes before the scheduler knows the task of a Future.
    * @throws {SerializationError} If the value is neither plain nor a Future.
+   * @throws {MessageTooLarge} If it does not fit into one request, which holds just under 250,000 values,
+   * names and elements included. Scatter it, and share its Future.
    */
   async set(value: T, options?: WaitOptions): Promise<void> {
     checkOptions("Variable.set", options, WAIT_OPTIONS);
@@ -171,6 +173,8 @@ export class Queue<T extends PlainValue | Future<unknown>> implements AsyncDispo
    * @throws {TimeoutError} If `timeout` passes first. Without one: if the scheduler does not know the task of
    * a Future within 30 s, as after it was cancelled. Dask's own scheduler goes on waiting for it.
    * @throws {SerializationError} If the item is neither plain nor a Future.
+   * @throws {MessageTooLarge} If it does not fit into one request, which holds just under 250,000 values,
+   * names and elements included. Scatter it, and share its Future.
    */
   async put(item: T, options?: WaitOptions): Promise<void> {
     checkOptions("Queue.put", options, WAIT_OPTIONS);
