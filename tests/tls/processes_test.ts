@@ -4,7 +4,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { TlsRefusedError } from "../../security/verdict.ts";
 import { Security } from "../../security/security.ts";
 import { forgedKey, TestCa } from "../../testing/pki/pki.ts";
-import { runToEnd, TestProcess } from "../../testing/processes.ts";
+import { programCommand, runToEnd, TestProcess } from "../../testing/processes.ts";
 import { dialAs, TestListener } from "../../testing/tls_pair.ts";
 
 const encoder = new TextEncoder();
@@ -187,4 +187,37 @@ Deno.test("listen links with an independent client: Deno.connectTls with a clien
     if (await nobody.read(buffer) === null) throw new Error("end of the link");
   });
   assertMatch((await listener.refusals.next()).reason.message, /it showed no certificate/);
+});
+
+Deno.test({
+  name: "a listener accepts again after its process was out of file descriptors",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    // A listener for plain text tells when it can't accept. By its second failure, both have tried.
+    const program = `
+      import { Security } from "${import.meta.resolve("../../security/security.ts")}";
+      import { TestListener } from "${import.meta.resolve("../../testing/tls_pair.ts")}";
+      import { listenTcp } from "${import.meta.resolve("../../transport/tcp.ts")}";
+      const listener = await TestListener.start(await Security.temporary());
+      const files = [];
+      let failures = 0;
+      const onAcceptError = () => ++failures === 2 && files.forEach((file) => file.close());
+      const plain = listenTcp({ hostname: "127.0.0.1", port: 0, onConnection: () => {}, onAcceptError });
+      console.log("begins"); // the first output needs a descriptor
+      try {
+        for (;;) files.push(Deno.openSync("/dev/null"));
+      } catch {
+        console.log("ports", listener.port, plain.addr.port);
+      }
+      await listener.refusals.next();
+      console.log("accepted");`;
+    await using process = new TestProcess({
+      command: ["sh", "-c", 'ulimit -n 128 && exec "$@"', "sh", ...programCommand(program, "-A")],
+    });
+    const [, port, plainPort] = await process.line(/ports (\d+) (\d+)/, { stream: "stdout" });
+    using peer = await Deno.connect({ hostname: "127.0.0.1", port: Number(port) });
+    using _plain = await Deno.connect({ hostname: "127.0.0.1", port: Number(plainPort) });
+    await peer.write(encoder.encode("no handshake of TLS"));
+    await process.line(/accepted/, { stream: "stdout" });
+  },
 });

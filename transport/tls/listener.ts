@@ -6,6 +6,7 @@
 
 import { createServer, type Server as TlsServer, type TLSSocket } from "node:tls";
 import { type AddressInfo, createServer as createTcpServer, isIP, type Server, type Socket } from "node:net";
+import { systemClock } from "../../internal/clock.ts";
 import { codeOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { checkListenerCiphers } from "../../security/ciphers/ciphers.ts";
@@ -18,6 +19,7 @@ import { found, handOut, handOutStranger, hostPort, own, tlsOptions } from "./ha
 import { HandshakeCost } from "./handshake_cost.ts";
 import { Inbox } from "./inbox.ts";
 import {
+  acceptAgain,
   aroundReceiving,
   bytesRead,
   guardCertificates,
@@ -33,6 +35,12 @@ import type { TlsListener, TlsListenOptions } from "./tls_transport.ts";
 
 /** Time a peer has for the TLS handshake unless the listener says otherwise. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
+
+/** Milliseconds for which a listener may accept nobody after a failure; see `acceptAgain`. */
+const ACCEPT_AGAIN_MS = 1000;
+
+/** Length of the queue of peers that are not accepted yet: the default of `node:net`. */
+const BACKLOG = 511;
 
 /** Code of the alert of a peer that did not wait for the answer; see `cancelHandshake`. */
 const CANCELED = "ERR_SSL_TLSV1_ALERT_USER_CANCELLED";
@@ -89,6 +97,7 @@ class NodeListener implements TlsListener {
   readonly #gate: Server;
   #addr: SocketAddress = { hostname: "", port: 0 };
   #unsubscribe: (() => void) | undefined;
+  #stopWaking: (() => void) | undefined;
   #closing = false;
 
   constructor(options: TlsListenOptions, isForStrangers: boolean) {
@@ -109,8 +118,8 @@ class NodeListener implements TlsListener {
     await bound(this.#gate, this.#options);
     const { address, port } = this.#gate.address() as AddressInfo;
     this.#addr = { hostname: address, port };
-    // Out of file descriptors, say: the listener goes on.
-    this.#gate.on("error", (error: Error) => this.#refuse(error, "unknown"));
+    this.#gate.on("error", (error: Error) => this.#refuse(error, "unknown")); // the listener goes on
+    this.#stopWaking = systemClock.every(ACCEPT_AGAIN_MS, () => acceptAgain(this.#gate, BACKLOG));
     const { context } = this.#options;
     this.#unsubscribe = context.onChange(() => this.#tls.setSecureContext(tlsOptions(context)));
   }
@@ -123,6 +132,7 @@ class NodeListener implements TlsListener {
     if (this.#closing) return Promise.resolve();
     this.#closing = true;
     this.#unsubscribe?.();
+    this.#stopWaking?.();
     this.#gate.close(); // its callback waits for accepted links, which live on
     for (const { raw } of this.#handshakes.values()) raw.destroy();
     this.#handshakes.clear();

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Socket } from "node:net";
+import type { Server, Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { ShownCertificates } from "../../security/x509/peer_chain.ts";
 
@@ -61,6 +61,17 @@ export function aroundReceiving(socket: TLSSocket, around: (receive: () => unkno
   const use = (fn: unknown) => void Reflect.set(handle as object, "receive", fn);
   use((...args: unknown[]) => around(() => Reflect.apply(receive, handle, args)));
   return () => use(receive);
+}
+
+/**
+ * Has a server look for peers that wait. After an accept that failed, as for want of file descriptors, Deno
+ * tells nothing and never accepts again. A second `listen` of the handle wakes it, and leaves the socket as
+ * it is. Without it such a server stays deaf.
+ */
+export function acceptAgain(server: Server, backlog: number): void {
+  const handle = field(server, "_handle");
+  const listen = field(handle, "listen");
+  if (typeof listen === "function") Reflect.apply(listen, handle, [backlog]);
 }
 
 /** The alert `user_canceled` (RFC 8446, 6.1) in a record of plain text; fatal, or the peer would read on. */
