@@ -63,7 +63,7 @@ export class SpillFolder implements AsyncDisposable {
    * @throws {Deno.errors.NotCapable} Without permission to write there.
    */
   static async create(parent: string, compression: Compression = null): Promise<SpillFolder> {
-    const shared = `${parent}/${SHARED}`;
+    const shared = await sharedIn(parent);
     await Deno.mkdir(shared, { recursive: true });
     await Deno.chmod(shared, 0o1777).catch(() => {}); // other users may have workers; else it is theirs
     const path = `${shared}/worker-${crypto.randomUUID()}`;
@@ -306,13 +306,37 @@ async function fill(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
   }
 }
 
+/**
+ * Returns the folder of workers' folders, which may not be there yet. Dask makes it for one user alone, so
+ * others take one with their id in its name (`WorkSpace._init_workspace`).
+ */
+async function sharedIn(parent: string): Promise<string> {
+  const shared = `${parent}/${SHARED}`;
+  try {
+    await userIn(shared);
+  } catch (error) {
+    if (error instanceof Deno.errors.PermissionDenied) return `${shared}-${await userIn(parent)}`;
+  }
+  return shared;
+}
+
+/** Writes a file to a folder, and returns its owner: `Deno.uid` would need another permission. */
+async function userIn(folder: string): Promise<number> {
+  const probe = await Deno.makeTempFile({ dir: folder });
+  try {
+    return (await Deno.stat(probe)).uid ?? 0;
+  } finally {
+    await Deno.remove(probe);
+  }
+}
+
 function lockOf(path: string): string {
   return `${path}.lock`;
 }
 
 /** Removes the folders of workers within `parent` that were killed: nobody holds their locks. */
 export async function removeLeftOvers(parent: string): Promise<void> {
-  const shared = `${parent}/${SHARED}`;
+  const shared = await sharedIn(parent);
   for (const name of await namesIn(shared)) {
     if (!/^worker-.*\.lock$/.test(name)) continue;
     const path = `${shared}/${name.slice(0, -".lock".length)}`;

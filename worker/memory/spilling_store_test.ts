@@ -251,3 +251,28 @@ Deno.test("SpillFolder reads a large frame into memory that threads share", asyn
     await Deno.remove(parent, { recursive: true });
   }
 });
+
+/** Makes a folder that this process can't write in, as if it were another user's; also for root. */
+function othersFolder(path: string): Disposable {
+  Deno.mkdirSync(path);
+  const { open, makeTempFile } = Deno;
+  const refuse = () => Promise.reject(new Deno.errors.PermissionDenied("Permission denied"));
+  Deno.open = (file, options) => `${file}`.startsWith(`${path}/`) ? refuse() : open(file, options);
+  Deno.makeTempFile = (options) => options?.dir === path ? refuse() : makeTempFile(options);
+  return { [Symbol.dispose]: () => void Object.assign(Deno, { open, makeTempFile }) };
+}
+
+Deno.test({
+  name: "SpillFolder goes to a folder of its user if the shared one is another's, and is cleaned up there",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    await using fixture = new Fixture();
+    using _shared = othersFolder(`${fixture.parent}/dask-scratch-space`);
+    const own = `${fixture.parent}/dask-scratch-space-${Deno.uid()}`;
+    await using folder = await SpillFolder.create(fixture.parent);
+    assert(folder.path.startsWith(`${own}/`), folder.path);
+    await Deno.writeTextFile(`${own}/worker-dead.lock`, "");
+    await removeLeftOvers(fixture.parent);
+    assertEquals([...Deno.readDirSync(own)].length, 2);
+  },
+});
