@@ -65,7 +65,6 @@ export class SpillFolder implements AsyncDisposable {
   static async create(parent: string, compression: Compression = null): Promise<SpillFolder> {
     const shared = await sharedIn(parent);
     await Deno.mkdir(shared, { recursive: true });
-    await Deno.chmod(shared, 0o1777).catch(() => {}); // other users may have workers; else it is theirs
     const path = `${shared}/worker-${crypto.randomUUID()}`;
     const lock = await Deno.open(lockOf(path), { createNew: true, write: true, mode: 0o600 });
     try {

@@ -276,3 +276,16 @@ Deno.test({
     assertEquals([...Deno.readDirSync(own)].length, 2);
   },
 });
+
+Deno.test({
+  name: "SpillFolder opens no folder to other users that a link in the place of the shared one leads to",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    await using fixture = new Fixture();
+    const secret = `${fixture.parent}/secret`;
+    await Deno.mkdir(secret, { mode: 0o700 });
+    await Deno.symlink(secret, `${fixture.parent}/dask-scratch-space`);
+    await using _folder = await SpillFolder.create(fixture.parent);
+    assertEquals(((await Deno.stat(secret)).mode ?? 0) & 0o7777, 0o700);
+  },
+});
