@@ -79,12 +79,14 @@ export function contactHost(host: string, defaultHost?: string): string {
 function machineHost(family: "IPv4" | "IPv6"): string {
   const loopback = family === "IPv4" ? "127.0.0.1" : "::1";
   const interfaces = runtime.addresses() ?? [];
+  const usable = interfaces.filter(({ address }) => !isLoopback(address) && !address.startsWith("fe80:"));
+  // Servers have such an address on the link to their management board, where no peer is.
+  const linkLocal = usable.filter(({ address }) => address.startsWith("169.254."));
   const outside = (kind: string) =>
-    interfaces.find((one) =>
-      one.family === kind && !isLoopback(one.address) && !one.address.startsWith("fe80:")
-    )?.address;
+    usable.find((one) => one.family === kind && !linkLocal.includes(one))?.address;
   // A listener on "::" mostly takes IPv4 too, and that is what Dask's get_ip gives.
-  return outside("IPv4") ?? (family === "IPv6" ? outside("IPv6") : undefined) ?? loopback;
+  return outside("IPv4") ?? (family === "IPv6" ? outside("IPv6") : undefined) ?? linkLocal[0]?.address ??
+    loopback;
 }
 
 /**

@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { isLoopback } from "./host.ts";
+import { withAddresses } from "../testing/interfaces.ts";
+import { contactHost, isLoopback } from "./host.ts";
 
 Deno.test("isLoopback knows all forms of loopback addresses, and no name but localhost", () => {
   const own = ["localhost", "::1", "127.0.0.1", "127.1", "127.255.0.9", "0x7f.1", "2130706433"];
@@ -19,4 +20,14 @@ Deno.test("isLoopback knows all forms of loopback addresses, and no name but loc
     "face",
   ];
   for (const host of [...others, ...more]) assertEquals([host, isLoopback(host)], [host, false]);
+});
+
+Deno.test("contactHost takes a link-local address of IPv4 only if the machine has no other", () => {
+  const hostOf = (wildcard: string, ...addresses: string[]) => {
+    using _machine = withAddresses("127.0.0.1", ...addresses);
+    return contactHost(wildcard);
+  };
+  assertEquals(hostOf("0.0.0.0", "169.254.1.2", "10.1.0.5"), "10.1.0.5");
+  assertEquals(hostOf("::", "169.254.1.2", "fe80::1", "fd00::5"), "fd00::5");
+  assertEquals(hostOf("0.0.0.0", "169.254.1.2", "fd00::5"), "169.254.1.2");
 });
