@@ -5,7 +5,7 @@
  */
 
 import { addressHost } from "../comm/address.ts";
-import { isLoopback } from "../comm/host.ts";
+import { contactHost, isLoopback } from "../comm/host.ts";
 import { getLogger } from "../config/logging.ts";
 import { unreachable } from "../internal/assert.ts";
 import { runtime } from "../internal/runtime.ts";
@@ -134,6 +134,10 @@ const UNKNOWN_ADDRESS =
   "The address above is for this machine only: its other addresses are not known without " +
   "--allow-sys=networkInterfaces. Add that, or name one by --host, if workers or clients run elsewhere";
 
+const IPV6_ONLY =
+  "The address above is for this machine only: its other addresses are of IPv6, and the scheduler " +
+  "listens on IPv4. Add --host :: if workers or clients run elsewhere";
+
 /**
  * Logs where a scheduler listens.
  *
@@ -144,7 +148,7 @@ export function announceAddress(listenAddress: Address, contactAddress: Address,
   logger.info(`  Scheduler at: ${contactAddress.padStart(26)}`);
   if (listenAddress === contactAddress) return;
   logger.info(`  Listening on: ${listenAddress.padStart(26)}`);
-  if (isGuessed && isLoopback(addressHost(contactAddress)) && runtime.addresses() === undefined) {
-    logger.warning(UNKNOWN_ADDRESS);
-  }
+  if (!isGuessed || !isLoopback(addressHost(contactAddress))) return;
+  if (runtime.addresses() === undefined) logger.warning(UNKNOWN_ADDRESS);
+  else if (!isLoopback(contactHost("::"))) logger.warning(IPV6_ONLY);
 }

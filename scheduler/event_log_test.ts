@@ -1,6 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { FIRE_AND_FORGET } from "../messages/client_scheduler.ts";
 import type { Address, ClientId } from "../messages/common.ts";
+import { withAddresses } from "../testing/interfaces.ts";
 import { captureLog } from "../testing/logs.ts";
 import { announceAddress, logEvent } from "./event_log.ts";
 
@@ -27,3 +28,11 @@ for (const sys of [false, "inherit"] as const) {
     },
   });
 }
+
+Deno.test("announceAddress says how to listen on IPv6 if the machine has no other address", () => {
+  const warnings = (...addresses: string[]) => {
+    using _machine = withAddresses("127.0.0.1", "::1", ...addresses);
+    return captureLog(() => announceAddress(ANY, OWN, true)).filter((line) => line.includes("--host ::"));
+  };
+  assertEquals([warnings("fd00::5").length, warnings("fe80::1").length], [1, 0]);
+});
