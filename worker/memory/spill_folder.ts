@@ -68,7 +68,7 @@ export class SpillFolder implements AsyncDisposable {
     const path = `${shared}/worker-${crypto.randomUUID()}`;
     const lock = await Deno.open(lockOf(path), { createNew: true, write: true, mode: 0o600 });
     try {
-      await lock.lock(true); // others see by this that the worker lives
+      await hold(lock, path);
       await Deno.mkdir(path, { mode: 0o700 });
       return new SpillFolder(path, lock, compression);
     } catch (error) {
@@ -331,6 +331,16 @@ async function userIn(folder: string): Promise<number> {
 
 function lockOf(path: string): string {
   return `${path}.lock`;
+}
+
+/** Shows others that the worker of a folder lives. Lustre and NFS can be mounted without locks. */
+async function hold(lock: Deno.FsFile, path: string): Promise<void> {
+  try {
+    await lock.lock(true);
+  } catch (error) {
+    logger.warning(`Cannot lock "${path}", so it stays if this worker is killed: ${messageOf(error)}`);
+    await Deno.remove(lockOf(path)); // else a worker that can lock it would remove the folder
+  }
 }
 
 /** Removes the folders of workers within `parent` that were killed: nobody holds their locks. */

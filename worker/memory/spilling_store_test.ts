@@ -289,3 +289,14 @@ Deno.test({
     assertEquals(((await Deno.stat(secret)).mode ?? 0) & 0o7777, 0o700);
   },
 });
+
+Deno.test("SpillFolder works on a file system without locks, and is not taken for a left-over", async () => {
+  await using fixture = new Fixture();
+  const { lock } = Deno.FsFile.prototype;
+  Deno.FsFile.prototype.lock = () => Promise.reject(new Error("Function not implemented (os error 38)"));
+  fixture.defer(() => void (Deno.FsFile.prototype.lock = lock));
+  await using folder = await SpillFolder.create(fixture.parent);
+  const [one] = await folder.write([valueOf(10, 1)]);
+  await removeLeftOvers(fixture.parent); // as from a machine that has locks
+  assertEquals(await one?.read(), valueOf(10, 1));
+});
