@@ -413,7 +413,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
 
 function threadError(what: string, end: ThreadEnd | undefined): ThreadEndedError {
   if (end === undefined) return new ThreadEndedError(`${what}: it was closed`);
-  const text = end.error instanceof Error ? end.error.message : `it ended with code ${end.code}`;
+  const text = failureOf(end) ?? `it ended with code ${end.code}`;
   return new ThreadEndedError(`${what}: ${text}`, { cause: end.error });
 }
 
@@ -423,6 +423,23 @@ function describeEnd(end: ThreadEnd, heapMib: number): string {
       `time, use typed arrays, which don't count, or raise it by --thread-heap`;
   }
   if (end.reason !== undefined) return end.reason;
-  if (end.error instanceof Error) return `its thread failed: ${end.error.message}`;
+  const failure = failureOf(end);
+  if (failure !== undefined) return `its thread failed: ${failure}`;
   return `its thread ended (code ${end.code}): a task must not call Deno.exit, process.exit or close`;
+}
+
+/** The text of a thread's error. Deno starts none without a working directory, and doesn't say so. */
+function failureOf({ error, wasReady }: ThreadEnd): string | undefined {
+  if (!(error instanceof Error)) return undefined;
+  if (wasReady || hasWorkingDirectory()) return error.message;
+  return "the working directory of the worker was removed. Start the worker again, in a folder that stays";
+}
+
+function hasWorkingDirectory(): boolean {
+  try {
+    Deno.cwd();
+    return true;
+  } catch (error) {
+    return !(error instanceof Deno.errors.NotFound);
+  }
 }

@@ -4,6 +4,7 @@ import type { Key } from "../../../messages/common.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values.ts";
 import { failure, Harness, success, waitForFile } from "../../../testing/executor_harness.ts";
 import { LogWatch } from "../../../testing/logs.ts";
+import { programCommand, runToEnd } from "../../../testing/processes.ts";
 import { SLOTS } from "../inside/packing.ts";
 import { ThreadEndedError, ThreadExecutor } from "./thread_executor.ts";
 
@@ -322,6 +323,21 @@ Deno.test("ThreadExecutor.start fails if its entry can't be loaded", async () =>
     ThreadEndedError,
   );
   assert(error.message.startsWith("Cannot start an executor thread: "), error.message);
+});
+
+Deno.test({
+  name: "ThreadExecutor says so if threads can't start because the working directory was removed",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    const program = `
+      import { ThreadExecutor } from "${import.meta.resolve("./thread_executor.ts")}";
+      Deno.removeSync(Deno.cwd());
+      await ThreadExecutor.start({ nthreads: 1, onOutcomes: () => {} }).catch((e) => console.log(e.message));`;
+    const cwd = await Deno.makeTempDir();
+    const { stdout, stderr } = await runToEnd({ command: programCommand(program, "-A"), cwd });
+    assert(stdout.includes("Cannot start an executor thread: the working directory"), stdout + stderr);
+    assert(stderr.includes("its thread failed: the working directory"), stderr);
+  },
 });
 
 Deno.test("ThreadExecutor.start refuses a number of threads that is none", async () => {
