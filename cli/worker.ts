@@ -13,7 +13,7 @@ import type { HttpOptions } from "../http/options.ts";
 import { mayHaveNanny } from "../nanny/may_have_nanny.ts";
 import { Nanny } from "../nanny/nanny.ts";
 import type { NannyOptions } from "../nanny/options.ts";
-import { announceOwnProcess } from "../worker/lost_cores.ts";
+import { announceOwnProcess } from "../worker/lost_threads.ts";
 import { Worker, type WorkerOptions } from "../worker/worker.ts";
 import {
   durationMs,

@@ -16,7 +16,7 @@ import { MOVING_MS } from "../worker/options.ts";
 import { RejoiningWorker } from "../worker/rejoining.ts";
 import { mayStartThreads } from "./options.ts";
 import { ExitCode } from "./state/supervisor.ts";
-import { announceOwnProcess } from "../worker/lost_cores.ts";
+import { announceOwnProcess } from "../worker/lost_threads.ts";
 import type { FromWorker, Preparation, ToWorker, WorkerTask } from "./worker_task.ts";
 
 const logger = getLogger("distributed.worker");

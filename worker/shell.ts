@@ -39,7 +39,7 @@ import type { ConsoleLine, ExecutionOutcome, Executor, StartExecutor, Threads } 
 import { Diagnostics } from "./diagnostics.ts";
 import { chooseExecutor } from "./executors.ts";
 import { Heartbeats } from "./heartbeats.ts";
-import { coresLost } from "./lost_cores.ts";
+import { reasonToEnd } from "./lost_threads.ts";
 import { type LeaveOptions, moveResults } from "./retirement.ts";
 import { checkAddresses, contactOf, listenForPeers } from "./listening.ts";
 import { WorkerMemory } from "./memory/worker_memory.ts";
@@ -547,7 +547,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#performer.onThreads(threads);
     this.#lostThreads = threads.lostCount;
     if (this.#reason !== undefined) return;
-    this.#reason = coresLost(threads, this.nthreads);
+    this.#reason = reasonToEnd(threads, this.nthreads);
     if (this.#reason !== undefined) void WorkerShell.closeGracefully([this], { timeout: MOVING_MS });
   }
 

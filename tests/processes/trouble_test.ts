@@ -1,7 +1,7 @@
 /** Workers in processes of their own, with a full disk, a small container, or slow links. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { Client, Scheduler } from "../../mod.ts";
+import { Client, Scheduler, Worker } from "../../mod.ts";
 import { Certificates } from "../../testing/clusters/process_cluster.ts";
 import { rolePermissions, startRole, TestProcess } from "../../testing/processes.ts";
 import { SilentProxy } from "../../testing/silent_proxy.ts";
@@ -43,6 +43,27 @@ Deno.test({
     await using client = await Client.connect(scheduler.address);
     const { workers } = await client.schedulerInfo();
     assertEquals(Object.values(workers).map(({ memoryLimit }) => memoryLimit), [450 * MB]);
+  },
+});
+
+Deno.test({
+  name: "A worker that can start no thread any more hands its results over, and ends with 1",
+  ignore: Deno.build.os === "windows",
+  fn: async () => {
+    await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
+    await using client = await Client.connect(scheduler.address);
+    const cwd = await Deno.makeTempDir({ prefix: "dask-cwd-" });
+    const module = new URL("../../worker.ts", import.meta.url).href;
+    const deno = [Deno.execPath(), "run", ...rolePermissions, module] as const;
+    const command = [...deno, scheduler.address, "--nthreads", "1", "--name", "first"] as const;
+    await using first = new TestProcess({ command, cwd, name: "worker" });
+    await first.line(/Registered to:/);
+    const value = await client.scatter(7);
+    await using _other = await Worker.start(scheduler.address, { nthreads: 1 });
+    await Deno.remove(cwd); // Deno starts no thread without it
+    await client.with({ workers: ["first"] }).submit(() => Deno.exit(1)).exception();
+    await first.line(/Closing: Cannot start an executor thread: the working directory/);
+    assertEquals([(await first.ended).code, await value.result()], [1, 7]);
   },
 });
 

@@ -187,6 +187,8 @@ export interface Threads {
   readonly lost: ReadonlyMap<string, number>;
   /** Number of threads that could not be ended; each keeps a core busy. */
   readonly lostCount: number;
+  /** Why it has no thread at all, whatever `nthreads` says. It tries again with the next task. */
+  readonly failure?: Error;
 }
 
 /** How urgent a line is that a task wrote to its console. */

@@ -355,6 +355,9 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       const left = [...others, ...this.#backlog];
       this.#backlog = [];
       for (const entry of left) failures.push(this.#ended(entry, thread, reason, end));
+      const { lost, lostCount } = this.#abandoned;
+      const failure = threadError("Cannot start an executor thread", end);
+      this.#onThreads({ nthreads: Math.max(this.nthreads - lostCount, 1), lost, lostCount, failure });
     } else {
       // What had ended without a report runs again, as Dask has it when a worker is lost.
       for (const entry of others) {

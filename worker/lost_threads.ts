@@ -1,5 +1,6 @@
 /**
- * Tasks that can't be stopped keep cores busy, and only the end of the process gives those back.
+ * Losses of threads that only a new process mends: tasks that can't be stopped keep cores busy, or no thread
+ * can be started.
  *
  * @module
  */
@@ -22,11 +23,16 @@ export function announceOwnProcess(): void {
 
 /**
  * Returns why a worker of `nthreads` threads has to end, so that a supervisor starts another one: more cores
- * were lost than it has threads. Else `undefined`, also in a user's program: the cores would still be busy
- * there.
+ * were lost than it has threads, or it can start no thread, and would fail all tasks that it gets. Else
+ * `undefined`, also in a user's program: the cores would still be busy there, and no other worker comes.
  */
-export function coresLost({ lost, lostCount }: Threads, nthreads: number): DistributedError | undefined {
-  if (!isForWorkers || lostCount <= nthreads) return undefined;
+export function reasonToEnd({ lost, lostCount, failure }: Threads, nthreads: number): Error | undefined {
+  if (!isForWorkers) return undefined;
+  if (failure !== undefined) {
+    logger.error(`Closing: ${failure.message}`);
+    return failure;
+  }
+  if (lostCount <= nthreads) return undefined;
   const keys = [...lost.keys()].slice(0, NAMED).join(", ");
   const text = `${lostCount} cores are kept busy by tasks that can't be stopped (${keys}), and this worker ` +
     `has ${nthreads} threads`;
