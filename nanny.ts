@@ -12,6 +12,7 @@
 
 import { runRole } from "./cli/run.ts";
 import { startNannies } from "./cli/worker.ts";
+import type {} from "./client/worker_client.ts"; // so that `deno install` fetches it: tasks load it by URL
 
 export { Nanny, type NannyOptions } from "./nanny/nanny.ts";
 export type { NannyPlugin, PluginNanny } from "./plugins/plugins.ts";

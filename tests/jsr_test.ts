@@ -186,3 +186,33 @@ Deno.test("The dashboard's page comes from a registry and an empty cache, with a
     await Deno.remove(folder, { recursive: true });
   }
 });
+
+/** Its tasks run in a thread, under a nanny, and in a process. */
+const offline = `
+import { LocalCluster, workerClient } from "jsr:@dask/distributed";
+for (const options of [{}, { processes: true }, { executor: "processes" }] as const) {
+  await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, ...options });
+  await using client = await cluster.connectClient();
+  console.log(await client.submit(async () => {
+    await using inner = await workerClient();
+    return await inner.submit(() => 1).result();
+  }).result());
+}`;
+
+Deno.test("What `deno cache` has fetched is all that threads and processes need", async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = await Deno.makeTempDir({ prefix: "dask-offline-" });
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  await Deno.writeTextFile(`${folder}/main.ts`, offline);
+  await Deno.writeTextFile(`${folder}/deno.json`, "{}");
+  const env = { JSR_URL: "", DENO_DIR: `${folder}/cache`, DENO_NO_UPDATE_CHECK: "1" };
+  const deno = (...args: string[]) => runToEnd({ command: [Deno.execPath(), ...args], cwd: folder, env });
+  {
+    await using registry = await startRegistry(await checkoutPackages());
+    env.JSR_URL = registry.url;
+    const cached = await deno("cache", "main.ts");
+    assertEquals(cached.code, 0, cached.stderr);
+  }
+  const { code, stdout, stderr } = await deno("run", "--cached-only", "--frozen", "-A", "main.ts");
+  assertEquals([code, stdout], [0, "1\n1\n1\n"], stderr);
+});
