@@ -10,7 +10,7 @@ import { getLogger, logsJson, setLogWords } from "../config/logging.ts";
 import { systemClock } from "../internal/clock.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { printableLines } from "../internal/printable.ts";
-import { needsDeno, type ProgramSignal, runtime } from "../internal/runtime.ts";
+import { needsDeno, type ProgramSignal, refuseOldDeno, runtime } from "../internal/runtime.ts";
 import { ContradictionError } from "../security/material/errors.ts";
 import { inFlags } from "./flag_words.ts";
 import { UsageError } from "./flags.ts";
@@ -64,6 +64,7 @@ export async function runProgram(
   let code = 0;
   setLogWords((text) => inFlags(text, runtime.args));
   try {
+    refuseOldDeno();
     const role = await start(runtime.args);
     if (role !== undefined) await untilEnd(role, heard);
   } catch (error) {

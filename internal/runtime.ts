@@ -295,14 +295,32 @@ const NODE: Runtime = {
 /** The runtime of this program. */
 export const runtime: Runtime = "Deno" in globalThis ? DENO : NODE;
 
+/** The first release of Deno that this package runs on. The TLS of 2.8 ends the process. */
+const OLDEST_DENO = "2.9.6";
+
+/**
+ * Refuses a Deno that is too old.
+ *
+ * @throws {DistributedError} With code `"NEEDS_DENO"`.
+ */
+export function refuseOldDeno(): void {
+  if (runtime.name !== "Deno") return;
+  const order = (version: string) => version.replace(/\d+/g, (number) => number.padStart(9, "0"));
+  if (order(Deno.version.deno) >= order(OLDEST_DENO)) return;
+  throw new DistributedError(
+    "NEEDS_DENO",
+    `@dask/distributed needs Deno ${OLDEST_DENO} or later, and this is ${Deno.version.deno}: run "deno upgrade"`,
+  );
+}
+
 /**
  * Refuses what only Deno can do.
  *
  * @param what What was called, such as `"Scheduler.start"`.
- * @throws {DistributedError} On Node and Bun; its code is `"NEEDS_DENO"`.
+ * @throws {DistributedError} On Node, Bun and a Deno that is too old; its code is `"NEEDS_DENO"`.
  */
 export function needsDeno(what: string): void {
-  if (runtime.name === "Deno") return;
+  if (runtime.name === "Deno") return refuseOldDeno();
   throw new DistributedError(
     "NEEDS_DENO",
     `${what} needs Deno, and this is ${runtime.name}: here this package has the client alone. Run schedulers and ` +
