@@ -44,6 +44,27 @@ export function lockedPackage(
   return undefined;
 }
 
+/**
+ * Returns the specifier with a range for which a lock file has this exact version; undefined if it has none,
+ * or has the exact one, too.
+ */
+export function rangeFor(exact: string, specifiers: Readonly<Record<string, unknown>>): string | undefined {
+  const [, scheme, name, wanted = "", path = ""] = PACKAGE.exec(exact) ?? [];
+  const prefix = `${scheme}:${name}@`;
+  if (Object.hasOwn(specifiers, `${prefix}${wanted}`)) return undefined;
+  const [range] = Object.entries(specifiers)
+    .find(([locked, version]) => locked.startsWith(prefix) && String(version).split("_", 1)[0] === wanted) ??
+    [];
+  return range && `${range}${path}`;
+}
+
+/** Whether a URL is in a package of this exact version: on JSR, in Deno's cache, or in `node_modules`. */
+export function isAt(exact: string, url: string): boolean {
+  const [, , name = "", wanted] = PACKAGE.exec(exact) ?? [];
+  return [`/${name}/${wanted}`, `/.deno/${name.replace("/", "+")}@${wanted}`]
+    .some((folder) => url.includes(`${folder}/`) || url.includes(`${folder}_`));
+}
+
 /** Deno writes ranges into the lock file in other words, `8` for `^8`: equal ranges get equal texts here. */
 function rangeOf(wanted: string): string {
   const text = wanted.replace(/(?:\.[x*])+$/, "");

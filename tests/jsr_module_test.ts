@@ -47,3 +47,53 @@ console.log(await client.gather([client.submit(web.quarter, 10), client.submit(f
     await Deno.remove(folder, { recursive: true });
   }
 });
+
+/** A project whose tasks import packages by its import map and by a range. `ms` is CommonJS. */
+const PROJECT = {
+  "main.ts": `import { LocalCluster, remoteModule } from "jsr:@dask/distributed";
+const processes = Deno.args[0] === "processes";
+await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, processes });
+await using client = await cluster.connectClient();
+const { versions } = remoteModule(import.meta.resolve("./tasks.js"));
+const { own } = remoteModule("jsr:@my/lib@1");
+// Deno writes the lock file when a thread starts, or refuses if it is frozen. An actor has a thread.
+const result = await client.submit(versions).result();
+using _actor = await client.actor(class {});
+console.log(result, await client.submit(own).result());`,
+  "tasks.js": `import { own } from "@my/lib";
+import ms from "ms";
+import { version } from "npm:acorn@^8.18.0";
+export const versions = () => [own(), ms(2000), version.split(".")[0]].join(" ");`,
+};
+
+/** Installs {@linkcode PROJECT} with these settings, and returns what a run with these arguments prints. */
+async function runProject(settings: object, ...args: string[]): Promise<string> {
+  await using stack = new AsyncDisposableStack();
+  const folder = await Deno.makeTempDir({ prefix: "dask-project-" });
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  const files = new Map([["mod.ts", new TextEncoder().encode('export const own = () => "1.2.0";')]]);
+  const library = { name: "@my/lib", version: "1.2.0", exports: { ".": "./mod.ts" }, files };
+  const registry = stack.use(await startRegistry([...await checkoutPackages(), library]));
+  const imports = { "@my/lib": "jsr:@my/lib@1", "ms": "npm:ms@^2.1.3" };
+  await Deno.writeTextFile(`${folder}/deno.json`, JSON.stringify({ imports, ...settings }));
+  for (const [name, text] of Object.entries(PROJECT)) await Deno.writeTextFile(`${folder}/${name}`, text);
+  const env = { JSR_URL: registry.url, DENO_DIR: `${folder}/cache`, DENO_NO_UPDATE_CHECK: "1" };
+  const deno = async (...args: string[]) => {
+    const { code, stdout, stderr } = await runToEnd({
+      command: [Deno.execPath(), ...args],
+      cwd: folder,
+      env,
+    });
+    assertEquals(code, 0, stderr);
+    return stdout;
+  };
+  await deno("cache", "main.ts", "tasks.js");
+  const lock = await Deno.readTextFile(`${folder}/deno.lock`);
+  const printed = await deno("run", "-A", "main.ts", ...args);
+  assertEquals(await Deno.readTextFile(`${folder}/deno.lock`), lock);
+  return printed;
+}
+
+Deno.test("remoteModule adds nothing to the lock file for packages that it has", async () => {
+  assertEquals(await runProject({}), "1.2.0 2s 8 1.2.0\n");
+});

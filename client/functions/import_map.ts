@@ -5,9 +5,9 @@
  * @module
  */
 
+import { foldersAbove, programUrl, readText } from "../../internal/local_text.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { isRecord } from "../../messages/common.ts";
-import { foldersAbove, programUrl, readText } from "./local_text.ts";
 
 /** Returns what `name` means in the module at `importer`; undefined if it means the same as everywhere. */
 export type ScopedNames = (name: string, importer: string) => string | undefined;

@@ -5,7 +5,7 @@
  */
 
 import { getLogger } from "../../config/logging.ts";
-import { type Lock, locksFor } from "./lock_file.ts";
+import { type Lock, locksFor } from "../../internal/lock_file.ts";
 
 const logger = getLogger("distributed.client");
 

@@ -16,6 +16,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { noteDropped } from "../../../internal/shared_memory.ts";
 import { beginTasks } from "./begin.ts";
 import { Line } from "./line.ts";
+import { noteProgram } from "./locked_ranges.ts";
 import {
   movedWith,
   shared,
@@ -35,6 +36,8 @@ if (!data || port === undefined || memory === undefined || mail === undefined) {
   throw new Error("Cannot start an executor thread by itself: a worker starts it");
 }
 const rules = data.rules ?? await new Promise<TaskRules>((resolve) => parentPort?.once("message", resolve));
+noteProgram(data.program ?? "");
+delete data.program;
 delete data.port;
 delete data.slots;
 delete data.rules;

@@ -14,6 +14,7 @@ import { isStopPoints, type StopPoints } from "../../../messages/stop_points.ts"
 import { currentTask } from "../current_task.ts";
 import { Reschedule } from "../reschedule.ts";
 import { fetchModule } from "./fetch_module.ts";
+import { findLockedName } from "./locked_ranges.ts";
 import { nameCure } from "./missing_import.ts";
 import { nameFolder } from "./missing_permission.ts";
 import {
@@ -205,7 +206,7 @@ async function importFunction(
       setHooks();
       await prepareWebModules(web);
     }
-    const versioned = versions === undefined ? url : await versionedUrl(url, versions);
+    const versioned = versions === undefined ? await findLockedName(url) : await versionedUrl(url, versions);
     if (web !== undefined) {
       checkImport(import.meta.url, versioned, web);
       check = importsCheck(versioned, web);

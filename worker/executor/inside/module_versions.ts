@@ -10,6 +10,7 @@ import * as modules from "node:module"; // Bun has no hooks, and loads this modu
 import { messageOf } from "../../../internal/errors.ts";
 import { importModule } from "../../../internal/import_module.ts";
 import { fetchModule } from "./fetch_module.ts";
+import { findLockedName, lockedName } from "./locked_ranges.ts";
 import { noteResolved } from "./missing_import.ts";
 import { loadRequired } from "./require_formats.ts";
 import { requireByVersion, type VersionedFile } from "./require_versions.ts";
@@ -58,7 +59,7 @@ export async function versionedUrl(url: string, versions: ModuleVersions): Promi
   // Hooks can't fetch packages, so they are here before.
   for (const target of [versions.imports, ...Object.values(versions.scopes ?? {})].flatMap(Object.values)) {
     if (target.startsWith("file:")) continue;
-    await fetchModule(target).catch((failure) => {
+    await fetchModule(await findLockedName(target)).catch((failure) => {
       if (!/^https?:/.test(target)) throw failure; // one from the Web is refused when it is imported
     });
   }
@@ -132,7 +133,7 @@ export function setHooks(): void {
       }
       const { versions } = parent;
       const wanted = mappedName(name, parent);
-      const found = next(wanted, context);
+      const found = next(lockedName(wanted), context);
       noteResolved(wanted, parentURL, found.url);
       const url = withVersion(found.url, versions);
       checkImport(parentURL, url, versions.web);

@@ -258,6 +258,8 @@ export interface ThreadData {
   port?: MessagePort;
   /** Memory of its `Line`. */
   mail?: SharedArrayBuffer;
+  /** Main module of the process. */
+  program?: string;
   /** How it runs tasks. A thread that is started ahead gets them as its first message. */
   rules?: TaskRules;
 }

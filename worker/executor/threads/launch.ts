@@ -7,6 +7,7 @@
 
 import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from "node:worker_threads";
 import { mayLoadPackage } from "../../../internal/package_files.ts";
+import { runtime } from "../../../internal/runtime.ts";
 import type {} from "../inside/entry.ts"; // so that `deno install` fetches it: it follows no URL
 import { LINE_BYTES } from "../inside/line.ts";
 import type { ThreadData } from "../inside/packing.ts";
@@ -75,6 +76,7 @@ function start(entry: string, heapMib: number, rules: TaskRules | undefined): La
     slots: slots.memory,
     port: port2,
     mail,
+    program: runtime.mainModule,
     ...rules !== undefined && { rules },
   };
   // worker_threads take no remote URL: a data: module imports it.

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { pathToFileURL } from "node:url";
 import { foldersAbove, programUrl, readText } from "./local_text.ts";
 
 /** The parts of a lock file that versions are in. */
@@ -25,6 +26,11 @@ export interface Lock {
 export function locksFor(importer?: string): Lock[] {
   const urls = [programUrl(), ...importer === undefined ? [] : [importer]];
   return urls.map(lockAbove).filter((lock) => lock !== undefined);
+}
+
+/** Returns the lock file that Deno finds for a main module: for a package, that of the current folder. */
+export function ownLock(mainModule: string): Lock | undefined {
+  return lockAbove(/^(?:npm|jsr):/.test(mainModule) ? pathToFileURL("program").href : mainModule);
 }
 
 function lockAbove(url: string): Lock | undefined {

@@ -7,8 +7,8 @@
 import { dirname } from "node:path";
 import process from "node:process";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { messageOf } from "../../internal/errors.ts";
-import { runtime } from "../../internal/runtime.ts";
+import { messageOf } from "./errors.ts";
+import { runtime } from "./runtime.ts";
 
 const decoder = new TextDecoder();
 
