@@ -97,3 +97,9 @@ async function runProject(settings: object, ...args: string[]): Promise<string> 
 Deno.test("remoteModule adds nothing to the lock file for packages that it has", async () => {
   assertEquals(await runProject({}), "1.2.0 2s 8 1.2.0\n");
 });
+
+Deno.test("remoteModule: packages in node_modules reach threads, and processes that know nothing of it", async () => {
+  for (const where of ["threads", "processes"]) {
+    assertEquals(await runProject({ nodeModulesDir: "auto" }, where), "1.2.0 2s 8 1.2.0\n");
+  }
+});

@@ -8,6 +8,7 @@
 import { foldersAbove, programUrl, readText } from "../../internal/local_text.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { isRecord } from "../../messages/common.ts";
+import { exactPackage } from "./exact_packages.ts";
 
 /** Returns what `name` means in the module at `importer`; undefined if it means the same as everywhere. */
 export type ScopedNames = (name: string, importer: string) => string | undefined;
@@ -56,18 +57,25 @@ export function readScopes(): ScopedNames {
       .filter(({ prefix }) => prefix.endsWith("/") ? importer.startsWith(prefix) : importer === prefix)
       .map((scope) => lookUp(absolute(name, importer), scope))
       .find((found) => found !== undefined);
-    if (target === undefined) return cachedPackage(name, general);
+    if (target === undefined) return cachedPackage(name, root, general, importer);
     // A package of JSR may be a member of the workspace.
     const member = target.startsWith("jsr:") ? resolvedHere(target) : undefined;
     return member?.startsWith("file:") === true ? member : target;
   };
 }
 
-/** Returns the package of npm that `name` means, if Deno says a file in its cache: other machines lack it. */
-function cachedPackage(name: string, scope: Scope): string | undefined {
+/**
+ * Returns the package of npm that `name` means, if Deno says a file of it. Other machines lack its cache, and
+ * to a Deno without this configuration, `node_modules` has no packages: CommonJS would not load. A file there
+ * is left as it is if no version is known, or if it may be of a linked package, which no registry has.
+ */
+function cachedPackage(name: string, root: Config, scope: Scope, importer: string): string | undefined {
   const target = lookUp(name, scope);
-  const found = target?.startsWith("npm:") === true ? resolvedHere(name) ?? "" : "";
-  return found.startsWith("file:") && !found.includes("/node_modules/") ? target : undefined;
+  if (target?.startsWith("npm:") !== true) return undefined;
+  const found = resolvedHere(name) ?? "";
+  if (!found.startsWith("file:")) return undefined;
+  if (!found.includes("/node_modules/")) return target;
+  return root.fields["links"] === undefined ? exactPackage(target, importer) : undefined;
 }
 
 /** Returns what the import map of this program puts in the place of a URL, if anything. */
