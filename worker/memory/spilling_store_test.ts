@@ -1,10 +1,11 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { systemClock } from "../../internal/clock.ts";
+import { type Clock, systemClock } from "../../internal/clock.ts";
 import { Scope } from "../../internal/scope.ts";
 import type { Key } from "../../messages/common.ts";
 import { Serialized } from "../../protocol/serialized.ts";
+import { ManualClock } from "../../testing/manual_clock.ts";
 import { removeLeftOvers, SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 
@@ -16,7 +17,7 @@ class Fixture extends AsyncDisposableStack {
   /** Keys of results that could not be read. */
   readonly lost: Key[] = [];
 
-  constructor(maxSpill = Infinity) {
+  constructor(maxSpill = Infinity, clock: Clock = systemClock) {
     super();
     const openFolder = () => SpillFolder.create(this.parent);
     this.store = new SpillingStore({
@@ -24,7 +25,7 @@ class Fixture extends AsyncDisposableStack {
       target: 10_000,
       maxSpill,
       scope: this.scope,
-      clock: systemClock,
+      clock,
       onLost: (key) => this.lost.push(key),
     });
     this.defer(() => Deno.remove(this.parent, { recursive: true }));
@@ -173,6 +174,38 @@ Deno.test("SpillingStore tells nobody of a result that can't be read and was del
   store.set(key("a"), other);
   assertEquals((await reading).values, []);
   assertEquals([fixture.lost, (await store.take([key("a")])).values], [[], [[key("a"), other]]]);
+});
+
+/** Its time passes at once for whoever sleeps. */
+class HastyClock extends ManualClock {
+  override sleep(milliseconds = 0): Promise<void> {
+    this.milliseconds += milliseconds;
+    return Promise.resolve();
+  }
+}
+
+Deno.test("SpillingStore waits for a fault of the system to pass, but not once for each result", async () => {
+  const clock = new HastyClock();
+  await using fixture = new Fixture(Infinity, clock);
+  const { store, scope } = fixture;
+  for (let i = 0; i < 4; i++) store.set(key(i), valueOf(11_000, i));
+  await scope.idle();
+  const { open } = Deno;
+  fixture.defer(() => void (Deno.open = open));
+  let mendedAt = 5000;
+  const fault = new Error("Too many open files (os error 24)");
+  Deno.open = (path, options) => clock.now() < mendedAt ? Promise.reject(fault) : open(path, options);
+  assertEquals([(await store.take([key(0)])).values, fixture.lost], [[[key(0), valueOf(11_000, 0)]], []]);
+
+  mendedAt = Infinity;
+  assertEquals([(await store.take([key(1)])).values, fixture.lost], [[], ["1"]]);
+  const lostAt = clock.now();
+  await store.take([key(2)]);
+  assertEquals([fixture.lost, clock.now()], [["1", "2"], lostAt]);
+
+  clock.milliseconds += 3_600_000;
+  mendedAt = clock.now() + 5000;
+  assertEquals((await store.take([key(3)])).values.length, 1, "a later fault has its own time");
 });
 
 Deno.test("SpillFolder compresses results that get smaller, and reads all as they were", async () => {
