@@ -1,9 +1,10 @@
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
+import { runtime } from "../internal/runtime.ts";
 import { uselessSettings } from "./check.ts";
 import { Config, type ConfigLayer } from "./config.ts";
 import { DEFAULTS, UNUSED } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";
-import { configBy, freshConfig, loadConfig, recipeOf } from "./load.ts";
+import { configBy, freshConfig, loadConfig, recipeOf, reloadConfig } from "./load.ts";
 import { leaves } from "./tree.ts";
 
 /** A folder of files, gone at the end. */
@@ -419,4 +420,38 @@ Deno.test("freshConfig adds new revocations to those of a file that is gone", ()
   for (const fresh of [freshConfig(config), freshConfig(freshConfig(config))]) {
     assertEquals(fresh.get("distributed.comm.tls.revoked"), ["0a", "0b"]);
   }
+});
+
+/** Has reads of a file fail; also for root. */
+function failing(path: string, error: Error): Disposable {
+  const { readTextSync } = runtime;
+  const read = (file: string | URL) => {
+    if (file === path) throw error;
+    return readTextSync(file);
+  };
+  Object.assign(runtime, { readTextSync: read });
+  return { [Symbol.dispose]: () => void Object.assign(runtime, { readTextSync }) };
+}
+
+Deno.test("loadConfig reads the other files of a folder if one is gone, or can't be read", () => {
+  using files = new Files({ "a.yaml": yaml(10), "b.yaml": yaml(11), "c.yaml": yaml(12) });
+  using _link = failing(files.path("b.yaml"), new Deno.errors.NotFound("as the lock of an editor"));
+  using _secret = failing(files.path("c.yaml"), new Deno.errors.PermissionDenied("denied"));
+  const config = loadConfig({ env: { DASK_ROOT_CONFIG: files.root } });
+  assertEquals(config.get(KEY), 10);
+  assertEquals(config.unread.map(({ what }) => what), [`${files.path("c.yaml")} (denied)`]);
+});
+
+Deno.test("reloadConfig fails rather than leave out a file that can't be read just now", () => {
+  using files = new Files({ "a.yaml": yaml(10), "b.yaml": yaml(11) });
+  using _always = failing(files.path("b.yaml"), new Error("I/O error"));
+  const config = loadConfig({ env: { DASK_ROOT_CONFIG: files.root } });
+  const denied = new Deno.errors.PermissionDenied("denied");
+  Deno.writeTextFileSync(files.path("new.yaml"), yaml(12));
+  for (const [name, error] of [["a.yaml", denied], ["new.yaml", new Error("I/O error")]] as const) {
+    using _now = failing(files.path(name), error);
+    assertThrows(() => reloadConfig(config), ConfigError, `"${files.path(name)}": ${error.message}`);
+  }
+  using _others = failing(files.path("new.yaml"), denied);
+  assertEquals(reloadConfig(config).get(KEY), 10, "a new file of another user is left out");
 });

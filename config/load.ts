@@ -62,8 +62,12 @@ const OPTIONS: Kinds<LoadOptions> = { path: PATH, env: ENVIRONMENT, settings: RE
  */
 export function loadConfig(options: LoadOptions = {}): Config {
   checkOptions("loadConfig", options, OPTIONS);
+  return gather(options);
+}
+
+function gather(options: LoadOptions, before?: Config): Config {
   const { env, unread } = options.env === undefined ? readEnvironment() : { env: options.env, unread: [] };
-  const found = places(env).map((place) => readPlace(place));
+  const found = places(env).map((place) => readPlace(place, false, before));
   if (options.path !== undefined) found.push(readPlace(options.path, true));
   const layers = [...found.flatMap((place) => place.layers), ...readVariables(env)].map(withNewNames);
   for (const layer of layers) checkStrictKeys(layer);
@@ -79,11 +83,11 @@ const loadedWith = new WeakMap<Config, LoadOptions>();
 /**
  * Gathers the settings of `config` again, as they are now. One that was not gathered stays what it is.
  *
- * @throws {ConfigError} As {@linkcode loadConfig}.
+ * @throws {ConfigError} As {@linkcode loadConfig}, and if a file that is there can't be read any more.
  */
 export function reloadConfig(config: Config): Config {
   const options = loadedWith.get(config);
-  return options === undefined ? config : loadConfig(options);
+  return options === undefined ? config : gather(options, config);
 }
 
 /**

@@ -94,23 +94,39 @@ export function places(env: ConfigEnvironment): string[] {
  * that is not there has none.
  *
  * @param isNamed Whether it was named on the command line: then it must exist and be readable.
- * @throws {ConfigError} If a file is malformed.
+ * @param before For a reload: what was found the first time.
+ * @throws {ConfigError} If a file is malformed, or can't be read any more.
  */
-export function readPlace(place: string, isNamed = false): Found {
+export function readPlace(place: string, isNamed = false, before?: Found): Found {
   if (!mayRead(place)) {
     const flag = `${runtime.readFlag}=${place}`;
     if (isNamed) throw new ConfigError(`Cannot read configuration "${place}": add ${flag}`);
     return { layers: [], unread: [{ what: place, flag }] };
   }
-  try {
-    return { layers: filesAt(place).flatMap(readFile), unread: [] };
-  } catch (cause) {
-    if (cause instanceof ConfigError) throw cause;
-    if (!isNamed && runtime.faultOf(cause) === "absent") return { layers: [], unread: [] };
-    const why = cause instanceof Error ? cause.message : String(cause);
-    if (isNamed) throw new ConfigError(`Cannot read configuration "${place}": ${why}`, { cause });
-    return { layers: [], unread: [{ what: `${place} (${why})`, flag: "the right to read it" }] };
-  }
+  const unread: UnreadPlace[] = [];
+  // Each file by itself: one that fails, such as an editor's lock, must not take the others along.
+  const attempt = <T>(path: string, read: (path: string) => T[]): T[] => {
+    try {
+      return read(path);
+    } catch (cause) {
+      if (cause instanceof ConfigError) throw cause;
+      if (!isNamed && runtime.faultOf(cause) === "absent") return [];
+      const why = cause instanceof Error ? cause.message : String(cause);
+      if (isNamed || isMissed(path, cause, before)) {
+        throw new ConfigError(`Cannot read configuration "${path}": ${why}`, { cause });
+      }
+      unread.push({ what: `${path} (${why})`, flag: "the right to read it" });
+      return [];
+    }
+  };
+  return { layers: attempt(place, filesAt).flatMap((path) => attempt(path, readFile)), unread };
+}
+
+/** Whether a reload can't do without `path`: what it revokes would be trusted again. */
+function isMissed(path: string, cause: unknown, before: Found | undefined): boolean {
+  if (before === undefined) return false;
+  if (runtime.faultOf(cause) === "denied") return before.layers.some(({ source }) => source.startsWith(path));
+  return !before.unread.some(({ what }) => what.startsWith(`${path} (`));
 }
 
 function filesAt(place: string): string[] {
