@@ -217,7 +217,9 @@ export class Supervisor {
   #onExit(code: number, signal: string | null): void {
     const wasTold = this.#wasTold;
     if (!this.#isWanted) return this.#end(0);
-    if (!wasTold && signal === null && FINAL_CODES.includes(code)) {
+    // Deno ends with 1, too, when it panics. A worker that is up never does.
+    const isPanic = code === ExitCode.refused && this.#phase === "running";
+    if (!wasTold && signal === null && FINAL_CODES.includes(code) && !isPanic) {
       this.#log("error", `Worker ended with ${code}, and is not started again`);
       return this.#end(code);
     }

@@ -69,7 +69,7 @@ Deno.test("Supervisor starts what dies again and again less and less often, unti
 
 Deno.test("Supervisor ends as a worker does that could not start, is used wrongly, or lost its scheduler", () => {
   for (const code of [1, 2, 3]) {
-    const { say } = supervise(UP);
+    const { say } = code === 1 ? supervise() : supervise(UP);
     assertEquals(say(exit(code)), [`end ${code}`]);
     assertEquals(say({ op: "restart", reason: "late" }, TICK, KILLED), []);
   }
@@ -184,4 +184,8 @@ Deno.test("Supervisor takes an end with 0 for a death if the worker was never up
   assertEquals(say(exit(0), TICK), []);
   assertEquals(say(TICK), ["spawn"]);
   assertEquals(say(UP, exit(0), UP, exit(0)), ["spawn", "spawn"], "as at the end of a short lifetime");
+});
+
+Deno.test("Supervisor takes an end with 1 for a crash if the worker was up", () => {
+  assertEquals(supervise(UP).say(exit(1)), ["spawn"]);
 });
