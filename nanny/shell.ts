@@ -18,6 +18,7 @@ import { currentConfig, recipeOf } from "../config/load.ts";
 import { getLogger, relayedLine } from "../config/logging.ts";
 import { orAborted } from "../internal/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
+import { runtime } from "../internal/runtime.ts";
 import { bytesText } from "../internal/units.ts";
 import type { Address } from "../messages/common.ts";
 import type { LinkFacts } from "../messages/facts.ts";
@@ -393,8 +394,11 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
         this.#handle({ op: "exit", code, signal });
       });
     } catch (error) {
-      this.#failure = messageOf(error);
-      this.#handle({ op: "exit", code: 1, signal: null });
+      // The system may lack memory, processes or descriptors for a while, often for what ended the last one.
+      const mayPass = isReplacement && error instanceof Error && runtime.faultOf(error.cause) === undefined;
+      if (mayPass) logger.error(messageOf(error));
+      else this.#failure = messageOf(error);
+      this.#handle({ op: "exit", code: mayPass ? ExitCode.crashed : ExitCode.refused, signal: null });
     }
   }
 

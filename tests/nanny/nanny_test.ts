@@ -190,3 +190,15 @@ Deno.test("Nanny's worker has no threads with a permission that its preload has 
     assert(await state.result() !== "granted");
   }
 });
+
+Deno.test("Nanny tries again if the system has no room for another process just now", async () => {
+  await using nursery = await Nursery.start();
+  const first = await nursery.pid();
+  const { spawn } = Deno.Command.prototype;
+  Deno.Command.prototype.spawn = () => {
+    Deno.Command.prototype.spawn = spawn;
+    throw new Error("Resource temporarily unavailable (os error 11)");
+  };
+  await nursery.nanny.restart();
+  assert(await nursery.pid() !== first);
+});
