@@ -6,7 +6,7 @@
 
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { DistributedError } from "../../../internal/errors.ts";
+import { DistributedError, messageOf } from "../../../internal/errors.ts";
 import { runtime } from "../../../internal/runtime.ts";
 import { PERMISSION_NAMES, type Permissions, permissionsText } from "../../../messages/permissions.ts";
 import type { TaskRules } from "../inside/task_rules.ts";
@@ -34,6 +34,17 @@ export interface ProcessOptions extends EntryArguments {
   readonly serveLinks?: ServeLinks | undefined;
 }
 
+/** A process of tasks. */
+export interface Launched extends Pick<Deno.ChildProcess, "pid" | "stdin" | "status" | "kill"> {
+  /** Its reports. */
+  readonly stdout: ReadableStream<Uint8Array>;
+  /** What else it writes. */
+  readonly stderr: ReadableStream<Uint8Array>;
+}
+
+/** Milliseconds until another process is tried after the system refused one. */
+const REFUSED_MS = 1000;
+
 /** Hosts that Deno imports from without a permission, if none is given for imports. */
 const IMPORT_HOSTS = [
   "deno.land:443",
@@ -45,7 +56,8 @@ const IMPORT_HOSTS = [
 ];
 
 /**
- * Starts a process whose tasks have these permissions. It ends when its stdin does.
+ * Starts a process whose tasks have these permissions. It ends when its stdin does. If the system refuses,
+ * what is returned ends as a process does that can't start.
  *
  * @param byClient Whether a client wanted no more than these.
  */
@@ -53,12 +65,12 @@ export function launch(
   { command, entry, heapMib, rules: common, memoryBytes }: ProcessOptions,
   permissions: Permissions,
   byClient: boolean,
-): Deno.ChildProcess {
+): Launched {
   const { protocol, host } = new URL(entry);
   const ownHost = permissions.import === undefined && /^https?:$/.test(protocol) ? host : undefined;
   const rules = { ...common, permissions: { text: permissionsText(permissions), byClient } };
   const told: EntryArguments = { rules, memoryBytes, ...ownHost !== undefined && { ownHost } };
-  return new Deno.Command(command, {
+  const process = new Deno.Command(command, {
     args: [
       ...["run", "--quiet", "--no-prompt", "--no-lock", configFlag(entry, permissions)],
       `--v8-flags=--max-old-space-size=${heapMib}`,
@@ -71,7 +83,24 @@ export function launch(
     stdin: "piped",
     stdout: "piped",
     stderr: "piped",
-  }).spawn();
+  });
+  try {
+    return process.spawn();
+  } catch (error) {
+    return refused(messageOf(error));
+  }
+}
+
+/** Stands for a process that did not start. It ends after a pause, in which the fault may pass. */
+function refused(why: string): Launched {
+  const { promise: status, resolve } = Promise.withResolvers<Deno.CommandStatus>();
+  const kill = () => {
+    clearTimeout(timer);
+    resolve({ success: false, code: 1, signal: null });
+  };
+  const timer = setTimeout(kill, REFUSED_MS);
+  const [stdout, stderr] = [new Blob([]).stream(), new Blob([why]).stream()];
+  return { pid: NaN, stdin: new WritableStream(), stdout, stderr, status, kill };
 }
 
 /**

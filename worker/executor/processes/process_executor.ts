@@ -425,6 +425,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
 
   /** Returns the tasks that fail for the end of their process. */
   #blame(entries: readonly Entry[], end: ProcessEnd): readonly Entry[] {
+    if (!end.wasReady) return []; // they wait for the next one, and fail if none can start
     if (end.culprit !== undefined) return [end.culprit];
     if (entries.some((entry) => entry.stopReason !== undefined)) return []; // it was ended for that one
     // One that was just handed over may have found its process dead.

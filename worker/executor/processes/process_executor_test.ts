@@ -348,3 +348,24 @@ Deno.test("ProcessExecutor closes at once, whatever runs", async () => {
   assert(!isAlive(pid));
   await Deno.remove(path);
 });
+
+Deno.test("ProcessExecutor outlasts a time in which the system starts no process", async () => {
+  using _log = new LogWatch();
+  await using harness = await Harness.startProcesses({ tasksPerProcess: 1 });
+  const { spawn } = Deno.Command.prototype;
+  let refusals = 1;
+  Deno.Command.prototype.spawn = function () {
+    if (refusals-- > 0) throw new Error("Too many open files (os error 24)");
+    return spawn.call(this);
+  };
+  try {
+    assertEquals([await harness.run(() => 1), await harness.run(() => 2)], [1, 2]);
+    refusals = Infinity;
+    assertEquals(await harness.run(() => 3), 3); // its process was there
+    assertMatch((await harness.fail(() => 4)).exceptionText, /could not start: Too many open files/);
+    refusals = 0;
+    assertEquals(await harness.run(() => 5), 5);
+  } finally {
+    Deno.Command.prototype.spawn = spawn;
+  }
+});

@@ -13,7 +13,7 @@ import { isRegistered } from "../../../telemetry/api.ts";
 import { TaskPacker, unpackOutcome } from "../inside/handover.ts";
 import { OutcomeKind, type PackedBytes, SLOTS, type ThreadCommand } from "../inside/packing.ts";
 import { StopOrder } from "../inside/slots.ts";
-import { launch, type ProcessOptions } from "./launch.ts";
+import { launch, type Launched, type ProcessOptions } from "./launch.ts";
 import {
   commandParcel,
   type Frame,
@@ -139,7 +139,7 @@ export class TaskProcess {
   /** Settles when it has ended. */
   readonly ended: Promise<void>;
   readonly #listener: ProcessListener;
-  readonly #child: Deno.ChildProcess;
+  readonly #child: Launched;
   readonly #stdin: WritableStreamDefaultWriter<Uint8Array>;
   readonly #packer = new TaskPacker<Frame>((frame) => frame);
   /** Entries by slot, in the order they were given. */
@@ -190,11 +190,7 @@ export class TaskProcess {
   /** Runs while it is asked which requests have not begun, before it is killed. */
   #endTimer: ReturnType<typeof setTimeout> | undefined = undefined;
 
-  /**
-   * Starts the process.
-   *
-   * @throws If Deno can't be run.
-   */
+  /** Starts the process. */
   constructor(number: number, sandbox: Sandbox, options: ProcessOptions, listener: ProcessListener) {
     this.number = number;
     this.sandbox = sandbox;
