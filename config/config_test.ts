@@ -442,11 +442,20 @@ Deno.test("loadConfig reads the other files of a folder if one is gone, or can't
   assertEquals(config.unread.map(({ what }) => what), [`${files.path("c.yaml")} (denied)`]);
 });
 
+Deno.test("loadConfig fails if the system fails to read a file, but passes over what is no file", () => {
+  using files = new Files({ "a.yaml": yaml(10), "b.yaml": yaml(11) });
+  Deno.mkdirSync(files.path("folder.yaml"));
+  const env = { DASK_ROOT_CONFIG: files.root, HOME: files.path("a.yaml") };
+  assertEquals(loadConfig({ env }).get(KEY), 11);
+  using _broken = failing(files.path("b.yaml"), new Error("I/O error"));
+  assertThrows(() => loadConfig({ env }), ConfigError, `"${files.path("b.yaml")}": I/O error`);
+});
+
 Deno.test("reloadConfig fails rather than leave out a file that can't be read just now", () => {
   using files = new Files({ "a.yaml": yaml(10), "b.yaml": yaml(11) });
-  using _always = failing(files.path("b.yaml"), new Error("I/O error"));
-  const config = loadConfig({ env: { DASK_ROOT_CONFIG: files.root } });
   const denied = new Deno.errors.PermissionDenied("denied");
+  using _always = failing(files.path("b.yaml"), denied);
+  const config = loadConfig({ env: { DASK_ROOT_CONFIG: files.root } });
   Deno.writeTextFileSync(files.path("new.yaml"), yaml(12));
   for (const [name, error] of [["a.yaml", denied], ["new.yaml", new Error("I/O error")]] as const) {
     using _now = failing(files.path(name), error);

@@ -7,6 +7,7 @@
 
 import { parse as parseYaml } from "@std/yaml/parse";
 import process from "node:process";
+import { codeOf } from "../internal/errors.ts";
 import { runtime } from "../internal/runtime.ts";
 import { type ConfigLayer, shown, type UnreadPlace } from "./config.ts";
 import { DEFAULTS } from "./defaults.ts";
@@ -95,7 +96,8 @@ export function places(env: ConfigEnvironment): string[] {
  *
  * @param isNamed Whether it was named on the command line: then it must exist and be readable.
  * @param before For a reload: what was found the first time.
- * @throws {ConfigError} If a file is malformed, or can't be read any more.
+ * @throws {ConfigError} If a file is malformed, the system fails to read it, or it was read before and
+ * can't be now.
  */
 export function readPlace(place: string, isNamed = false, before?: Found): Found {
   if (!mayRead(place)) {
@@ -122,11 +124,17 @@ export function readPlace(place: string, isNamed = false, before?: Found): Found
   return { layers: attempt(place, filesAt).flatMap((path) => attempt(path, readFile)), unread };
 }
 
-/** Whether a reload can't do without `path`: what it revokes would be trusted again. */
+/** Codes of errors at paths that lead to no file, as in a home folder that is `/dev/null`. */
+const NO_FILE: readonly string[] = ["ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"];
+
+/**
+ * Whether settings can't do without `path`: what it revokes would be trusted. What is another user's, or no
+ * file, is left out, unless it was read before.
+ */
 function isMissed(path: string, cause: unknown, before: Found | undefined): boolean {
-  if (before === undefined) return false;
-  if (runtime.faultOf(cause) === "denied") return before.layers.some(({ source }) => source.startsWith(path));
-  return !before.unread.some(({ what }) => what.startsWith(`${path} (`));
+  const isOthers = runtime.faultOf(cause) === "denied" || runtime.faultOf(cause) === "unpermitted";
+  if (!isOthers && !NO_FILE.includes(codeOf(cause))) return true;
+  return before?.layers.some(({ source }) => source.startsWith(path)) ?? false;
 }
 
 function filesAt(place: string): string[] {
