@@ -24,7 +24,7 @@ export interface HeartbeatsParts {
   readonly scope: Scope;
   /** Sends a heartbeat. */
   readonly send: (signal: AbortSignal) => Promise<HeartbeatWorkerReply>;
-  /** Called when the scheduler does not know the worker. `isLost`: it had given the worker up. */
+  /** Called when the scheduler does not know the worker. `isLost`: after an outage, so it was not retired. */
   readonly onUnknown: (isLost: boolean) => void;
   /** Maximum milliseconds between two heartbeats. */
   readonly mostMs: number;
@@ -37,6 +37,8 @@ export class Heartbeats {
   #cancelTimer: (() => void) | undefined;
   #isStopped = false;
   #answers = 0;
+  /** Whether the last heartbeat failed. Then another scheduler may answer while the stream is silent. */
+  #hasFailed = false;
   /** Seconds that the scheduler took for the last heartbeat; 0 before the first one. */
   latency = 0;
 
@@ -80,10 +82,12 @@ export class Heartbeats {
       const reply = await this.#parts.send(signal);
       this.latency = (this.#parts.clock.now() - begun) / 1000;
       this.#answers++;
-      if (reply.status === "missing") this.#parts.onUnknown(reply.lost === true);
+      if (reply.status === "missing") this.#parts.onUnknown(reply.lost === true || this.#hasFailed);
       else this.#seconds = reply["heartbeat-interval"] ?? this.#seconds;
+      this.#hasFailed = false;
     } catch (error) {
       if (signal.aborted) return;
+      this.#hasFailed = true;
       logger.warning(`Heartbeat failed: ${messageOf(error)}`); // the stream tells if the scheduler is gone
     }
   }

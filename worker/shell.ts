@@ -522,7 +522,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   #onUnknown(isLost: boolean): void {
     if (this.#leaving !== undefined) return;
     const { comm, address } = this.#stream;
-    if (isLost) return comm.abort(new CommClosed(address, "it could not reach this worker for a while"));
+    if (isLost) return comm.abort(new CommClosed(address, "it does not know this worker after an outage"));
     this.#leaving = {};
     this.#stream.send({ op: "keep-alive" });
     this.#scope.add(async (signal) => {

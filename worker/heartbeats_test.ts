@@ -1,0 +1,36 @@
+import { assertEquals } from "@std/assert";
+import { Scope } from "../internal/scope.ts";
+import type { HeartbeatWorkerReply } from "../messages/membership.ts";
+import { ManualClock } from "../testing/manual_clock.ts";
+import { Heartbeats } from "./heartbeats.ts";
+
+/** Whether a worker counts as lost after these answers, of which the last says that it is unknown. */
+async function isLostAfter(...answers: (HeartbeatWorkerReply["status"] | "fails")[]): Promise<boolean> {
+  const clock = new ManualClock();
+  const scope = new Scope();
+  const told = Promise.withResolvers<boolean>();
+  const heartbeats = new Heartbeats({
+    clock,
+    scope,
+    mostMs: 1000,
+    onUnknown: told.resolve,
+    send() {
+      const status = answers.shift() ?? "missing";
+      return status === "fails" ? Promise.reject(new Error("No sign of life")) : Promise.resolve({ status });
+    },
+  });
+  heartbeats.start();
+  while (answers.length > 0) {
+    clock.expire();
+    await new Promise((resolve) => setTimeout(resolve, 0)); // the answer is handled
+  }
+  heartbeats.stop();
+  await scope.close();
+  return await told.promise;
+}
+
+Deno.test("Heartbeats: a worker that is unknown after a failed heartbeat is lost, not retired", async () => {
+  assertEquals(await isLostAfter("OK", "fails", "missing"), true);
+  assertEquals(await isLostAfter("OK", "missing"), false);
+  assertEquals(await isLostAfter("fails", "OK", "missing"), false);
+});
