@@ -15,6 +15,7 @@ import { codeOf } from "../../internal/errors.ts";
 import { asRefusal, hungUp, TlsRefusedError, wrongKey } from "../../security/verdict.ts";
 import type { TlsPeer } from "../../security/verdict.ts";
 import type { ShownCertificates } from "../../security/x509/peer_chain.ts";
+import { dialAny } from "./addresses.ts";
 import { found, handOut, hostPort, own, shownBy, tlsOptions } from "./hand_out.ts";
 import { Inbox, type OnRead } from "./inbox.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "./link_local.ts";
@@ -29,30 +30,24 @@ async function dial(options: TlsDialOptions): Promise<ByteStream> {
   const { hostname, port, context, signal } = options;
   signal?.throwIfAborted();
   const peer: TlsPeer = { way: "dial", address: hostPort(hostname, port), own: own(context) };
-  let failure: unknown;
-  for (const address of await addressesOf(hostname, peer, signal)) {
+  const dialOne = async (address: string, signal?: AbortSignal, onConnect?: () => void) => {
     try {
-      return await dialAddress(address, options, peer);
+      return await dialAddress(address, { ...options, signal }, peer, onConnect);
     } catch (error) {
-      // For want of a permission nobody tries again, so that counts only if it is so for all addresses.
-      if (failure === undefined || runtime.faultOf(error) !== "unpermitted") failure = error;
       if (error instanceof TlsRefusedError && error.side === "here") context.refusals[error.kind]++;
-      // The next address is tried if nothing listens, not if the peer refuses us.
-      if (error instanceof TlsRefusedError || signal?.aborted === true) throw error;
+      throw error;
     }
-  }
-  throw failure;
+  };
+  if (isIP(hostname) !== 0) return await dialOne(hostname, signal);
+  return await dialAny(await addressesOf(hostname, peer, signal), dialOne, signal);
 }
 
-/**
- * IP addresses of a name. Dialling by address is what keeps the name out of the handshake (SNI), as in Dask.
- */
+/** IP addresses of a name. Dialling by address is what keeps the name out of the handshake (SNI). */
 async function addressesOf(
   hostname: string,
   peer: TlsPeer,
   signal: AbortSignal | undefined,
 ): Promise<string[]> {
-  if (isIP(hostname) !== 0) return [hostname];
   try {
     const found = await orAborted(lookup(hostname, { all: true }), signal);
     return found.map(({ address }) => address);
@@ -62,7 +57,12 @@ async function addressesOf(
   }
 }
 
-async function dialAddress(host: string, options: TlsDialOptions, peer: TlsPeer): Promise<ByteStream> {
+async function dialAddress(
+  host: string,
+  options: TlsDialOptions,
+  peer: TlsPeer,
+  onConnect?: () => void,
+): Promise<ByteStream> {
   const { context, signal } = options;
   const inbox = new Inbox();
   const { promise, resolve, reject } = Promise.withResolvers<ByteStream>();
@@ -90,7 +90,10 @@ async function dialAddress(host: string, options: TlsDialOptions, peer: TlsPeer)
     else reject(found(shown, error, context, peer) ?? asRefusal(error, peer, "handshake"));
   };
   const closed = () => reject(isUnheard() ? connectError(peer, unheard()) : hungUp(peer));
-  socket.once("connect", () => received = bytesFrom(socket));
+  socket.once("connect", () => {
+    received = bytesFrom(socket);
+    onConnect?.();
+  });
   socket.on("error", failed);
   socket.on("close", closed);
   socket.once("secureConnect", () => {
