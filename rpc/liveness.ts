@@ -31,6 +31,11 @@ const JUDGE_AFTER = 9;
 const BEATS = 6;
 /** Steps in which a peer that answers again gives a sign of life on its stream, too. */
 const BEAT_STEPS = Math.ceil(STEPS / BEATS);
+/**
+ * Steps between two probes of TCP on an idle link. The system's own are 75 s apart, and some firewalls and
+ * load balancers forget a link before that, without telling its ends.
+ */
+const IDLE_STEPS = 5;
 
 /**
  * Multiple of the limit for which a scheduler within a program may be silent if its machine can be reached:
@@ -136,8 +141,11 @@ export class LivenessMonitor {
         this.#forget(watched);
         continue;
       }
-      if (watched.hasSigns() || watched.link.isAwaited?.() === false) {
+      const hasSigns = watched.hasSigns();
+      if (hasSigns || watched.link.isAwaited?.() === false) {
         watched.heard();
+        watched.idleSteps = hasSigns ? 0 : watched.idleSteps + 1;
+        if (!hasSigns && watched.idleSteps % IDLE_STEPS === 0) watched.link.comm.askMachine?.();
         continue;
       }
       watched.steps++;
@@ -257,6 +265,8 @@ class Watched {
   steps = 0;
   /** Rounds without a sign of life. */
   rounds = 0;
+  /** Steps in which nothing came, and nothing was awaited. */
+  idleSteps = 0;
   reached: number = Reached.nobody;
   /** Whether the machine of a peer that listens nowhere has answered once. */
   hasAnsweringMachine = false;

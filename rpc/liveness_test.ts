@@ -337,3 +337,18 @@ Deno.test("LivenessMonitor.beatMs suits the end that gives up first", () => {
     monitor.beatMs(new FakeComm({ protocol: 1, wire: WIRE_VERSION, ...silence && { silence } }).as());
   assertEquals([beat(undefined), beat(60_000), beat(600)].map(Math.round), [1667, 1667, 100]);
 });
+
+Deno.test("LivenessMonitor keeps an idle link known to firewalls, twice within the limit", async () => {
+  const fixture = new Fixture();
+  let probes = 0;
+  const comm = Object.assign(new FakeComm(OTHER_LOOP), { askMachine: () => void probes++ });
+  fixture.watch(comm, { isAwaited: () => false });
+  await fixture.pass(30);
+  assertEquals([probes, fixture.asked, fixture.gone], [6, 0, []]);
+  for (let i = 0; i < 10; i++) { // a link in use needs none
+    comm.receivedBytes++;
+    await fixture.pass(1);
+  }
+  assertEquals(probes, 6);
+  await fixture.monitor.close();
+});
