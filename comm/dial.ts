@@ -15,6 +15,9 @@ import { checkLink, type LinkOptions } from "./link_options.ts";
 import type { Attempt } from "./retry.ts";
 import { openStreamComm } from "./stream_comm.ts";
 
+/** A host that TLS can name (SNI), as Dask does for proxies that route by it; without a dot at its end. */
+const DNS_NAME = /^(?=.{1,253}$)((?:\w(?:[\w-]{0,61}\w)?\.)*[a-z](?:[\w-]{0,61}\w)?)\.?$/i;
+
 /** Returns one try to connect, which can be made again and again. */
 export function dialling(peerAddress: Address, parsed: ParsedAddress, options: LinkOptions): Attempt<Comm> {
   return (signal, onLink) => dial(peerAddress, parsed, options, signal, onLink);
@@ -73,6 +76,6 @@ async function dialStream(
   if (scheme !== "tls") return await dialTcp({ hostname, port, signal });
   // `checkLink` has refused this before.
   if (context === undefined) throw new TypeError("TLS without certificates");
-  const sni = expect === "scheduler" ? schedulerSni : undefined;
+  const sni = expect === "scheduler" ? schedulerSni ?? DNS_NAME.exec(host)?.[1] : undefined;
   return await tlsTransport.dial({ hostname, port, context, expect, signal, sni });
 }

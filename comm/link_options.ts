@@ -30,7 +30,7 @@ export interface LinkOptions {
   readonly requireEncryption?: boolean | undefined;
   /** What a dialled peer must be by `authorization`, if there is one. Default: scheduler or worker. */
   readonly expect?: "scheduler" | "worker" | undefined;
-  /** Name that is sent in the TLS handshake with a scheduler. Default: none. */
+  /** Name that is sent in the TLS handshake with a scheduler. Default: that in its address, if any. */
   readonly schedulerSni?: string | undefined;
   /** Compression that is offered to peers on other hosts. Default: none. */
   readonly compression?: string | null | undefined;

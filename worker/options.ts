@@ -157,7 +157,7 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
   schedulerFile?: string;
   /**
    * Name that the worker sends in the TLS handshake with its scheduler (SNI), for a proxy that routes by it.
-   * It is compared with nothing: the cluster's CA is the trust. Default: none.
+   * It is compared with nothing: the cluster's CA is the trust. Default: the name in its address, if any.
    */
   schedulerSni?: string;
   /** Certificates and policy. Default for each field: `Security.fromConfig(config)`. */

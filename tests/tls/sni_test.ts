@@ -27,3 +27,17 @@ for (const Role of [Worker, Nanny]) {
     assert(hellos.length > 0 && !hellos.includes(true), String(hellos));
   });
 }
+
+Deno.test("Client.connect: the name in a scheduler's address is sent, as by Dask's client", async () => {
+  const security = await Security.temporary();
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
+  await using proxy = new SilentProxy(scheduler.address);
+  const hellos: boolean[] = [];
+  proxy.onBytes = (bytes) => {
+    const isHello = bytes[0] === 0x16 && bytes[5] === 1;
+    if (isHello) hellos.push(new TextDecoder("latin1").decode(bytes).includes("localhost"));
+  };
+  await using client = await Client.connect(proxy.address.replace("127.0.0.1", "localhost"), { security });
+  await client.schedulerInfo();
+  assert(hellos.length > 0 && !hellos.includes(false), String(hellos));
+});
