@@ -65,9 +65,10 @@ const LOOPBACK = /^(localhost|\[?::1\]?|127(\.\d+){3}|\[::ffff:7f[0-9a-f]{2}:[0-
  * The host that others are told for a listener that is bound to `host`.
  *
  * A wildcard (`""`, `0.0.0.0`, `::`) becomes `defaultHost` if there is one: a worker gives the local address
- * of its link to the scheduler. Otherwise the first address of this machine that is not a loopback one, which
- * needs `--allow-sys=networkInterfaces`; it is used if granted and never asked for. Without it there is no
- * way to know, and it is the loopback address, so peers of other machines need an explicit contact address.
+ * of its link to the scheduler. Otherwise an address of this machine that is not a loopback one, at best that
+ * of the default route. That needs `--allow-sys=networkInterfaces`; it is used if granted and never asked
+ * for. Without it there is no way to know, and it is the loopback address, so peers of other machines need an
+ * explicit contact address.
  *
  * Source: `ensure_concrete_host`.
  */
@@ -78,7 +79,9 @@ export function contactHost(host: string, defaultHost?: string): string {
 
 function machineHost(family: "IPv4" | "IPv6"): string {
   const loopback = family === "IPv4" ? "127.0.0.1" : "::1";
-  const interfaces = runtime.addresses() ?? [];
+  const routed = defaultInterface();
+  const rank = ({ name }: { name: string }) => name === routed ? 0 : INNER_BRIDGE.test(name) ? 2 : 1;
+  const interfaces = (runtime.addresses() ?? []).toSorted((a, b) => rank(a) - rank(b));
   const usable = interfaces.filter(({ address }) => !isLoopback(address) && !address.startsWith("fe80:"));
   // Servers have such an address on the link to their management board, where no peer is.
   const linkLocal = usable.filter(({ address }) => address.startsWith("169.254."));
@@ -87,6 +90,24 @@ function machineHost(family: "IPv4" | "IPv6"): string {
   // A listener on "::" mostly takes IPv4 too, and that is what Dask's get_ip gives.
   return outside("IPv4") ?? (family === "IPv6" ? outside("IPv6") : undefined) ?? linkLocal[0]?.address ??
     loopback;
+}
+
+/** Interfaces that lead only to containers and virtual machines on this host. */
+const INNER_BRIDGE = /^(docker|podman|cni|virbr|lx[cd]br|vboxnet|vmnet|br-[\da-f]{12}$)/;
+
+/** The interface of the default route, where that can be read: on Linux, and Deno wants `--allow-all`. */
+function defaultInterface(): string | undefined {
+  const path = "/proc/net/route";
+  try {
+    if (!runtime.may({ name: "read", path })) return undefined;
+    const routes = runtime.readTextSync(path).split("\n").map((line) => {
+      const [name, , , , , , metric, mask] = line.split("\t");
+      return { name, metric: Number(metric), mask };
+    });
+    return routes.filter(({ mask }) => mask === "00000000").sort((a, b) => a.metric - b.metric)[0]?.name;
+  } catch {
+    return undefined;
+  }
 }
 
 /**
