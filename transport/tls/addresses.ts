@@ -39,7 +39,9 @@ export async function dialAny<T extends { abort(): void }>(
       if (left.length > 0) cancelTimer = clock.timer(HEAD_START_MS, next);
       void attempt(address);
     } else if (dialling === 0) reject(failure);
-    else if (connected === 0) cancelTimer = clock.timer(LAST_CHANCE_MS, () => reject(failure));
+    else if (connected === 0 && runtime.faultOf(failure) !== "unpermitted") {
+      cancelTimer = clock.timer(LAST_CHANCE_MS, () => reject(failure));
+    }
   };
   const attempt = async (address: string): Promise<void> => {
     let isConnected = false;

@@ -4,7 +4,7 @@ import { ManualClock } from "../../testing/manual_clock.ts";
 import { dialAny } from "./addresses.ts";
 
 /** Dials addresses that behave as they are called. */
-function dialling(...addresses: ("silent" | "busy" | "closed" | "open")[]) {
+function dialling(...addresses: ("silent" | "busy" | "closed" | "forbidden" | "open")[]) {
   const clock = new ManualClock();
   const caller = new AbortController();
   const signals: AbortSignal[] = [];
@@ -13,6 +13,7 @@ function dialling(...addresses: ("silent" | "busy" | "closed" | "open")[]) {
     async (address, signal, onConnect) => {
       signals.push(signal);
       if (address === "closed") throw new Error("refused");
+      if (address === "forbidden") throw new Deno.errors.NotCapable("add --allow-net");
       if (address !== "silent") onConnect();
       if (address !== "open") await orAborted(new Promise(() => {}), signal);
       return { address, abort() {} };
@@ -45,4 +46,13 @@ Deno.test("dialAny opens no second link to a peer that is only busy", async () =
   caller.abort(new Error("enough"));
   await assertRejects(() => link, Error, "enough");
   assertEquals(signals.length, 1);
+});
+
+Deno.test("dialAny blames no permission while an address that is allowed is silent", async () => {
+  const { clock, caller, link } = dialling("silent", "forbidden");
+  clock.expire();
+  await Promise.resolve();
+  clock.expire();
+  caller.abort(new Error("enough"));
+  await assertRejects(() => link, Error, "enough");
 });
