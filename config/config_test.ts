@@ -464,3 +464,12 @@ Deno.test("reloadConfig fails rather than leave out a file that can't be read ju
   using _others = failing(files.path("new.yaml"), denied);
   assertEquals(reloadConfig(config).get(KEY), 10, "a new file of another user is left out");
 });
+
+Deno.test("reloadConfig does not leave out a file that only an earlier reload has read", () => {
+  using files = new Files({ "a.yaml": yaml(10) });
+  const config = loadConfig({ env: { DASK_ROOT_CONFIG: files.root } });
+  Deno.writeTextFileSync(files.path("new.yaml"), yaml(12));
+  assertEquals(reloadConfig(config).get(KEY), 12);
+  using _now = failing(files.path("new.yaml"), new Deno.errors.PermissionDenied("denied"));
+  assertThrows(() => reloadConfig(config), ConfigError, `"${files.path("new.yaml")}": denied`);
+});

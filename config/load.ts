@@ -79,6 +79,8 @@ function gather(options: LoadOptions, before?: Config): Config {
 }
 
 const loadedWith = new WeakMap<Config, LoadOptions>();
+/** The last reload of each. Roles keep their first configuration, which knows no file that came later. */
+const reloadedAs = new WeakMap<Config, Config>();
 
 /**
  * Gathers the settings of `config` again, as they are now. One that was not gathered stays what it is.
@@ -87,7 +89,10 @@ const loadedWith = new WeakMap<Config, LoadOptions>();
  */
 export function reloadConfig(config: Config): Config {
   const options = loadedWith.get(config);
-  return options === undefined ? config : gather(options, config);
+  if (options === undefined) return config;
+  const fresh = gather(options, reloadedAs.get(config) ?? config);
+  reloadedAs.set(config, fresh);
+  return fresh;
 }
 
 /**

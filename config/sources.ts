@@ -95,7 +95,7 @@ export function places(env: ConfigEnvironment): string[] {
  * that is not there has none.
  *
  * @param isNamed Whether it was named on the command line: then it must exist and be readable.
- * @param before For a reload: what was found the first time.
+ * @param before For a reload: what was found the last time.
  * @throws {ConfigError} If a file is malformed, the system fails to read it, or it was read before and
  * can't be now.
  */
