@@ -71,7 +71,8 @@ export class SpillFolder implements AsyncDisposable {
    */
   static async create(parent: string, compression: Compression = null): Promise<SpillFolder> {
     const shared = await sharedIn(parent);
-    await Deno.mkdir(shared, { recursive: true });
+    await Deno.mkdir(parent, { recursive: true });
+    await Deno.mkdir(shared, { recursive: true, mode: 0o700 }); // who may write there can replace our folder
     const path = `${shared}/worker-${crypto.randomUUID()}`;
     const lock = await Deno.open(lockOf(path), { createNew: true, write: true, mode: 0o600 });
     try {

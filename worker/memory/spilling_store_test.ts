@@ -323,6 +323,16 @@ Deno.test({
   },
 });
 
+Deno.test({
+  name: "SpillFolder makes the shared folder for its user alone: others could replace what is in it",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    await using fixture = new Fixture();
+    await using _folder = await SpillFolder.create(`${fixture.parent}/new`);
+    assertEquals(((await Deno.stat(`${fixture.parent}/new/dask-scratch-space`)).mode ?? 0) & 0o777, 0o700);
+  },
+});
+
 Deno.test("SpillFolder works on a file system without locks, and is not taken for a left-over", async () => {
   await using fixture = new Fixture();
   const { lock } = Deno.FsFile.prototype;
