@@ -343,3 +343,20 @@ Deno.test("SpillFolder works on a file system without locks, and is not taken fo
   await removeLeftOvers(fixture.parent); // as from a machine that has locks
   assertEquals(await one?.read(), valueOf(10, 1));
 });
+
+Deno.test({
+  name: "SpillFolder uses no folder that another user has made, even if all may write there (needs root)",
+  ignore: Deno.uid() !== 0,
+  async fn() {
+    await using fixture = new Fixture();
+    const plant = async (name: string) => {
+      await Deno.mkdir(`${fixture.parent}/${name}`, { recursive: true });
+      await Deno.chown(`${fixture.parent}/${name}`, 12345, null);
+    };
+    await plant("dask-scratch-space");
+    await using folder = await SpillFolder.create(fixture.parent);
+    assert(folder.path.startsWith(`${fixture.parent}/dask-scratch-space-0/`), folder.path);
+    await plant("dask-scratch-space-0");
+    await assertRejects(() => SpillFolder.create(fixture.parent), Error, "belongs to another user");
+  },
+});
