@@ -12,7 +12,7 @@
 
 import { runRole } from "./cli/run.ts";
 import { startNannies } from "./cli/worker.ts";
-import type {} from "./client/worker_client.ts"; // so that `deno install` fetches it: tasks load it by URL
+import type {} from "./client/worker_client.ts"; // for `deno install`: see `internal/package_files.ts`
 
 export { Nanny, type NannyOptions } from "./nanny/nanny.ts";
 export type { NannyPlugin, PluginNanny } from "./plugins/plugins.ts";

@@ -11,7 +11,7 @@
 
 import { runRole } from "./cli/run.ts";
 import { startWorkers } from "./cli/worker.ts";
-import type {} from "./client/worker_client.ts"; // so that `deno install` fetches it: tasks load it by URL
+import type {} from "./client/worker_client.ts"; // for `deno install`: see `internal/package_files.ts`
 
 export type { PluginWorker, TransitionDetails, WorkerPlugin } from "./plugins/plugins.ts";
 export { Security } from "./security/security.ts";

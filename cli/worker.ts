@@ -176,7 +176,8 @@ export const WORKER_FLAGS: Flags = {
   "scheduler-sni": {
     type: "string",
     value: "NAME",
-    help: "Name to send in the TLS handshake with the scheduler, for a proxy that routes by it [its name]",
+    help:
+      "Name to send in the TLS handshake with the scheduler, for a proxy that routes by it [host in ADDRESS]",
   },
   ...CONFIG_FLAGS,
   ...TLS_FLAGS,

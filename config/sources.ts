@@ -114,7 +114,7 @@ export function readPlace(place: string, isNamed = false, before?: Found): Found
       if (cause instanceof ConfigError) throw cause;
       if (!isNamed && runtime.faultOf(cause) === "absent") return [];
       const why = cause instanceof Error ? cause.message : String(cause);
-      if (isNamed || isMissed(path, cause, before)) {
+      if (isNamed || isRequired(path, cause, before)) {
         throw new ConfigError(`Cannot read configuration "${path}": ${why}`, { cause });
       }
       unread.push({ what: `${path} (${why})`, flag: "the right to read it" });
@@ -131,7 +131,7 @@ const NO_FILE: readonly string[] = ["ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"
  * Whether settings can't do without `path`: what it revokes would be trusted. What is another user's, or no
  * file, is left out, unless it was read before.
  */
-function isMissed(path: string, cause: unknown, before: Found | undefined): boolean {
+function isRequired(path: string, cause: unknown, before: Found | undefined): boolean {
   const isOthers = runtime.faultOf(cause) === "denied" || runtime.faultOf(cause) === "unpermitted";
   if (!isOthers && !NO_FILE.includes(codeOf(cause))) return true;
   return before?.layers.some(({ source }) => source.startsWith(path)) ?? false;

@@ -2,6 +2,9 @@
  * Where this package is. Threads load it with the permissions of the program, and there must be no prompt for
  * more.
  *
+ * Threads and processes are started by the URL of a module, which `deno install` does not see. So those who
+ * start them also have an `import type {}` of it: Deno fetches that, and it costs nothing at run time.
+ *
  * @module
  */
 
@@ -33,6 +36,7 @@ export function needsPackageFiles(what: string): void {
   throw new DistributedError(
     "BUNDLED",
     `${what} needs the modules of @dask/distributed as files, and they were bundled into ${import.meta.url}. ` +
-      `Tell the bundler that the package is external, or connect to a running cluster by Client.connect(address)`,
+      `Leave it out of the bundle (--external, with its name as you import it), ` +
+      `or connect to a running cluster by Client.connect(address)`,
   );
 }

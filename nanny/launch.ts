@@ -16,7 +16,7 @@ import { hasAuthority } from "../security/live/seeding.ts";
 import { executorFlags } from "../worker/executors.ts";
 import { threadHeapOf } from "../worker/options.ts";
 import { environmentOf, knownNeeds, mayStartThreads, type NannyOptions, nannyPreloads } from "./options.ts";
-import type {} from "./worker_process.ts"; // so that `deno install` fetches it: it follows no URL
+import type {} from "./worker_process.ts"; // for `deno install`: see `internal/package_files.ts`
 import type { Preparation, WorkerTask } from "./worker_task.ts";
 
 /** What all processes of a nanny are started with. */

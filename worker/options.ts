@@ -172,12 +172,12 @@ export interface WorkerOptions extends ExecutorChoice, HttpOptions {
    * `0.5`, `0` for no limit, or `"auto"`: as large a part of the machine's memory as of its cores, where
    * permissions allow to see it. When memory becomes scarce, the worker writes results to disk, then begins
    * no more tasks; see the `distributed.worker.memory` settings. Workers of one process share their limits.
-   * Default: `"auto"`.
+   * In a container, its limit counts as the machine's memory. Default: `"auto"`.
    */
   memoryLimit?: number | string;
   /**
    * Folder to which results are written when memory becomes scarce. Default: the setting
-   * `temporary-directory`, else the system's temporary folder, where permissions allow to write there.
+   * `temporary-directory`, else the system's temporary folder, with an `--allow-write` that names no path.
    */
   localDirectory?: string;
   /**

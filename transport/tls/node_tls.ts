@@ -15,7 +15,7 @@ import { codeOf } from "../../internal/errors.ts";
 import { asRefusal, hungUp, TlsRefusedError, wrongKey } from "../../security/verdict.ts";
 import type { TlsPeer } from "../../security/verdict.ts";
 import type { ShownCertificates } from "../../security/x509/peer_chain.ts";
-import { dialAny } from "./addresses.ts";
+import { dialAny } from "./dial_any.ts";
 import { found, handOut, hostPort, own, shownBy, tlsOptions } from "./hand_out.ts";
 import { Inbox, type OnRead } from "./inbox.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "./link_local.ts";

@@ -196,4 +196,4 @@ export class MemoryGuard implements Disposable {
 
 const NOTHING_TO_FREE = ", and has nothing that it could free";
 const NO_DISK =
-  ". Results can't be written to disk: add --allow-read and --allow-write, or a folder by --local-directory";
+  ". Results can't be written to disk: give --local-directory FOLDER, and Deno --allow-write=FOLDER";

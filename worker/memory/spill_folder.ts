@@ -73,8 +73,8 @@ export class SpillFolder implements AsyncDisposable {
     const shared = await sharedIn(parent);
     await Deno.mkdir(parent, { recursive: true });
     await Deno.mkdir(shared, { recursive: true, mode: 0o700 }); // who may write there can replace our folder
-    if (!await isOwn(shared)) {
-      throw new Error(`"${shared}" belongs to another user: name another folder by --local-directory`);
+    if (!await isUsable(shared)) {
+      throw new Error(`"${shared}" belongs to another user, or is read-only: give another --local-directory`);
     }
     const path = `${shared}/worker-${crypto.randomUUID()}`;
     const lock = await Deno.open(lockOf(path), { createNew: true, write: true, mode: 0o600 });
@@ -322,12 +322,12 @@ async function fill(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
  */
 async function sharedIn(parent: string): Promise<string> {
   const shared = `${parent}/${SHARED}`;
-  const isUsable = await isOwn(shared).catch(() => true); // absent, or on a disk that left-overs fill
-  return isUsable ? shared : `${shared}-${await userIn(parent)}`;
+  const mayDo = await isUsable(shared).catch(() => true); // absent, or on a disk that left-overs fill
+  return mayDo ? shared : `${shared}-${await userIn(parent)}`;
 }
 
 /** Whether we may write to a folder, and it, or the link to it, is ours or root's. */
-async function isOwn(folder: string): Promise<boolean> {
+async function isUsable(folder: string): Promise<boolean> {
   try {
     const owner = (await Deno.lstat(folder)).uid ?? 0;
     return [await userIn(folder), 0].includes(owner);

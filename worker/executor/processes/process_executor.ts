@@ -22,7 +22,7 @@ import { SLOTS } from "../inside/packing.ts";
 import { heapMibOf, rulesOf } from "../inside/task_rules.ts";
 import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
-import type {} from "./entry.ts"; // so that `deno install` fetches it: it follows no URL
+import type {} from "./entry.ts"; // for `deno install`: see `internal/package_files.ts`
 import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions } from "./launch.ts";
 import { TaskPermissionError } from "./permission_error.ts";
 import { Entry, type ProcessEnd, type ProcessListener, type Sandbox, TaskProcess } from "./task_process.ts";

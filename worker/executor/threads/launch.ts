@@ -8,7 +8,7 @@
 import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from "node:worker_threads";
 import { mayLoadPackage } from "../../../internal/package_files.ts";
 import { runtime } from "../../../internal/runtime.ts";
-import type {} from "../inside/entry.ts"; // so that `deno install` fetches it: it follows no URL
+import type {} from "../inside/entry.ts"; // for `deno install`: see `internal/package_files.ts`
 import { LINE_BYTES } from "../inside/line.ts";
 import type { ThreadData } from "../inside/packing.ts";
 import { Slots } from "../inside/slots.ts";

@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { orAborted } from "../../internal/deadline.ts";
 import { ManualClock } from "../../testing/manual_clock.ts";
-import { dialAny } from "./addresses.ts";
+import { dialAny } from "./dial_any.ts";
 
 /** Dials addresses that behave as they are called. */
 function dialling(...addresses: ("silent" | "busy" | "closed" | "forbidden" | "open")[]) {
