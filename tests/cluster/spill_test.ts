@@ -98,7 +98,7 @@ Deno.test("a worker that can't write to disk pauses when memory becomes scarce, 
     "--nthreads",
     "1",
   ]);
-  await worker.line(/Pausing worker\..*--allow-write.*--local-directory/);
+  await worker.line(/Pausing worker\..*--local-directory FOLDER.*--allow-write=FOLDER/);
   await using client = await Client.connect(scheduler.address);
   const statuses = async () =>
     Object.values((await client.schedulerInfo()).workers).map(({ status }) => status);
