@@ -7,7 +7,6 @@
 
 import { parse as parseYaml } from "@std/yaml/parse";
 import process from "node:process";
-import { codeOf } from "../internal/errors.ts";
 import { runtime } from "../internal/runtime.ts";
 import { type ConfigLayer, shown, type UnreadPlace } from "./config.ts";
 import { DEFAULTS } from "./defaults.ts";
@@ -124,16 +123,13 @@ export function readPlace(place: string, isNamed = false, before?: Found): Found
   return { layers: attempt(place, filesAt).flatMap((path) => attempt(path, readFile)), unread };
 }
 
-/** Codes of errors at paths that lead to no file, as in a home folder that is `/dev/null`. */
-const NO_FILE: readonly string[] = ["ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"];
-
 /**
  * Whether settings can't do without `path`: what it revokes would be trusted. What is another user's, or no
  * file, is left out, unless it was read before.
  */
 function isRequired(path: string, cause: unknown, before: Found | undefined): boolean {
-  const isOthers = runtime.faultOf(cause) === "denied" || runtime.faultOf(cause) === "unpermitted";
-  if (!isOthers && !NO_FILE.includes(codeOf(cause))) return true;
+  const fault = runtime.faultOf(cause);
+  if (fault !== "denied" && fault !== "unpermitted" && fault !== "no file") return true;
   return before?.layers.some(({ source }) => source.startsWith(path)) ?? false;
 }
 

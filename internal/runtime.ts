@@ -12,7 +12,7 @@ import { networkInterfaces } from "node:os";
 import process from "node:process";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { parentPort, Worker as NodeThread } from "node:worker_threads";
-import { codeOf, DistributedError } from "./errors.ts";
+import { codeOf, DistributedError, messageOf } from "./errors.ts";
 import { connectNode, type SocketPlace, type TcpConn } from "./node_conn.ts";
 
 /** What a program can be allowed to do. */
@@ -21,8 +21,12 @@ export type Permission =
   | { readonly name: "env"; readonly variable?: string }
   | { readonly name: "net"; readonly host: string };
 
-/** Why the system or the runtime refused something; `"denied"` is the system's word, `"unpermitted"` ours. */
-export type Fault = "absent" | "denied" | "unpermitted" | "in use";
+/**
+ * Why the system or the runtime refused something. `"denied"` is the system's word, `"unpermitted"` ours.
+ * `"no file"`: a path such as `/dev/null/x`, or a folder. `"passing"`: any other fault of the system, such as
+ * an I/O error or too many open files; a later try may succeed.
+ */
+export type Fault = "absent" | "denied" | "unpermitted" | "in use" | "no file" | "passing";
 
 /** What is known of a file. */
 export interface FileFacts {
@@ -138,6 +142,9 @@ export function hasLargePages(memory: Uint8Array, residentBytes: () => number): 
   return residentBytes() - before > LARGE_PAGE_BYTES / 2;
 }
 
+/** Codes of errors at paths that lead to no file. */
+const NO_FILE: readonly string[] = ["ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"];
+
 const DENO: Runtime = {
   name: "Deno",
   readFlag: "--allow-read",
@@ -165,7 +172,10 @@ const DENO: Runtime = {
     if (error instanceof Deno.errors.NotFound) return "absent";
     if (error instanceof Deno.errors.NotCapable) return "unpermitted";
     if (error instanceof Deno.errors.PermissionDenied) return "denied";
-    return error instanceof Deno.errors.AddrInUse ? "in use" : undefined;
+    if (error instanceof Deno.errors.AddrInUse) return "in use";
+    if (NO_FILE.includes(codeOf(error))) return "no file";
+    // By the text, as Deno has no code for some, such as ESTALE and ENFILE.
+    return /\(os error \d+\)/.test(messageOf(error)) ? "passing" : undefined;
   },
   environment: () => Deno.env.toObject(),
   variable: (name) => Deno.env.get(name),
@@ -258,7 +268,10 @@ const NODE: Runtime = {
   onceLoaded: () => {},
   may: nodeMay,
   notAllowed: (message) => Object.assign(new Error(message), { code: "ERR_ACCESS_DENIED" }),
-  faultOf: (error) => FAULTS[codeOf(error)],
+  faultOf(error) {
+    if (NO_FILE.includes(codeOf(error))) return "no file";
+    return FAULTS[codeOf(error)] ?? (error instanceof Error && "syscall" in error ? "passing" : undefined);
+  },
   environment() {
     const all = Object.entries(process.env);
     return Object.fromEntries(all.flatMap(([name, value]) => value === undefined ? [] : [[name, value]]));
@@ -294,6 +307,11 @@ const NODE: Runtime = {
 
 /** The runtime of this program. */
 export const runtime: Runtime = "Deno" in globalThis ? DENO : NODE;
+
+/** Whether the cause of an error of this package is a fault of the system that may pass. */
+export function mayPass(error: unknown): boolean {
+  return error instanceof Error && runtime.faultOf(error.cause) === "passing";
+}
 
 /** The first release of Deno that this package runs on. The TLS of 2.8 ends the process. */
 const OLDEST_DENO = "2.9.6";

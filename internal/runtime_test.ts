@@ -1,5 +1,5 @@
-import { assertEquals } from "@std/assert";
-import { hasLargePages } from "./runtime.ts";
+import { assertEquals, assertThrows } from "@std/assert";
+import { hasLargePages, runtime } from "./runtime.ts";
 
 const MIB = 2 ** 20;
 
@@ -16,4 +16,13 @@ Deno.test("hasLargePages holds if one write grows the process by more than half 
 
 Deno.test("hasLargePages does not hold for memory that is smaller than a large page", () => {
   assertEquals(decide(2 * MIB - 1, 2 * MIB), false);
+});
+
+Deno.test("runtime.faultOf takes only a fault of the system for a passing one, and no wrong path", () => {
+  const faultAt = (path: string) => runtime.faultOf(assertThrows(() => runtime.readTextSync(path)));
+  assertEquals(faultAt(`${import.meta.filename}.absent`), "absent");
+  if (Deno.build.os !== "windows") assertEquals(faultAt(`${import.meta.filename}/below`), "no file");
+  assertEquals(runtime.faultOf(new Error("Stale file handle (os error 116)")), "passing");
+  assertEquals(runtime.faultOf(new Deno.errors.PermissionDenied("Denied (os error 13)")), "denied");
+  assertEquals(runtime.faultOf(new Error("its content has changed")), undefined);
 });

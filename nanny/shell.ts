@@ -18,7 +18,7 @@ import { currentConfig, recipeOf } from "../config/load.ts";
 import { getLogger, relayedLine } from "../config/logging.ts";
 import { orAborted } from "../internal/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
-import { runtime } from "../internal/runtime.ts";
+import { mayPass } from "../internal/runtime.ts";
 import { bytesText } from "../internal/units.ts";
 import type { Address } from "../messages/common.ts";
 import type { LinkFacts } from "../messages/facts.ts";
@@ -395,10 +395,10 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       });
     } catch (error) {
       // The system may lack memory, processes or descriptors for a while, often for what ended the last one.
-      const mayPass = isReplacement && error instanceof Error && runtime.faultOf(error.cause) === undefined;
-      if (mayPass) logger.error(messageOf(error));
+      const triesAgain = isReplacement && mayPass(error);
+      if (triesAgain) logger.error(messageOf(error));
       else this.#failure = messageOf(error);
-      this.#handle({ op: "exit", code: mayPass ? ExitCode.crashed : ExitCode.refused, signal: null });
+      this.#handle({ op: "exit", code: triesAgain ? ExitCode.crashed : ExitCode.refused, signal: null });
     }
   }
 

@@ -40,13 +40,6 @@ export interface Spilled {
   free(): void;
 }
 
-/** Whether the system failed a read of a file that is there, so that a later one may succeed. */
-export function mayPass(error: unknown): boolean {
-  const cause = error instanceof Error ? error.cause : undefined;
-  // By the text, as Deno has no code for some, such as ESTALE and ENFILE.
-  return /\(os error \d+\)/.test(messageOf(cause)) && !(cause instanceof Deno.errors.NotFound);
-}
-
 /** Writes results to files, several to one. A file is removed with its last result. */
 export class SpillFolder implements AsyncDisposable {
   /** Its path. */

@@ -8,6 +8,7 @@ import { getLogger } from "../../config/logging.ts";
 import { assert } from "../../internal/assert.ts";
 import type { Clock } from "../../internal/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
+import { mayPass } from "../../internal/runtime.ts";
 import type { Scope } from "../../internal/scope.ts";
 import { KeyTable } from "../../internal/key_table.ts";
 import { TextMap, TextSet } from "../../internal/text_map.ts";
@@ -17,7 +18,7 @@ import type { Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import { HeldInMemory } from "./memory_store.ts";
 import type { ReadGate } from "./read_gate.ts";
-import { mayPass, type Spilled, type SpillFolder } from "./spill_folder.ts";
+import type { Spilled, SpillFolder } from "./spill_folder.ts";
 import type { Held, Store, StoredBytes, Traffic } from "./store.ts";
 
 const logger = getLogger("distributed.worker.memory");
