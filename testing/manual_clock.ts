@@ -37,3 +37,11 @@ export class ManualClock implements Clock {
     for (const callback of this.timers.keys()) callback();
   }
 }
+
+/** Its time passes at once for whoever sleeps. */
+export class HastyClock extends ManualClock {
+  override sleep(milliseconds = 0): Promise<void> {
+    this.milliseconds += milliseconds;
+    return Promise.resolve();
+  }
+}

@@ -8,7 +8,6 @@ import { getLogger } from "../../config/logging.ts";
 import { assert } from "../../internal/assert.ts";
 import type { Clock } from "../../internal/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { mayPass } from "../../internal/runtime.ts";
 import type { Scope } from "../../internal/scope.ts";
 import { KeyTable } from "../../internal/key_table.ts";
 import { TextMap, TextSet } from "../../internal/text_map.ts";
@@ -18,6 +17,7 @@ import type { Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import { HeldInMemory } from "./memory_store.ts";
 import type { ReadGate } from "./read_gate.ts";
+import { ReadRetries } from "./read_retries.ts";
 import type { Spilled, SpillFolder } from "./spill_folder.ts";
 import type { Held, Store, StoredBytes, Traffic } from "./store.ts";
 
@@ -34,11 +34,6 @@ const PACK_RESULTS = 1000;
 
 /** Milliseconds until writing is tried again after it failed. */
 const RETRY_MS = 10_000;
-
-/** Milliseconds until reading is tried again after a fault of the system, … */
-const READ_AGAIN_MS = 500;
-/** … and for which all reads may fail so, before their results are lost. */
-const READ_PATIENCE_MS = 30_000;
 
 /** What a {@linkcode SpillingStore} is made with. */
 export interface SpillingStoreParts {
@@ -61,6 +56,7 @@ export interface SpillingStoreParts {
 /** Keeps results in memory up to a number of bytes, and the others on disk. */
 export class SpillingStore implements Store {
   readonly #parts: SpillingStoreParts;
+  readonly #retries: ReadRetries;
   /** Results that are too small for the disk. */
   readonly #small = new KeyTable<Key, Serialized>();
   /** The other results in memory, the least recently used first. */
@@ -83,12 +79,11 @@ export class SpillingStore implements Store {
   #isWriting = false;
   #folder: SpillFolder | undefined;
   #retryAt = -Infinity;
-  /** Times of the first and the last of the reads that failed in a row. */
-  readonly #readFaults = { first: -Infinity, last: -Infinity };
 
   /** Creates an empty store. */
   constructor(parts: SpillingStoreParts) {
     this.#parts = parts;
+    this.#retries = new ReadRetries(parts.clock, parts.scope.signal);
   }
 
   /** See {@linkcode Store.nbytes}. What is in both places counts as memory. */
@@ -186,7 +181,10 @@ export class SpillingStore implements Store {
     const known = this.#reading.get(key);
     if (known !== undefined) return known;
     const begun = this.#parts.clock.now();
-    const reading = this.#readPatiently(key, spilled).then((value) => {
+    const read = () =>
+      this.#parts.gate?.()?.pass(spilled.nbytes, (room) => spilled.read(room)) ?? spilled.read();
+    const isKept = () => this.#spilled.get(key) === spilled; // else its file may be gone
+    const reading = this.#retries.run(read, isKept).then((value) => {
       this.#count(this.traffic.read, [value], begun);
       if (this.#reading.get(key) !== reading) return value; // deleted meanwhile
       this.#reading.delete(key);
@@ -202,34 +200,6 @@ export class SpillingStore implements Store {
     });
     this.#reading.set(key, reading);
     return reading;
-  }
-
-  /** Outlasts faults such as too many open files: a scattered value can't be computed again. */
-  async #readPatiently(key: Key, spilled: Spilled): Promise<Serialized> {
-    const { gate, clock, scope } = this.#parts;
-    for (let waited = 0;; waited += READ_AGAIN_MS) {
-      try {
-        const value = await (gate?.()?.pass(spilled.nbytes, (room) => spilled.read(room)) ?? spilled.read());
-        this.#readFaults.last = -Infinity;
-        return value;
-      } catch (error) {
-        if (!mayPass(error) || !this.#countReadFault() || waited >= READ_PATIENCE_MS) throw error;
-        if (waited === 0 && this.#readFaults.first === this.#readFaults.last) {
-          logger.warning(`${messageOf(error)}. Trying again for ${READ_PATIENCE_MS / 1000} s`);
-        }
-        await clock.sleep(READ_AGAIN_MS, scope.signal);
-        if (this.#spilled.get(key) !== spilled) throw error; // deleted meanwhile, perhaps with its file
-      }
-    }
-  }
-
-  /** Returns whether to try again. All reads share the time, so that a dead disk is waited for once. */
-  #countReadFault(): boolean {
-    const now = this.#parts.clock.now();
-    const faults = this.#readFaults;
-    if (now - faults.last > READ_PATIENCE_MS) faults.first = now;
-    faults.last = now;
-    return now - faults.first < READ_PATIENCE_MS;
   }
 
   #lose(key: Key, error: unknown): void {

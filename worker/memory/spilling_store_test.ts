@@ -5,7 +5,7 @@ import { type Clock, systemClock } from "../../internal/clock.ts";
 import { Scope } from "../../internal/scope.ts";
 import type { Key } from "../../messages/common.ts";
 import { Serialized } from "../../protocol/serialized.ts";
-import { ManualClock } from "../../testing/manual_clock.ts";
+import { HastyClock } from "../../testing/manual_clock.ts";
 import { removeLeftOvers, SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 
@@ -176,36 +176,17 @@ Deno.test("SpillingStore tells nobody of a result that can't be read and was del
   assertEquals([fixture.lost, (await store.take([key("a")])).values], [[], [[key("a"), other]]]);
 });
 
-/** Its time passes at once for whoever sleeps. */
-class HastyClock extends ManualClock {
-  override sleep(milliseconds = 0): Promise<void> {
-    this.milliseconds += milliseconds;
-    return Promise.resolve();
-  }
-}
-
-Deno.test("SpillingStore waits for a fault of the system to pass, but not once for each result", async () => {
+Deno.test("SpillingStore keeps a result while a fault of the system passes", async () => {
   const clock = new HastyClock();
   await using fixture = new Fixture(Infinity, clock);
   const { store, scope } = fixture;
-  for (let i = 0; i < 4; i++) store.set(key(i), valueOf(11_000, i));
+  store.set(key(0), valueOf(11_000, 0));
   await scope.idle();
   const { open } = Deno;
   fixture.defer(() => void (Deno.open = open));
-  let mendedAt = 5000;
   const fault = new Error("Too many open files (os error 24)");
-  Deno.open = (path, options) => clock.now() < mendedAt ? Promise.reject(fault) : open(path, options);
+  Deno.open = (path, options) => clock.now() < 5000 ? Promise.reject(fault) : open(path, options);
   assertEquals([(await store.take([key(0)])).values, fixture.lost], [[[key(0), valueOf(11_000, 0)]], []]);
-
-  mendedAt = Infinity;
-  assertEquals([(await store.take([key(1)])).values, fixture.lost], [[], ["1"]]);
-  const lostAt = clock.now();
-  await store.take([key(2)]);
-  assertEquals([fixture.lost, clock.now()], [["1", "2"], lostAt]);
-
-  clock.milliseconds += 3_600_000;
-  mendedAt = clock.now() + 5000;
-  assertEquals((await store.take([key(3)])).values.length, 1, "a later fault has its own time");
 });
 
 Deno.test("SpillFolder compresses results that get smaller, and reads all as they were", async () => {
