@@ -1,5 +1,5 @@
 /**
- * Results on disk, in a folder of this worker alone (`distributed/spill.py`, `distributed/diskutils.py`).
+ * Results on disk, in a folder of this worker alone (`distributed/spill.py`).
  *
  * @module
  */
@@ -12,13 +12,10 @@ import { pauseIfBusy } from "../../internal/turns.ts";
 import { COMPRESS_MIN_BYTES, type Compression } from "../../protocol/compression.ts";
 import { BIG_FRAME_BYTES } from "../../protocol/frames.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/serialized.ts";
-
 import { packSlice, slicesOf, unpackSlice } from "./packed_slices.ts";
+import { makeWorkFolder, type WorkFolder } from "./work_space.ts";
 
 const logger = getLogger("distributed.worker.memory");
-
-/** Folder of all workers' folders, within the given one. Dask calls it the same. */
-const SHARED = "dask-scratch-space";
 
 /** Bytes that are written, read and summed at once, so that others have their turn in between. */
 const SLICE = 4 << 20;
@@ -44,16 +41,16 @@ export interface Spilled {
 export class SpillFolder implements AsyncDisposable {
   /** Its path. */
   readonly path: string;
-  readonly #lock: Deno.FsFile;
+  readonly #folder: WorkFolder;
   readonly #compression: Compression;
   readonly #removals = new Set<Promise<void>>();
   #files = 0;
   #nbytes = 0;
 
-  private constructor(path: string, lock: Deno.FsFile, compression: Compression) {
+  private constructor(folder: WorkFolder, compression: Compression) {
     this.#compression = compression;
-    this.path = path;
-    this.#lock = lock;
+    this.path = folder.path;
+    this.#folder = folder;
   }
 
   /**
@@ -63,23 +60,7 @@ export class SpillFolder implements AsyncDisposable {
    * @throws {Deno.errors.NotCapable} Without permission to write there.
    */
   static async create(parent: string, compression: Compression = null): Promise<SpillFolder> {
-    const shared = await sharedIn(parent);
-    await Deno.mkdir(parent, { recursive: true });
-    await Deno.mkdir(shared, { recursive: true, mode: 0o700 }); // who may write there can replace our folder
-    if (!await isUsable(shared)) {
-      throw new Error(`"${shared}" belongs to another user, or is read-only: give another --local-directory`);
-    }
-    const path = `${shared}/worker-${crypto.randomUUID()}`;
-    const lock = await Deno.open(lockOf(path), { createNew: true, write: true, mode: 0o600 });
-    try {
-      await hold(lock, path);
-      await Deno.mkdir(path, { mode: 0o700 });
-      return new SpillFolder(path, lock, compression);
-    } catch (error) {
-      lock.close();
-      await removeFolder(path).catch(() => {}); // what matters is why it could not be made
-      throw error;
-    }
+    return new SpillFolder(await makeWorkFolder(parent), compression);
   }
 
   /** Bytes of all files. */
@@ -145,8 +126,7 @@ export class SpillFolder implements AsyncDisposable {
   /** Removes the folder with all that is in it. */
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#removals);
-    using _lock = this.#lock;
-    await removeFolder(this.path);
+    await this.#folder[Symbol.asyncDispose]();
   }
 }
 
@@ -306,87 +286,5 @@ async function fill(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
     const count = await file.read(bytes.subarray(done));
     if (count === null) throw new Error("it is too short");
     done += count;
-  }
-}
-
-/**
- * Returns the folder of workers' folders, which may not be there yet. Dask makes it for one user alone, so
- * others take one with their id in its name (`WorkSpace._init_workspace`).
- */
-async function sharedIn(parent: string): Promise<string> {
-  const shared = `${parent}/${SHARED}`;
-  const mayDo = await isUsable(shared).catch(() => true); // absent, or on a disk that left-overs fill
-  return mayDo ? shared : `${shared}-${await userIn(parent)}`;
-}
-
-/** Whether we may write to a folder, and it, or the link to it, is ours or root's. */
-async function isUsable(folder: string): Promise<boolean> {
-  try {
-    const owner = (await Deno.lstat(folder)).uid ?? 0;
-    return [await userIn(folder), 0].includes(owner);
-  } catch (error) {
-    if (error instanceof Deno.errors.PermissionDenied) return false;
-    throw error;
-  }
-}
-
-/** Writes a file to a folder, and returns its owner: `Deno.uid` would need another permission. */
-async function userIn(folder: string): Promise<number> {
-  const probe = await Deno.makeTempFile({ dir: folder });
-  try {
-    return (await Deno.stat(probe)).uid ?? 0;
-  } finally {
-    await Deno.remove(probe);
-  }
-}
-
-function lockOf(path: string): string {
-  return `${path}.lock`;
-}
-
-/** Shows others that the worker of a folder lives. Lustre and NFS can be mounted without locks. */
-async function hold(lock: Deno.FsFile, path: string): Promise<void> {
-  try {
-    await lock.lock(true);
-  } catch (error) {
-    logger.warning(`Cannot lock "${path}", so it stays if this worker is killed: ${messageOf(error)}`);
-    await Deno.remove(lockOf(path)); // else a worker that can lock it would remove the folder
-  }
-}
-
-/** Removes the folders of workers within `parent` that were killed: nobody holds their locks. */
-export async function removeLeftOvers(parent: string): Promise<void> {
-  const shared = await sharedIn(parent);
-  for (const name of await namesIn(shared)) {
-    if (!/^worker-.*\.lock$/.test(name)) continue;
-    const path = `${shared}/${name.slice(0, -".lock".length)}`;
-    try {
-      using lock = await Deno.open(lockOf(path), { write: true });
-      if (!await lock.tryLock(true)) continue;
-      logger.info(`Removing "${path}", which a worker left behind`);
-      await removeFolder(path);
-    } catch (error) {
-      // Another worker was faster, or it is another user's.
-      logger.debug(`Cannot remove "${path}": ${messageOf(error)}`);
-    }
-  }
-}
-
-async function namesIn(path: string): Promise<string[]> {
-  try {
-    return await Array.fromAsync(Deno.readDir(path), ({ name }) => name);
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return [];
-    throw error;
-  }
-}
-
-async function removeFolder(path: string): Promise<void> {
-  for (const one of [path, lockOf(path)]) {
-    try {
-      await Deno.remove(one, { recursive: true });
-    } catch (error) {
-      if (!(error instanceof Deno.errors.NotFound)) throw error;
-    }
   }
 }

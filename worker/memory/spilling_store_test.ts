@@ -6,8 +6,9 @@ import { Scope } from "../../internal/scope.ts";
 import type { Key } from "../../messages/common.ts";
 import { Serialized } from "../../protocol/serialized.ts";
 import { HastyClock } from "../../testing/manual_clock.ts";
-import { removeLeftOvers, SpillFolder } from "./spill_folder.ts";
+import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
+import { removeLeftOvers } from "./work_space.ts";
 
 /** A store with room for 10 kB in a folder of its own. */
 class Fixture extends AsyncDisposableStack {
@@ -264,80 +265,4 @@ Deno.test("SpillFolder reads a large frame into memory that threads share", asyn
   } finally {
     await Deno.remove(parent, { recursive: true });
   }
-});
-
-/** Makes a folder that this process can't write in, as if it were another user's; also for root. */
-function othersFolder(path: string): Disposable {
-  Deno.mkdirSync(path);
-  const { open, makeTempFile } = Deno;
-  const refuse = () => Promise.reject(new Deno.errors.PermissionDenied("Permission denied"));
-  Deno.open = (file, options) => `${file}`.startsWith(`${path}/`) ? refuse() : open(file, options);
-  Deno.makeTempFile = (options) => options?.dir === path ? refuse() : makeTempFile(options);
-  return { [Symbol.dispose]: () => void Object.assign(Deno, { open, makeTempFile }) };
-}
-
-Deno.test({
-  name: "SpillFolder goes to a folder of its user if the shared one is another's, and is cleaned up there",
-  ignore: Deno.build.os === "windows",
-  async fn() {
-    await using fixture = new Fixture();
-    using _shared = othersFolder(`${fixture.parent}/dask-scratch-space`);
-    const own = `${fixture.parent}/dask-scratch-space-${Deno.uid()}`;
-    await using folder = await SpillFolder.create(fixture.parent);
-    assert(folder.path.startsWith(`${own}/`), folder.path);
-    await Deno.writeTextFile(`${own}/worker-dead.lock`, "");
-    await removeLeftOvers(fixture.parent);
-    assertEquals([...Deno.readDirSync(own)].length, 2);
-  },
-});
-
-Deno.test({
-  name: "SpillFolder opens no folder to other users that a link in the place of the shared one leads to",
-  ignore: Deno.build.os === "windows",
-  async fn() {
-    await using fixture = new Fixture();
-    const secret = `${fixture.parent}/secret`;
-    await Deno.mkdir(secret, { mode: 0o700 });
-    await Deno.symlink(secret, `${fixture.parent}/dask-scratch-space`);
-    await using _folder = await SpillFolder.create(fixture.parent);
-    assertEquals(((await Deno.stat(secret)).mode ?? 0) & 0o7777, 0o700);
-  },
-});
-
-Deno.test({
-  name: "SpillFolder makes the shared folder for its user alone: others could replace what is in it",
-  ignore: Deno.build.os === "windows",
-  async fn() {
-    await using fixture = new Fixture();
-    await using _folder = await SpillFolder.create(`${fixture.parent}/new`);
-    assertEquals(((await Deno.stat(`${fixture.parent}/new/dask-scratch-space`)).mode ?? 0) & 0o777, 0o700);
-  },
-});
-
-Deno.test("SpillFolder works on a file system without locks, and is not taken for a left-over", async () => {
-  await using fixture = new Fixture();
-  const { lock } = Deno.FsFile.prototype;
-  Deno.FsFile.prototype.lock = () => Promise.reject(new Error("Function not implemented (os error 38)"));
-  fixture.defer(() => void (Deno.FsFile.prototype.lock = lock));
-  await using folder = await SpillFolder.create(fixture.parent);
-  const [one] = await folder.write([valueOf(10, 1)]);
-  await removeLeftOvers(fixture.parent); // as from a machine that has locks
-  assertEquals(await one?.read(), valueOf(10, 1));
-});
-
-Deno.test({
-  name: "SpillFolder uses no folder that another user has made, even if all may write there (needs root)",
-  ignore: Deno.uid() !== 0,
-  async fn() {
-    await using fixture = new Fixture();
-    const plant = async (name: string) => {
-      await Deno.mkdir(`${fixture.parent}/${name}`, { recursive: true });
-      await Deno.chown(`${fixture.parent}/${name}`, 12345, null);
-    };
-    await plant("dask-scratch-space");
-    await using folder = await SpillFolder.create(fixture.parent);
-    assert(folder.path.startsWith(`${fixture.parent}/dask-scratch-space-0/`), folder.path);
-    await plant("dask-scratch-space-0");
-    await assertRejects(() => SpillFolder.create(fixture.parent), Error, "belongs to another user");
-  },
 });

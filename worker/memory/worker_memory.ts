@@ -16,10 +16,11 @@ import { MemoryGuard, type MemoryGuardParts } from "./memory_guard.ts";
 import { machineMemory, parseMemoryLimit } from "./memory_limit.ts";
 import { type MemoryThresholds, TRANSFER_SHARE } from "./memory_pressure.ts";
 import { MemoryStore } from "./memory_store.ts";
-import { removeLeftOvers, SpillFolder } from "./spill_folder.ts";
+import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import type { Store } from "./store.ts";
 import { Trimmer } from "./trimmer.ts";
+import { makeParent, removeLeftOvers } from "./work_space.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -115,6 +116,7 @@ export class WorkerMemory implements AsyncDisposable {
       await removeLeftOvers(directory).catch((error) =>
         logger.warning(`Cannot look for what others left in "${directory}": ${messageOf(error)}`)
       );
+      if (settings.directory !== undefined) await makeParent(directory); // not before: they may fill the disk
     }
     return new WorkerMemory(settings, limit, directory, clock, onLost);
   }
@@ -170,7 +172,7 @@ export class WorkerMemory implements AsyncDisposable {
 /** Returns a folder that this process can use: a given one or the system's. Empty if there is none. */
 async function folderFor({ directory, temporaryDirectory }: MemorySettings): Promise<string> {
   if (directory !== undefined) {
-    if (await isAllowed(directory)) return await made(directory);
+    if (await isAllowed(directory)) return directory;
     throw new Deno.errors.NotCapable(
       `Results can't be written to "${directory}" and read again: add --allow-read="${directory}" and ` +
         `--allow-write="${directory}", or leave the folder out`,
@@ -186,18 +188,6 @@ async function folderFor({ directory, temporaryDirectory }: MemorySettings): Pro
   } catch (error) {
     logger.warning(`The system has no folder for results that memory has no room for: ${messageOf(error)}`);
     return "";
-  }
-}
-
-/** Makes a folder now, so that a wrong path fails the start, and not the first result that goes to disk. */
-async function made(path: string): Promise<string> {
-  await removeLeftOvers(path).catch(() => {}); // they may fill the disk; a failure is told at the next look
-  try {
-    await Deno.mkdir(path, { recursive: true });
-    await Deno.remove(await Deno.makeTempDir({ dir: path })); // it may be there, and belong to somebody else
-    return path;
-  } catch (cause) {
-    throw new Error(`Results can't be written to "${path}": ${messageOf(cause)}`, { cause });
   }
 }
 

@@ -1,0 +1,88 @@
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { makeWorkFolder, removeLeftOvers } from "./work_space.ts";
+
+/** A folder that is gone at the end. */
+class Fixture extends AsyncDisposableStack {
+  readonly parent = Deno.makeTempDirSync({ prefix: "dask-spill-" });
+
+  constructor() {
+    super();
+    this.defer(() => Deno.remove(this.parent, { recursive: true }));
+  }
+}
+
+/** Makes a folder that this process can't write in, as if it were another user's; also for root. */
+function othersFolder(path: string): Disposable {
+  Deno.mkdirSync(path);
+  const { open, makeTempFile } = Deno;
+  const refuse = () => Promise.reject(new Deno.errors.PermissionDenied("Permission denied"));
+  Deno.open = (file, options) => `${file}`.startsWith(`${path}/`) ? refuse() : open(file, options);
+  Deno.makeTempFile = (options) => options?.dir === path ? refuse() : makeTempFile(options);
+  return { [Symbol.dispose]: () => void Object.assign(Deno, { open, makeTempFile }) };
+}
+
+Deno.test({
+  name: "makeWorkFolder goes to a folder of its user if the shared one is another's, and is cleaned up there",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    await using fixture = new Fixture();
+    using _shared = othersFolder(`${fixture.parent}/dask-scratch-space`);
+    const own = `${fixture.parent}/dask-scratch-space-${Deno.uid()}`;
+    await using folder = await makeWorkFolder(fixture.parent);
+    assert(folder.path.startsWith(`${own}/`), folder.path);
+    await Deno.writeTextFile(`${own}/worker-dead.lock`, "");
+    await removeLeftOvers(fixture.parent);
+    assertEquals([...Deno.readDirSync(own)].length, 2);
+  },
+});
+
+Deno.test({
+  name: "makeWorkFolder opens no folder to other users that a link in the place of the shared one leads to",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    await using fixture = new Fixture();
+    const secret = `${fixture.parent}/secret`;
+    await Deno.mkdir(secret, { mode: 0o700 });
+    await Deno.symlink(secret, `${fixture.parent}/dask-scratch-space`);
+    await using _folder = await makeWorkFolder(fixture.parent);
+    assertEquals(((await Deno.stat(secret)).mode ?? 0) & 0o7777, 0o700);
+  },
+});
+
+Deno.test({
+  name: "makeWorkFolder makes the shared folder for its user alone: others could replace what is in it",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    await using fixture = new Fixture();
+    await using _folder = await makeWorkFolder(`${fixture.parent}/new`);
+    assertEquals(((await Deno.stat(`${fixture.parent}/new/dask-scratch-space`)).mode ?? 0) & 0o777, 0o700);
+  },
+});
+
+Deno.test("makeWorkFolder works on a file system without locks, and is not taken for a left-over", async () => {
+  await using fixture = new Fixture();
+  const { lock } = Deno.FsFile.prototype;
+  Deno.FsFile.prototype.lock = () => Promise.reject(new Error("Function not implemented (os error 38)"));
+  fixture.defer(() => void (Deno.FsFile.prototype.lock = lock));
+  await using folder = await makeWorkFolder(fixture.parent);
+  await removeLeftOvers(fixture.parent); // as from a machine that has locks
+  assert((await Deno.stat(folder.path)).isDirectory);
+});
+
+Deno.test({
+  name: "makeWorkFolder uses no folder that another user has made, even if all may write there (needs root)",
+  ignore: Deno.uid() !== 0,
+  async fn() {
+    await using fixture = new Fixture();
+    const plant = async (name: string) => {
+      await Deno.mkdir(`${fixture.parent}/${name}`, { recursive: true });
+      await Deno.chown(`${fixture.parent}/${name}`, 12345, null);
+    };
+    await removeLeftOvers(fixture.parent); // the start of a worker, long before
+    await plant("dask-scratch-space");
+    await using folder = await makeWorkFolder(fixture.parent);
+    assert(folder.path.startsWith(`${fixture.parent}/dask-scratch-space-0/`), folder.path);
+    await plant("dask-scratch-space-0");
+    await assertRejects(() => makeWorkFolder(fixture.parent), Error, "belongs to another user");
+  },
+});
