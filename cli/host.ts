@@ -5,7 +5,7 @@
  */
 
 import { listenAddress, parseAddress, splitAddress, withBrackets } from "../comm/address.ts";
-import { interfaceAddress } from "../comm/host.ts";
+import { interfaceAddress } from "../comm/network_interfaces.ts";
 import { messageOf } from "../internal/errors.ts";
 import { type Flags, type ParsedFlags, UsageError } from "./flags.ts";
 

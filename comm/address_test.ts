@@ -13,7 +13,8 @@ import {
   splitAddress,
 } from "./address.ts";
 import { AddressError } from "./errors.ts";
-import { contactHost, resolveAddress, sameHost } from "./host.ts";
+import { resolveAddress, sameHost } from "./host.ts";
+import { contactHost } from "./network_interfaces.ts";
 
 interface Vector {
   readonly id: string;

@@ -5,7 +5,8 @@
  */
 
 import { addressHost } from "../comm/address.ts";
-import { contactHost, isLoopback } from "../comm/host.ts";
+import { isLoopback } from "../comm/host.ts";
+import { contactHost } from "../comm/network_interfaces.ts";
 import { getLogger } from "../config/logging.ts";
 import { unreachable } from "../internal/assert.ts";
 import { runtime } from "../internal/runtime.ts";
