@@ -194,10 +194,16 @@ Deno.test("Shuffles frees outputs that came later, too, when their worker is los
   assertEquals(fixture.machine.tasks.get("later" as Key)?.restrictions, null);
 });
 
-Deno.test("Shuffles begins anew when its barrier is lost with a worker that took no part yet", () => {
+/** A run of `P` and `Q`, and the worker `R`, which came after it began. */
+function withLateWorker(): Fixture {
   const fixture = new Fixture("s");
   fixture.join("s", P);
   fixture.addPython(R);
+  return fixture;
+}
+
+Deno.test("Shuffles begins anew when its barrier is lost with a worker that took no part yet", () => {
+  const fixture = withLateWorker();
   const setStatus = (status: "paused" | "running") => {
     const messages = [{ op: "worker-status-change", status, stimulus_id: "s" }] as const;
     for (const worker of [P, Q]) fixture.handle({ op: "worker-messages", worker, messages });
@@ -216,9 +222,7 @@ Deno.test("Shuffles begins anew when its barrier is lost with a worker that took
 });
 
 Deno.test("Shuffles keeps a cluster that shrinks from choosing the workers of a run", () => {
-  const fixture = new Fixture("s");
-  fixture.join("s", P);
-  fixture.addPython(R);
+  const fixture = withLateWorker();
   const chosen = () => {
     const addresses = fixture.answer("workers_to_close", { target: 0 }) as Address[];
     return [P, Q, R].filter((address) => addresses.includes(address));
