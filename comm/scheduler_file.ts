@@ -14,7 +14,7 @@ import { AddressError } from "./errors.ts";
 export interface Unwritten {
   /** What there was, to be followed by "within 3 s". */
   readonly what: string;
-  /** What the parser says. */
+  /** What the parser or the system says. */
   readonly cause?: unknown;
 }
 
@@ -23,7 +23,7 @@ export interface Unwritten {
  *
  * @returns The address, or why there is none yet.
  * @throws {Deno.errors.NotCapable} If the program may not read it; it does not prompt for permission.
- * @throws {AddressError} If it can't be read, or has content of another kind.
+ * @throws {AddressError} If it can't be read for a reason that stays, or has content of another kind.
  */
 export async function readSchedulerFile(
   path: string,
@@ -37,7 +37,9 @@ export async function readSchedulerFile(
     text = await runtime.readText(path, signal);
   } catch (cause) {
     if (signal?.aborted === true) throw signal.reason;
-    if (runtime.faultOf(cause) === "absent") return { what: `There was no scheduler file "${path}"` };
+    const fault = runtime.faultOf(cause);
+    if (fault === "absent") return { what: `There was no scheduler file "${path}"` };
+    if (fault === "passing") return { what: `Scheduler file "${path}" could not be read`, cause };
     throw new AddressError(path, `Cannot read scheduler file "${path}": ${messageOf(cause)}`, { cause });
   }
   if (text.trim() === "") return { what: `There was nothing in scheduler file "${path}"` };

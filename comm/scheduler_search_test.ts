@@ -2,6 +2,7 @@ import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "
 import { Config } from "../config/config.ts";
 import type { Logger } from "../config/logging.ts";
 import { TimeoutError } from "../internal/errors.ts";
+import { runtime } from "../internal/runtime.ts";
 import type { Comm } from "./comm.ts";
 import { AddressError, CommTimeoutError } from "./errors.ts";
 import { listen } from "./listen.ts";
@@ -118,6 +119,17 @@ Deno.test("SchedulerSearch names a scheduler file that it can't read", async () 
   const folder = file.path.replace("/scheduler.json", "");
   using search = searchFor({ file: folder }, undefined);
   await assertRejects(() => search.reach(), AddressError, `Cannot read scheduler file "${folder}"`);
+});
+
+Deno.test("SchedulerSearch reads a scheduler file again after a fault of the system", async () => {
+  await using file = await schedulerFile(JSON.stringify({ address: DEAD }));
+  using search = searchFor({ file: file.path }, undefined);
+  const { readText } = runtime;
+  runtime.readText = () => {
+    runtime.readText = readText;
+    return Promise.reject(new Error("Stale file handle (os error 116)"));
+  };
+  assertEquals<string>(await search.locate(), DEAD);
 });
 
 Deno.test("SchedulerSearch gives up with the address and the last cause", async () => {
