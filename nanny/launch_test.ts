@@ -1,6 +1,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { currentConfig } from "../config/load.ts";
 import { launchOf, WaitingProcess } from "./launch.ts";
+import { ExitCode } from "./state/supervisor.ts";
+import type { WorkerTask } from "./worker_task.ts";
 
 Deno.test("No process is started ahead for a nanny with plugins or preloads, which may change its user", async () => {
   const config = currentConfig();
@@ -22,4 +24,19 @@ Deno.test("A process that has ended waits no more, so that its nanny starts anot
   assert(process.isWaiting);
   await process.ended;
   assertEquals(process.isWaiting, false);
+});
+
+Deno.test({
+  name: "A process in the place of another asks for a further try if the system fails to read its settings",
+  ignore: Deno.build.os !== "linux",
+  async fn() {
+    const launch = await launchOf({ nthreads: 1, denoFlags: ["--allow-all"] }, currentConfig());
+    const path = "/proc/self/mem"; // a read of it is an I/O error
+    const task = { config: { load: { path } }, isReplacement: true } as WorkerTask;
+    const lines: string[] = [];
+    const listener = { onMessage() {}, onLine: ({ text }: { text: string }) => void lines.push(text) };
+    await using child = new WaitingProcess(launch, undefined, undefined).begin(task, listener);
+    assertEquals((await child.ended).code, ExitCode.crashed);
+    assert(lines.some((line) => line.includes(`ERROR - Cannot read configuration "${path}"`)), lines.join());
+  },
 });

@@ -5,10 +5,12 @@
  * @module
  */
 
+import { ConfigError } from "../config/errors.ts";
 import { announceConfig, configBy } from "../config/load.ts";
 import { getLogger } from "../config/logging.ts";
 import { systemClock } from "../internal/clock.ts";
 import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts";
+import { mayPass } from "../internal/runtime.ts";
 import { Parent } from "../processes/parent.ts";
 import { seedTls } from "../security/live/seeding.ts";
 import { startThreadsAhead } from "../worker/executor/threads/launch.ts";
@@ -52,6 +54,10 @@ async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): P
     worker = await starting;
   } catch (error) {
     if (end.signal.aborted) return 0;
+    if (task.isReplacement && error instanceof ConfigError && mayPass(error)) {
+      logger.error(error.message);
+      return ExitCode.crashed; // the next one may be able to read the file
+    }
     tell({ op: "failed", message: messageOf(error) });
     return task.isReplacement && error instanceof TimeoutError ? ExitCode.schedulerLost : ExitCode.refused;
   }
