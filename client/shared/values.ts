@@ -14,7 +14,7 @@ import type { SharedRecord } from "../../messages/coordination.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { RpcError } from "../../rpc/errors.ts";
-import { type Future, isFuture } from "../futures/future.ts";
+import { type Future, isFuture, isReleased, ownerOf, stateOf } from "../futures/future.ts";
 import {
   askWithin,
   gaveUp,
@@ -30,6 +30,8 @@ const logger = getLogger("distributed.client");
 
 /** Milliseconds that the scheduler waits for a task that it does not know yet. */
 const ARRIVAL_MS = 30_000;
+/** Milliseconds between two looks whether that task was cancelled meanwhile. */
+const CANCELLED_MS = 1000;
 /** Milliseconds that a request for an item waits at Dask's own scheduler, if another caller was faster. */
 const ROUND_MS = 500;
 /** First and longest pause between two looks at an empty queue there, in milliseconds. */
@@ -48,10 +50,28 @@ function newToken({ id, isPython, platform }: SharedHost): string | undefined {
   return isPython ? undefined : `${id}/${platform.ids.uuid()}`;
 }
 
-/** Returns how long to wait until a value is shared. */
-function limitsOf(value: unknown, options: WaitOptions | undefined): WaitOptions | undefined {
-  const isUnlimited = timeoutMs(options?.timeout) === Infinity;
-  return isFuture(value) && isUnlimited ? { ...options, timeout: ARRIVAL_MS } : options;
+/**
+ * Returns the limits of a wait until the scheduler knows the task of a Future. It can't tell a task that is
+ * on its way from one that it has forgotten, as by a restart; this client can.
+ */
+function arrivalOf(
+  host: SharedHost,
+  future: Future<unknown>,
+  options?: WaitOptions,
+): WaitOptions & Disposable {
+  const cancelled = new AbortController();
+  const state = stateOf(future);
+  const stop = host.platform.clock.every(CANCELLED_MS, () => {
+    if (state.status === "cancelled" && !isReleased(future)) cancelled.abort(ownerOf(future).errorOf(state));
+  });
+  const timeout = timeoutMs(options?.timeout);
+  return {
+    timeout: timeout === Infinity ? ARRIVAL_MS : timeout,
+    signal: options?.signal === undefined
+      ? cancelled.signal
+      : AbortSignal.any([options.signal, cancelled.signal]),
+    [Symbol.dispose]: stop,
+  };
 }
 
 /**
@@ -83,6 +103,7 @@ export class Variable<T extends PlainValue | Future<unknown>> {
    * Replaces the value. The task of a Future is kept while it is the value.
    *
    * @throws {TimeoutError} If `timeout` passes before the scheduler knows the task of a Future.
+   * @throws {CancelledError} If the scheduler has forgotten that task, which was cancelled.
    * @throws {SerializationError} If the value is neither plain nor a Future.
    * @throws {MessageTooLarge} If it does not fit into one request, which holds just under 250,000 values,
    * names and elements included. Scatter it, and share its Future.
@@ -91,7 +112,8 @@ export class Variable<T extends PlainValue | Future<unknown>> {
     checkOptions("Variable.set", options, WAIT_OPTIONS);
     const request = { name: this.name as Key, ...fieldsOf(this.#host, value) };
     const { variable_set: operation } = SCHEDULER_OPERATIONS;
-    await askWithin(this.#host, operation, request, limitsOf(value, options), `variable "${this.name}"`);
+    using arrival = isFuture(value) ? arrivalOf(this.#host, value, options) : undefined;
+    await askWithin(this.#host, operation, request, arrival ?? options, `variable "${this.name}"`);
   }
 
   /**

@@ -85,3 +85,14 @@ Deno.test("The task in a variable is not kept for a get that was aborted while i
   await cluster.advance("1s");
   assertEquals(Object.values(await client.hasWhat()), [[]]);
 });
+
+Deno.test("Variable.set fails soon if a restart has cancelled the task of its Future", async () => {
+  await using cluster = await TestCluster.start(OPTIONS);
+  const other = await cluster.connectClient();
+  const future = cluster.client.submit(() => 1);
+  await future.result();
+  cluster.slowDown("client", { latency: 100 }, "scheduler"); // the restart is there first
+  const begin = cluster.now;
+  const failed = assertRejects(() => cluster.client.variable("v").set(future), CancelledError, "restarted");
+  await Promise.all([failed.then(() => assert(cluster.now - begin < 2000)), other.restart()]);
+});
