@@ -191,6 +191,7 @@ export interface HeartbeatWorkerReply {
   readonly status: "OK" | "missing";
   /**
    * Not in Dask: the worker is missing because it could not be reached for a while. It may register again.
+   * False: it was removed on purpose. Absent: the scheduler knows nothing of it.
    */
   readonly lost?: boolean;
   /** Seconds since the epoch. */

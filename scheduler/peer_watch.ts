@@ -83,7 +83,9 @@ export class PeerWatch {
     if (reply.status === "missing" && this.#replaced.has(address)) {
       return { status: "OK", time, "heartbeat-interval": REPLACED_INTERVAL };
     }
-    return this.#lost.has(address) ? { ...reply, lost: true } : reply;
+    if (this.#lost.has(address)) return { ...reply, lost: true };
+    // It still has its stream, so it was removed on purpose, and by this scheduler.
+    return reply.status === "missing" && peer !== undefined ? { ...reply, lost: false } : reply;
   }
 
   /** Watches a client that has registered. Returns what it has to be told. */

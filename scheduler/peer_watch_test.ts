@@ -9,7 +9,7 @@ import type { LivenessMonitor, WatchedLink } from "../rpc/liveness.ts";
 import { LinkPair } from "../testing/links.ts";
 import { LogWatch } from "../testing/logs.ts";
 import { PeerWatch } from "./peer_watch.ts";
-import { type ClientPeer, Peers } from "./peers.ts";
+import { type ClientPeer, Peers, type WorkerPeer } from "./peers.ts";
 import { Scheduler } from "./scheduler.ts";
 
 Deno.test("PeerWatch takes signs of life of a client only from who has its secret", async () => {
@@ -43,6 +43,15 @@ Deno.test("PeerWatch tells a worker that comes back that it was given up, until 
   assertEquals(watch.heartbeat(address, { status: "missing" }, 0), { status: "missing", lost: true });
   watch.addWorker(address, peer, true);
   assertEquals(watch.heartbeat(address, { status: "OK" }, 0), { status: "OK" });
+});
+
+Deno.test("PeerWatch tells a removed worker that it was not lost, as long as it has its stream", () => {
+  const peers = new Peers();
+  const watch = new PeerWatch({} as LivenessMonitor, peers);
+  const address = "tcp://10.0.0.1:1" as Address;
+  assertEquals(watch.heartbeat(address, { status: "missing" }, 0), { status: "missing" });
+  peers.workers.set(address, { heartbeats: 0 } as WorkerPeer);
+  assertEquals(watch.heartbeat(address, { status: "missing" }, 0), { status: "missing", lost: false });
 });
 
 Deno.test("PeerWatch watches one link for all clients on its channels, which end with it", async () => {

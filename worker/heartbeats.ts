@@ -82,7 +82,7 @@ export class Heartbeats {
       const reply = await this.#parts.send(signal);
       this.latency = (this.#parts.clock.now() - begun) / 1000;
       this.#answers++;
-      if (reply.status === "missing") this.#parts.onUnknown(reply.lost === true || this.#hasFailed);
+      if (reply.status === "missing") this.#parts.onUnknown(reply.lost ?? this.#hasFailed);
       else this.#seconds = reply["heartbeat-interval"] ?? this.#seconds;
       this.#hasFailed = false;
     } catch (error) {

@@ -5,7 +5,9 @@ import { ManualClock } from "../testing/manual_clock.ts";
 import { Heartbeats } from "./heartbeats.ts";
 
 /** Whether a worker counts as lost after these answers, of which the last says that it is unknown. */
-async function isLostAfter(...answers: (HeartbeatWorkerReply["status"] | "fails")[]): Promise<boolean> {
+async function isLostAfter(
+  ...answers: (HeartbeatWorkerReply["status"] | "fails" | "retired")[]
+): Promise<boolean> {
   const clock = new ManualClock();
   const scope = new Scope();
   const told = Promise.withResolvers<boolean>();
@@ -16,6 +18,7 @@ async function isLostAfter(...answers: (HeartbeatWorkerReply["status"] | "fails"
     onUnknown: told.resolve,
     send() {
       const status = answers.shift() ?? "missing";
+      if (status === "retired") return Promise.resolve({ status: "missing", lost: false });
       return status === "fails" ? Promise.reject(new Error("No sign of life")) : Promise.resolve({ status });
     },
   });
@@ -33,4 +36,8 @@ Deno.test("Heartbeats: a worker that is unknown after a failed heartbeat is lost
   assertEquals(await isLostAfter("OK", "fails", "missing"), true);
   assertEquals(await isLostAfter("OK", "missing"), false);
   assertEquals(await isLostAfter("fails", "OK", "missing"), false);
+});
+
+Deno.test("Heartbeats: a scheduler that has retired a worker is believed after a failed heartbeat", async () => {
+  assertEquals(await isLostAfter("OK", "fails", "retired"), false);
 });
