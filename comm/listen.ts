@@ -145,7 +145,8 @@ async function listenBy(
       peers.write(
         peerHost,
         `Keeping out ${peerHost} on ${where}: it opens links too fast, was refused too often, ` +
-          `or too many peers are in their handshake or were refused`,
+          `or too many peers are in their handshake or were refused. If it is yours, raise ` +
+          `accepts-per-second, handshakes-per-host or handshakes in distributed.comm.limits`,
       );
     }
     return false;

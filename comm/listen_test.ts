@@ -118,7 +118,7 @@ Deno.test("listen over TLS has a handshake that was given up cost its host as mu
   await first.write(bytes(...hello, ...end));
   await first.readable.pipeTo(new WritableStream());
   using _second = await Deno.connect({ hostname: host, port });
-  await log.line(/Keeping out 127\.0\.0\.1/);
+  assertMatch(await log.line(/Keeping out 127\.0\.0\.1/), /accepts-per-second.* distributed\.comm\.limits/);
 });
 
 const linkLocal = Deno.networkInterfaces().find(({ address }) => address.startsWith("fe80:"));
