@@ -55,7 +55,8 @@ export async function ownFlags(
     throw new DistributedError(
       "PERMISSION",
       `A process of its own needs ${list}, which this process does not have as a whole: it can't pass on limits ` +
-        "that it can't see",
+        `that it can't see. Repeat them in "denoFlags" (--deno-flags) of a nanny. A LocalCluster has no such ` +
+        `option: start it without "processes"`,
     );
   }
   const limited = ALL.filter((kind) => !flags.includes(kind) && !withheld.includes(kind) && !isNamed(kind));

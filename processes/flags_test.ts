@@ -60,4 +60,5 @@ Deno.test("ownFlags passes on what a process has without limits, and what the us
   assert(refusal.startsWith("A process of its own needs --allow-read, which"), refusal);
   const denied = await passedOn(["--allow-net", "--allow-read", "--deny-read=/etc"], wanted);
   assert(denied.startsWith("A process of its own needs --allow-read, which"), denied);
+  assert(denied.includes('"denoFlags"'), denied);
 });
