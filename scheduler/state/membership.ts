@@ -64,7 +64,8 @@ function refusalOf(m: SchedulerMachine, worker: WorkerInfo): string | undefined 
     return `its name "${name}" is an address, and not its own, which is "${address}": tasks that are meant for a ` +
       "worker there would run here. Leave the name out, or choose one that is no address";
   }
-  return m.workersByName.isTaken(worker) ? `name taken, ${name}` : undefined;
+  if (!m.workersByName.isTaken(worker)) return undefined;
+  return `name taken, ${name}: choose another, or, if that worker is gone, wait until it is given up`;
 }
 
 /** Places tasks that waited for a worker like this one. */

@@ -1,4 +1,4 @@
-import { assert, assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { AssertionError } from "../../internal/assert.ts";
 import type { Address, ClientId, FunctionHash, Key } from "../../messages/common.ts";
 import type { WorkerStreamMessage } from "../../messages/worker_scheduler.ts";
@@ -160,7 +160,7 @@ Deno.test("SchedulerState.addWorker refuses an address or a name that is taken",
   const fixture = new SchedulerFixture();
   assertEquals(fixture.addWorker(A, 1, "running", "one"), "OK");
   assertEquals(fixture.addWorker(A, 1, "running", "two"), `Worker already exists ${A}`);
-  assertEquals(fixture.addWorker(B, 1, "running", "one"), "name taken, one");
+  assertMatch(fixture.addWorker(B, 1, "running", "one") ?? "", /^name taken, one: .* wait until/);
   fixture.removeWorker(A);
   assertEquals(fixture.addWorker(B, 1, "running", "one"), "OK");
 });
