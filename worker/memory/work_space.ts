@@ -103,10 +103,12 @@ async function isUsable(folder: string): Promise<boolean> {
 
 /** Writes a file to a folder, and returns its owner: `Deno.uid` would need another permission. */
 async function userIn(folder: string): Promise<number> {
-  const probe = await Deno.makeTempFile({ dir: folder });
+  const probe = `${folder}/probe-${crypto.randomUUID()}`;
+  const file = await Deno.open(probe, { createNew: true, write: true, mode: 0o600 });
   try {
-    return (await Deno.stat(probe)).uid ?? 0;
+    return (await file.stat()).uid ?? 0; // not by its path, where the folder's owner could put another file
   } finally {
+    file.close();
     await Deno.remove(probe);
   }
 }

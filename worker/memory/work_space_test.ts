@@ -14,11 +14,10 @@ class Fixture extends AsyncDisposableStack {
 /** Makes a folder that this process can't write in, as if it were another user's; also for root. */
 function othersFolder(path: string): Disposable {
   Deno.mkdirSync(path);
-  const { open, makeTempFile } = Deno;
+  const { open } = Deno;
   const refuse = () => Promise.reject(new Deno.errors.PermissionDenied("Permission denied"));
   Deno.open = (file, options) => `${file}`.startsWith(`${path}/`) ? refuse() : open(file, options);
-  Deno.makeTempFile = (options) => options?.dir === path ? refuse() : makeTempFile(options);
-  return { [Symbol.dispose]: () => void Object.assign(Deno, { open, makeTempFile }) };
+  return { [Symbol.dispose]: () => void Object.assign(Deno, { open }) };
 }
 
 Deno.test({
@@ -84,5 +83,24 @@ Deno.test({
     assert(folder.path.startsWith(`${fixture.parent}/dask-scratch-space-0/`), folder.path);
     await plant("dask-scratch-space-0");
     await assertRejects(() => makeWorkFolder(fixture.parent), Error, "belongs to another user");
+  },
+});
+
+Deno.test({
+  name: "makeWorkFolder is not deceived by an owner who replaces the files in the folder (needs root)",
+  ignore: Deno.uid() !== 0,
+  async fn() {
+    await using fixture = new Fixture();
+    const shared = `${fixture.parent}/dask-scratch-space`;
+    await Deno.mkdir(shared);
+    await Deno.chown(shared, 12345, null);
+    const { stat } = Deno;
+    fixture.defer(() => void (Deno.stat = stat));
+    Deno.stat = async (path) => {
+      if (`${path}`.startsWith(`${shared}/`)) await Deno.chown(path, 12345, null);
+      return await stat(path);
+    };
+    await using folder = await makeWorkFolder(fixture.parent);
+    assert(folder.path.startsWith(`${shared}-0/`), folder.path);
   },
 });
