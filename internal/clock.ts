@@ -23,6 +23,23 @@ export interface Clock {
 /** Most milliseconds that a timer takes; with more, even with infinitely many, it would run out at once. */
 export const TIMER_MAX_MS: number = 2 ** 31 - 1;
 
+/** Milliseconds by which two readings of the system's clock can differ although nobody has set it. */
+const UNSET_MS = 10;
+
+let origin = performance.timeOrigin;
+
+/**
+ * Milliseconds since the epoch at which `performance.now()` was 0, by the system's clock as it is now.
+ * `performance.timeOrigin` follows neither a sleep of the machine nor a clock that is set.
+ */
+export function timeOrigin(): number {
+  const before = performance.now();
+  const time = Date.now();
+  const after = performance.now();
+  if (origin < time - after - UNSET_MS || origin > time - before + UNSET_MS) origin = time - after;
+  return origin;
+}
+
 /** The real one. */
 export const systemClock: Clock = {
   now: () => performance.now(),

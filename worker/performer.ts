@@ -443,20 +443,22 @@ export class Performer {
 
   async #gather({ worker, keys }: GatherDep, signal: AbortSignal): Promise<void> {
     const stimulus_id = this.stimulusId("gather-dep");
-    const start = this.now();
+    const begun = this.now();
     let stimulus: Stimulus;
     try {
       const reply = await this.#parts.peers.getData(worker, keys, signal);
+      const seconds = this.now() - begun;
+      const stop = this.#parts.clock.time();
       stimulus = reply === "busy" ? { op: "gather-busy", worker, stimulus_id } : {
         op: "gather-success",
         worker,
         data: this.#keep(reply),
-        start,
-        stop: this.now(),
+        start: stop - seconds,
+        stop,
         stimulus_id,
       };
       if (stimulus.op === "gather-success") {
-        this.fine.gathered(this.now() - start, sum([...stimulus.data.values()], (nbytes) => nbytes));
+        this.fine.gathered(seconds, sum([...stimulus.data.values()], (nbytes) => nbytes));
       }
     } catch (error) {
       if (signal.aborted) return;

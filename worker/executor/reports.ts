@@ -5,6 +5,7 @@
  */
 
 import { getLogger, TASK_LOG } from "../../config/logging.ts";
+import { timeOrigin } from "../../internal/clock.ts";
 import { withoutFrames } from "../../internal/own_frames.ts";
 import { encodeError, exceptionText, tracebackText } from "../../protocol/remote_error.ts";
 import { belowSpan } from "../../telemetry/tracing.ts";
@@ -19,7 +20,7 @@ export function failureOf(
   thread: number,
   seconds: number,
 ): ExecutionFailure {
-  const now = (performance.timeOrigin + performance.now()) / 1000;
+  const now = (timeOrigin() + performance.now()) / 1000;
   return {
     kind: "failure",
     key,

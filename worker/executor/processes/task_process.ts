@@ -4,6 +4,7 @@
  * @module
  */
 
+import { timeOrigin } from "../../../internal/clock.ts";
 import { runtime } from "../../../internal/runtime.ts";
 import type { FunctionHash } from "../../../messages/common.ts";
 import type { Permissions } from "../../../messages/permissions.ts";
@@ -155,7 +156,8 @@ export class TaskProcess {
   readonly #tasksPerThread: number;
   #isReady = false;
   #isEnded = false;
-  #timeOrigin = 0;
+  /** `performance.now()` of this thread when that of the process was 0. */
+  #zeroAt = 0;
   #lastWords = "";
   #reason: string | undefined = undefined;
   #functionHash: FunctionHash | undefined = undefined;
@@ -507,7 +509,7 @@ export class TaskProcess {
         this.#isLeftOver = report.op === "exit" && this.#culprit === undefined;
         return () => {};
       case "ready":
-        this.#timeOrigin = report.timeOrigin;
+        this.#zeroAt = report.timeOrigin - timeOrigin();
         this.#isReady = true;
         this.#progressAt = performance.now(); // what it was given begins now
         return () => listener.onReady(this);
@@ -527,6 +529,7 @@ export class TaskProcess {
   #unpack(text: string, bytes: PackedBytes): ExecutionOutcome[] {
     this.#isBlocked = false;
     const rows = outcomesFrom(text);
+    const zeroTime = timeOrigin() + this.#zeroAt;
     const outcomes: ExecutionOutcome[] = [];
     for (let i = 0; i < rows.length; i++) { // hot: per task
       const row = rows[i] as typeof rows[number];
@@ -541,7 +544,7 @@ export class TaskProcess {
         outcomes.push(
           entry.stopReason === "cancelled" // it may have cut itself short
             ? { kind: "withdrawn", key: request.key, runId: request.runId }
-            : unpackOutcome(request, row, bytes, this.#timeOrigin, this.number),
+            : unpackOutcome(request, row, bytes, zeroTime, this.number),
         );
         this.#freeSlots.push(slot);
         this.#forget(entry);

@@ -5,6 +5,7 @@
  */
 
 import type { MessagePort, Worker } from "node:worker_threads";
+import { timeOrigin } from "../../../internal/clock.ts";
 import { messageOf } from "../../../internal/errors.ts";
 import type { FunctionHash } from "../../../messages/common.ts";
 import type { Profile } from "../../../messages/profile.ts";
@@ -111,7 +112,6 @@ export class ExecutorThread {
   #isPortClosed = false;
   #isEnded = false;
   #isReady = false;
-  #timeOrigin = 0;
   /** `performance.now()` of this thread when it was started, and when that of the other was 0. */
   readonly #startedAt: number;
   #zeroAt = 0;
@@ -404,7 +404,6 @@ export class ExecutorThread {
         this.#functionHash = report.functionHash;
         return void this.terminate();
       case "ready":
-        this.#timeOrigin = report.timeOrigin;
         this.#zeroAt = this.#zeroOf(report.timeOrigin);
         this.#isReady = true;
         return this.#listener.onReady(this);
@@ -443,10 +442,10 @@ export class ExecutorThread {
 
   /** Notes the outcomes. A thread in which a task broke something may say what nobody can read: it ends. */
   #unpack(report: OutcomeReport): void {
-    const outcomes = this.#outcomes;
     try {
       const rows = JSON.parse(report.text) as PackedOutcome[];
-      for (let i = 0; i < rows.length; i++) this.#addOutcome(outcomes, rows[i] as PackedOutcome, report);
+      const zeroTime = timeOrigin() + this.#zeroAt;
+      for (let i = 0; i < rows.length; i++) this.#addOutcome(rows[i] as PackedOutcome, report, zeroTime);
     } catch (error) {
       this.#reason ??= `its report can't be read: ${messageOf(error)}`;
       void this.terminate();
@@ -454,15 +453,15 @@ export class ExecutorThread {
   }
 
   // hot: per task
-  #addOutcome(outcomes: ExecutionOutcome[], row: PackedOutcome, { bytes }: OutcomeReport): void {
+  #addOutcome(row: PackedOutcome, { bytes }: OutcomeReport, zeroTime: number): void {
     const [slot, kind] = row;
     const entry = this.#entries.inSlot(slot);
     if (kind !== OutcomeKind.skipped && entry !== undefined) {
       const { request } = entry;
-      outcomes.push(
+      this.#outcomes.push(
         entry.stopReason === "cancelled" // it may have cut itself short
           ? { kind: "withdrawn", key: request.key, runId: request.runId }
-          : unpackOutcome(request, row, bytes, this.#timeOrigin, this.number),
+          : unpackOutcome(request, row, bytes, zeroTime, this.number),
       );
       this.#release(entry);
     }
@@ -470,8 +469,8 @@ export class ExecutorThread {
   }
 
   /** This thread's time when that of the other was 0. The system's clock may have been set in between. */
-  #zeroOf(timeOrigin: number): number {
-    return Math.min(Math.max(timeOrigin - performance.timeOrigin, this.#startedAt), performance.now());
+  #zeroOf(origin: number): number {
+    return Math.min(Math.max(origin - timeOrigin(), this.#startedAt), performance.now());
   }
 
   #endIfDone(): void {

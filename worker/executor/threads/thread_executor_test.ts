@@ -31,6 +31,20 @@ Deno.test("ThreadExecutor runs functions on values of every family", async () =>
   assertEquals(await harness.run(async () => typeof (await import("node:os")).EOL), "string");
 });
 
+for (const start of ["start", "startProcesses"] as const) {
+  Deno.test(`Times of tasks follow the system's clock after the machine has slept (${start})`, async () => {
+    await using harness = await Harness[start]();
+    await harness.run(() => 1);
+    const { now } = Date;
+    using stack = new DisposableStack();
+    stack.defer(() => Date.now = now);
+    Date.now = () => now() + 86_400_000;
+    harness.executor.execute([harness.request(() => 2, [], { key: "k" })]);
+    const { stop } = success(await harness.outcome("k"));
+    assertEquals(Math.abs(Math.round((stop - Date.now() / 1000) / 3600)), 0, "hours of difference");
+  });
+}
+
 Deno.test("ThreadExecutor reports key, run id, type, times and thread", async () => {
   await using harness = await Harness.start();
   const before = performance.timeOrigin + performance.now();
