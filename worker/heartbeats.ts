@@ -16,6 +16,9 @@ const logger = getLogger("distributed.worker");
 /** Seconds between heartbeats until the scheduler sets the interval. */
 const FIRST_HEARTBEAT = 1;
 
+/** Seconds by which clocks may seem to differ although they don't. */
+const SAME_SECONDS = 0.01;
+
 /** Parts of {@linkcode Heartbeats}. */
 export interface HeartbeatsParts {
   /** Time. */
@@ -30,6 +33,9 @@ export interface HeartbeatsParts {
   readonly mostMs: number;
 }
 
+/** What a scheduler says of time. */
+type Timing = Pick<HeartbeatWorkerReply, "time" | "heartbeat-interval">;
+
 /** Sends heartbeats. The interval begins with the answer to the last one. */
 export class Heartbeats {
   readonly #parts: HeartbeatsParts;
@@ -41,10 +47,15 @@ export class Heartbeats {
   #hasFailed = false;
   /** Seconds that the scheduler took for the last heartbeat; 0 before the first one. */
   latency = 0;
+  /** Seconds that the scheduler's clock is ahead of this machine's (`Worker.scheduler_delay`). */
+  delay = 0;
+  /** When the scheduler was last asked, by {@linkcode Clock.now}. The registration is asked for first. */
+  #askedAt: number;
 
   /** Sends nothing before {@linkcode Heartbeats.start}. */
   constructor(parts: HeartbeatsParts) {
     this.#parts = parts;
+    this.#askedAt = parts.clock.now();
   }
 
   /** Number of answers. */
@@ -52,10 +63,22 @@ export class Heartbeats {
     return this.#answers;
   }
 
-  /** Starts sending heartbeats, `seconds` apart. */
-  start(seconds: number = FIRST_HEARTBEAT): void {
-    this.#seconds = seconds;
+  /** Starts sending heartbeats, as the answer to the registration says. */
+  start(reply: Timing = {}): void {
+    this.#follow(reply);
     this.#schedule();
+  }
+
+  #follow({ time = NaN, "heartbeat-interval": seconds }: Timing): void {
+    this.#seconds = seconds ?? this.#seconds;
+    if (!Number.isFinite(time)) return;
+    // The scheduler read its clock at some moment since it was asked. A delay that fits this stays, so that a
+    // slow answer moves nothing.
+    const { clock } = this.#parts;
+    const least = time - clock.time();
+    const most = least + (clock.now() - this.#askedAt) / 1000;
+    if (this.delay < least - SAME_SECONDS) this.delay = least;
+    else if (this.delay > most + SAME_SECONDS) this.delay = most;
   }
 
   /** Stops sending heartbeats. */
@@ -78,12 +101,12 @@ export class Heartbeats {
 
   async #beat(signal: AbortSignal): Promise<void> {
     try {
-      const begun = this.#parts.clock.now();
+      this.#askedAt = this.#parts.clock.now();
       const reply = await this.#parts.send(signal);
-      this.latency = (this.#parts.clock.now() - begun) / 1000;
+      this.latency = (this.#parts.clock.now() - this.#askedAt) / 1000;
       this.#answers++;
       if (reply.status === "missing") this.#parts.onUnknown(reply.lost ?? this.#hasFailed);
-      else this.#seconds = reply["heartbeat-interval"] ?? this.#seconds;
+      else this.#follow(reply);
       this.#hasFailed = false;
     } catch (error) {
       if (signal.aborted) return;

@@ -41,3 +41,30 @@ Deno.test("Heartbeats: a worker that is unknown after a failed heartbeat is lost
 Deno.test("Heartbeats: a scheduler that has retired a worker is believed after a failed heartbeat", async () => {
   assertEquals(await isLostAfter("OK", "fails", "retired"), false);
 });
+
+Deno.test("Heartbeats find out how far the scheduler's clock is ahead, and slow answers move nothing", async () => {
+  const clock = new ManualClock(); // its time stays 0
+  await using scope = new Scope();
+  let answer = { time: 0, milliseconds: 0 };
+  const heartbeats = new Heartbeats({
+    clock,
+    scope,
+    mostMs: 1000,
+    onUnknown() {},
+    send() {
+      clock.milliseconds += answer.milliseconds;
+      return Promise.resolve({ status: "OK", time: answer.time });
+    },
+  });
+  heartbeats.start({ time: 120 });
+  const delays = [heartbeats.delay];
+  for (const [time, milliseconds] of [[115, 9000], [-60, 0], [NaN, 0], [-60.001, 0]] as const) {
+    answer = { time, milliseconds };
+    clock.expire();
+    clock.timers.clear();
+    await scope.idle();
+    delays.push(heartbeats.delay);
+  }
+  heartbeats.stop();
+  assertEquals(delays, [120, 120, -60, -60, -60]);
+});

@@ -66,6 +66,8 @@ export interface PerformerParts {
   readonly scope: Scope;
   /** Sends messages to the scheduler. */
   readonly send: (message: SchedulerMessage | CheckData, mayWait: boolean) => void;
+  /** Returns the seconds that the scheduler's clock is ahead: it is told times by that. Default: 0. */
+  readonly schedulerDelay?: () => number;
   /** Runs tasks. Its outcomes go to {@linkcode Performer.onOutcomes}. */
   readonly executor: Executor;
   /** Has the actors. Their outcomes go there, too. */
@@ -393,6 +395,7 @@ export class Performer {
     spans?.ran(key, start, stop);
     if (this.#parts.hasProfile !== false) this.profile.add(start, stop, () => this.functionOf(key));
     this.fine.ran(outcome);
+    const delay = this.#parts.schedulerDelay?.() ?? 0;
     if (outcome.kind === "failure") {
       this.failedRuns++;
       const task = this.#parts.state.executingTask(key);
@@ -406,8 +409,8 @@ export class Performer {
         op: "execute-failure",
         key,
         run_id: runId,
-        start,
-        stop,
+        start: start + delay,
+        stop: stop + delay,
         thread,
         exception: outcome.error,
         traceback: null,
@@ -426,8 +429,8 @@ export class Performer {
       nbytes: result.nbytes,
       type: pickledName(typename),
       typename,
-      start,
-      stop,
+      start: start + delay,
+      stop: stop + delay,
       thread,
       result: toInline(result),
       stimulus_id: stimulusId,
@@ -448,7 +451,7 @@ export class Performer {
     try {
       const reply = await this.#parts.peers.getData(worker, keys, signal);
       const seconds = this.now() - begun;
-      const stop = this.#parts.clock.time();
+      const stop = this.#parts.clock.time() + (this.#parts.schedulerDelay?.() ?? 0);
       stimulus = reply === "busy" ? { op: "gather-busy", worker, stimulus_id } : {
         op: "gather-success",
         worker,

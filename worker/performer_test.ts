@@ -62,6 +62,7 @@ function performerOf(
 ): Performer {
   return new Performer({
     hasProfile,
+    schedulerDelay: () => 100,
     clock,
     state: new WorkerState({ address: "tls://10.0.0.1:1" as Address, nthreads: 1, validate: true }),
     store,
@@ -113,7 +114,8 @@ Deno.test("Performer waits for operands that are read first, and holds them unti
   const times = { start: 1, stop: 2, thread: 1 };
   performer.onOutcomes([{ kind: "success", key: Y, runId: 7, result, typename: "number", ...times }]);
   assertEquals(store.held, 0);
-  assert(sent.some(({ op }) => op === "task-finished"));
+  const steps = sent.find((message) => message.op === "task-finished")?.startstops;
+  assertEquals(steps, [{ action: "compute", start: 101, stop: 102 }], "by the scheduler's clock");
   performer.close();
 });
 

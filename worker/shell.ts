@@ -171,6 +171,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
           }),
       },
       send: (message, mayWait) => this.#stream.send(message, mayWait),
+      schedulerDelay: () => this.#heartbeats.delay,
       readTask: this.#stream.readerOfTasks(executor),
       spans: TaskSpans.open(platform.clock, this.address),
       showsArguments: made.settings.showsArguments,
@@ -427,7 +428,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#isMember = true;
     logStart(this, String(this.#memory ?? "no limit"));
     this.#scope.add(() => this.#read());
-    this.#heartbeats.start(reply["heartbeat-interval"]);
+    this.#heartbeats.start(reply);
     await this.plugins.start(plugins, reply["worker-plugins"] ?? {}, signal);
     this.#tellStatus("running"); // from now on there are tasks
     this.#memory?.watch({

@@ -21,11 +21,12 @@ function submit(
   fixture.handle({ op: "client-messages", client: ALICE, messages: [updateGraph(graph, { workers: [A] })] });
 }
 
-/** The first worker ends a task, after some seconds of work. */
-function end(fixture: ExtensionFixture, key: string, seconds = 1, fails = false): void {
+/** The first worker ends a task, after some seconds of work. Its clock may be `ahead`. */
+function end(fixture: ExtensionFixture, key: string, seconds = 1, fails = false, ahead = 0): void {
   const runId = fixture.machine.tasks.get(key as Key)?.runId ?? -1;
   const message = fails ? taskErred(key, runId) : taskFinished(key, runId, 100);
-  const startstops = [{ action: "compute", start: fixture.now - seconds, stop: fixture.now }] as const;
+  const stop = fixture.now + ahead;
+  const startstops = [{ action: "compute", start: stop - seconds, stop }] as const;
   fixture.handle({ op: "worker-messages", worker: A, messages: [{ ...message, startstops } as never] });
 }
 
@@ -46,6 +47,15 @@ Deno.test("Dashboard notes what ran since the last picture, and only while someb
   fixture.now += 100;
   fixture.compute("later");
   assertEquals(picture(fixture).moment.finished, 0, "nobody had looked for a while");
+});
+
+Deno.test("Dashboard shows runs where they are after a worker has set its times back", () => {
+  const fixture = new ExtensionFixture();
+  picture(fixture);
+  submit(fixture, ["load-1"], ["load-2"]);
+  end(fixture, "load-1", 1, false, 3600);
+  end(fixture, "load-2");
+  assertEquals(picture(fixture).moment.runs.start, [-1000, -1000]);
 });
 
 Deno.test("Dashboard shows short runs together, in the colour of the longest", () => {

@@ -24,6 +24,9 @@ const STEPS_MAX = 10;
 /** Seconds that one step can have taken; workers may write anything. */
 const SECONDS_MAX = 1e6;
 
+/** A run that seems to be told of so many seconds later than others shows that a clock was set. */
+const LATE_SECONDS = 10;
+
 /** A worker that ran something. */
 interface Runner {
   /** Indexes of its threads. */
@@ -75,6 +78,7 @@ export class RunBlocks {
       this.#hidden++;
       return;
     }
+    if (now - (steps.at(-1)?.stop ?? now) > runner.lag + LATE_SECONDS) runner.lag = Infinity;
     for (let i = 0; i < steps.length && i < STEPS_MAX; i++) {
       const { action, start = 0, stop = 0 } = steps[i] as StartStop;
       if (!(stop - start >= 0 && stop - start < SECONDS_MAX)) continue;
