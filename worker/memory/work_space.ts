@@ -51,9 +51,13 @@ export async function makeParent(parent: string): Promise<void> {
 
 /** Removes the folders of workers within `parent` that were killed: nobody holds their locks. */
 export async function removeLeftOvers(parent: string): Promise<void> {
-  let shared = `${parent}/${SHARED}`;
   // The check fails if it is absent, or on a disk that left-overs fill.
-  if (!await isUsable(shared).catch(() => true)) shared = await fallbackIn(parent);
+  const mayLook = (folder: string) => isUsable(folder).catch(() => true);
+  let shared = `${parent}/${SHARED}`;
+  if (!await mayLook(shared)) {
+    shared = await fallbackIn(parent);
+    if (!await mayLook(shared)) return; // its owner could have us open a pipe, and wait for ever
+  }
   for (const name of await namesIn(shared)) {
     if (!/^worker-.*\.lock$/.test(name)) continue;
     const path = `${shared}/${name.slice(0, -".lock".length)}`;

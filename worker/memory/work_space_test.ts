@@ -83,6 +83,10 @@ Deno.test({
     assert(folder.path.startsWith(`${fixture.parent}/dask-scratch-space-0/`), folder.path);
     await plant("dask-scratch-space-0");
     await assertRejects(() => makeWorkFolder(fixture.parent), Error, "belongs to another user");
+    const bait = `${fixture.parent}/dask-scratch-space-0/worker-bait.lock`;
+    await Deno.writeTextFile(bait, "");
+    await removeLeftOvers(fixture.parent);
+    assert((await Deno.stat(bait)).isFile);
   },
 });
 
