@@ -137,10 +137,14 @@ export function titleOf({ kind, odd, parties, roles, version, key }: Case): stri
   return `${end("dialler")} -> ${end("listener")}, TLS ${version}, ${key}`;
 }
 
-/** A choice in which every two values that occur together in a case occur together. */
-export function pairwise(cases: readonly Case[]): readonly Case[] {
+/**
+ * A choice in which every two values that occur together in a case occur together.
+ *
+ * @param done Cases that were run before, whose pairs need not occur again.
+ */
+export function pairwise(cases: readonly Case[], done: readonly Case[] = []): readonly Case[] {
   const pairs = new Map(cases.map((one) => [one, pairsOf(one)]));
-  const missing = new Set([...pairs.values()].flat());
+  const missing = new Set([...pairs.values()].flat()).difference(new Set(done.flatMap(pairsOf)));
   const chosen: Case[] = [];
   // A case only loses new pairs, so one that had too few when it was last counted need not be counted again.
   const counted = new Map<Case, number>();
@@ -159,6 +163,11 @@ export function pairwise(cases: readonly Case[]): readonly Case[] {
     pairs.delete(best);
   }
   return chosen;
+}
+
+/** The choice that `deno task test` runs, which needs no Python. */
+export function testedCases(): readonly Case[] {
+  return pairwise(allCases(false).filter(isLibrary));
 }
 
 function pairsOf({ kind, odd, parties, roles, version, key }: Case): readonly string[] {

@@ -6,8 +6,9 @@
  * counts as linked when a message of the other came through, and says with which TLS version; else it counts
  * what the role tells its user: why it does not start, its error, or its log.
  *
- * Run by `deno task test:matrix`; `--pairwise` runs a choice and all programs, `--without-python` leaves
- * Python out, and any other word keeps the cases whose title has it.
+ * Run by `deno task test:matrix`; `--pairwise` runs a choice and all programs, `--rest` the same without the
+ * pairs that `deno task test` has. `--without-python` leaves Python out, and any other word keeps the cases
+ * whose title has it.
  *
  * @module
  */
@@ -24,6 +25,7 @@ import {
   isLibrary,
   isProgram,
   pairwise,
+  testedCases,
   titleOf,
 } from "./cases.ts";
 import { KINDS } from "./expected.ts";
@@ -225,8 +227,9 @@ async function main(args: readonly string[]): Promise<number> {
   const all = allCases(python !== undefined).filter((one) =>
     words.every((word) => titleOf(one).includes(word))
   );
-  const cases = args.includes("--pairwise")
-    ? [...pairwise(all.filter(isLibrary)), ...all.filter(isProgram)]
+  const isRest = args.includes("--rest");
+  const cases = isRest || args.includes("--pairwise")
+    ? [...pairwise(all.filter(isLibrary), isRest ? testedCases() : []), ...all.filter(isProgram)]
     : all;
   await using matrix = await Matrix.start(python);
   let count = 0;

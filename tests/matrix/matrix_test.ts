@@ -3,7 +3,14 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import { allCases, isLibrary, isProgram, pairwise, titleOf } from "../../testing/matrix/cases.ts";
+import {
+  allCases,
+  isLibrary,
+  isProgram,
+  pairwise,
+  testedCases,
+  titleOf,
+} from "../../testing/matrix/cases.ts";
 import { KINDS } from "../../testing/matrix/expected.ts";
 import { Matrix } from "../../testing/matrix/run.ts";
 
@@ -14,6 +21,14 @@ Deno.test("pairwise chooses few cases, and every value of each field is in them"
   assertEquals(new Set(chosen.map(({ kind }) => kind.name)), new Set(all.map(({ kind }) => kind.name)));
   assertEquals(new Set(chosen.map(({ key }) => key)), new Set(["ec", "rsa", "ed25519"]));
   assertEquals(new Set(chosen.flatMap(({ parties }) => Object.values(parties))).size, 4);
+});
+
+Deno.test("pairwise adds the pairs that the tested cases lack, which are those with Python", () => {
+  const [all, tested] = [allCases(true).filter(isLibrary), testedCases()];
+  const rest = pairwise(all, tested);
+  assert(rest.every(({ parties }) => Object.values(parties).includes("python")));
+  assert(rest.length > 0);
+  assertEquals(pairwise(all, [...tested, ...rest]), []);
 });
 
 Deno.test("allCases tries scheduler, worker and client as programs with every kind that flags can name", () => {
@@ -29,9 +44,8 @@ Deno.test("allCases tries scheduler, worker and client as programs with every ki
 });
 
 Deno.test("Links with every kind of certificate and file, to every peer, end as the table says", async () => {
-  const python = Deno.env.get("DASK_PYTHON");
-  const cases = pairwise(allCases(python !== undefined).filter(isLibrary));
-  await using matrix = await Matrix.start(python);
+  const cases = testedCases();
+  await using matrix = await Matrix.start(undefined);
   const results = await matrix.run(cases);
   assertEquals(results.length, cases.length);
   assertEquals(
