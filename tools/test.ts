@@ -8,6 +8,7 @@
  * @module
  */
 
+import { fileURLToPath } from "node:url";
 import { wholeNumber } from "../cli/flags.ts";
 import { checkCheckout } from "./arch.ts";
 import { checkoutFiles, publishedFiles, readManifest, root } from "./package.ts";
@@ -15,13 +16,14 @@ import { toolFlags } from "./flags.ts";
 import { run, say, TIME_LIMIT } from "./run.ts";
 import { checkPublish } from "./stage.ts";
 import { closingLine, type Counts, denoCounts, type ModuleTime, moduleTimes, none, sum } from "./summary.ts";
+import { groupsOf } from "./test_groups.ts";
 
 /** A step by name; it returns what it counted. */
 type Step = readonly [name: string, run: () => Promise<Counts>];
 
 /** Steps at once, before the tests: each of them keeps one core busy. */
 const LANES = 2;
-/** Test modules at once: one more than there are cores, since some of them wait for a while. */
+/** Groups of test modules at once: one more than there are cores, since some of them wait for a while. */
 const MODULES = Deno.env.get("DENO_JOBS") ?? String(navigator.hardwareConcurrency + 1);
 
 const held: Counts = { ...none, passed: 1 };
@@ -75,21 +77,6 @@ async function publish(): Promise<Counts> {
 /** Modules that measure the whole process; no other one may run beside them. */
 const ALONE = "_alone_test.ts";
 
-/**
- * Folders in the order in which their modules begin, as far as Deno lets us choose: it takes deeper folders
- * first. A long module at the end would run while the other core has nothing to do.
- */
-const ORDER = ["tests/simulation/", "tests/docs/", "tests/", ""];
-
-/**
- * Tests that start roles, processes or threads, and tests that measure the heap. Each of their modules has an
- * isolate for itself.
- */
-const OWN_ISOLATE =
-  /^(?:tests|worker\/executor|deploy|tools|bench|testing)\/|\/(?:hostile_values|message)_test\.ts$/;
-/** Other modules that share one: to load the package takes longer than to run most of them. */
-const TOGETHER = 12;
-
 /** How long each test module took. */
 const times: ModuleTime[] = [];
 
@@ -99,28 +86,25 @@ async function tests(): Promise<Counts> {
   const [alone = [], others = []] = [true, false].map((is) =>
     modules.filter((path) => path.endsWith(ALONE) === is)
   );
-  const rank = (path: string) => ORDER.findIndex((folder) => path.startsWith(folder));
-  const long = others.filter((path) => OWN_ISOLATE.test(path)).toSorted((a, b) => rank(a) - rank(b));
-  const folder = await Deno.makeTempDir({ prefix: "dask-tests-" });
+  // In the checkout: a program's lock file is looked for above its main module.
+  const cache = fileURLToPath(new URL(".cache", root));
+  await Deno.mkdir(cache, { recursive: true });
+  const folder = await Deno.makeTempDir({ dir: cache, prefix: "tests-" });
   try {
-    const groups = await writeGroups(folder, others.filter((path) => !OWN_ISOLATE.test(path)));
-    const beside = await testRun("--parallel", ...long, ...groups);
+    const beside = await testRun("--parallel", ...await writeGroups(folder, groupsOf(others)));
     return sum(beside, await testRun(...alone));
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
 }
 
-/** Writes modules that import several test modules each. Returns their paths. */
-async function writeGroups(folder: string, modules: readonly string[]): Promise<string[]> {
-  const groups: string[] = [];
-  for (let i = 0; i < modules.length; i += TOGETHER) {
-    const imports = modules.slice(i, i + TOGETHER).map((path) => `import "${new URL(path, root).href}";\n`);
-    const group = `${folder}/group_${groups.length}_test.ts`;
-    await Deno.writeTextFile(group, imports.join(""));
-    groups.push(group);
-  }
-  return groups;
+/** Writes a module for each group, which imports its test modules. Returns their paths. */
+function writeGroups(folder: string, groups: readonly (readonly string[])[]): Promise<string[]> {
+  return Promise.all(groups.map(async (modules, i) => {
+    const group = `${folder}/group_${String(i).padStart(2, "0")}_test.ts`;
+    await Deno.writeTextFile(group, modules.map((path) => `import "${new URL(path, root)}";\n`).join(""));
+    return group;
+  }));
 }
 
 /** A test fails if it leaves a timer, an operation or a resource open. Deno looks only if it is asked. */

@@ -1,0 +1,31 @@
+/**
+ * Decides which test modules share an isolate, and in which order they begin. An isolate takes about a second
+ * to load the package and to optimize it, which is longer than most modules run.
+ *
+ * @module
+ */
+
+/** Modules with an isolate of their own: they measure its heap, or have hooks, which all its tests get. */
+const APART = /\/(?:hostile_values|message|allocations|thread_executor|guides)_test\.ts$/;
+
+/**
+ * Kinds of modules, and how many share an isolate. Long groups come first: at the end, one would run while
+ * the other core has nothing to do.
+ */
+const KINDS: readonly (readonly [paths: RegExp, together: number])[] = [
+  [APART, 1],
+  [/^tests\/simulation\//, 7],
+  [/^(?:tests|worker\/executor|deploy|tools|bench|testing)\//, 14], // they start roles, processes or threads
+  [/^/, 24],
+];
+
+/** Returns each of the paths of test modules in one group; the groups in the order in which they begin. */
+export function groupsOf(modules: readonly string[]): string[][] {
+  const byKind = Map.groupBy(modules, (path) => KINDS.findIndex(([paths]) => paths.test(path)));
+  return KINDS.flatMap(([, together], kind) => {
+    const paths = byKind.get(kind) ?? [];
+    const count = Math.ceil(paths.length / together);
+    // Dealt like cards, since neighbours are long or short alike.
+    return Array.from({ length: count }, (_, group) => paths.filter((_, i) => i % count === group));
+  });
+}
