@@ -10,14 +10,14 @@ import type { LogLevel } from "../config/logging.ts";
 import { wrongArgument } from "../internal/errors.ts";
 import { type Kind, listOf, RECORD, text } from "../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../internal/options.ts";
-import { needsPackageFiles } from "../internal/package_files.ts";
+import { needsPackageFiles, PACKAGE } from "../internal/package_files.ts";
 import { needsDeno } from "../internal/runtime.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
 import { Security } from "../security/security.ts";
 import { Cluster, SIZE } from "./cluster.ts";
 import { ClusterRoles } from "./roles/cluster_roles.ts";
 import { SILENCE } from "./roles/options.ts";
-import { PACKAGE, RemoteRole } from "./roles/remote_role.ts";
+import { RemoteRole } from "./roles/remote_role.ts";
 import {
   REMOTE_SCHEDULER_OPTIONS,
   REMOTE_WORKER_OPTIONS,
@@ -163,8 +163,12 @@ class Machines {
 
   /** Starts a role on `host`. */
   async start(host: string, what: string, role: RemoteRoleSpec, signal: AbortSignal): Promise<ClusterRole> {
-    const { connectOptions = {}, remoteDeno = "deno", remotePackage = PACKAGE, silenceLogs = "warning" } =
-      this.#options;
+    const {
+      connectOptions = {},
+      remoteDeno = "deno",
+      remotePackage = PACKAGE.href,
+      silenceLogs = "warning",
+    } = this.#options;
     const needed = ["--allow-net", "--allow-read", "--allow-sys"];
     const { remoteFlags = role.role === "worker" ? [...needed, "--allow-run"] : needed } = this.#options;
     return await RemoteRole.start({

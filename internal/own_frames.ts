@@ -4,13 +4,15 @@
  * @module
  */
 
+import { PACKAGE } from "./package_files.ts";
+
 /** Frames from here on belong to what runs tasks. */
 const INSIDE: readonly string[] = ["worker/executor/inside/", "simulation/"].map((folder) =>
-  new URL(`../${folder}`, import.meta.url).href
+  new URL(folder, PACKAGE).href
 );
 /** What runs beside tasks in a worker. */
 const OWN: readonly string[] = ["internal/", "messages/", "protocol/", "worker/"].map((folder) =>
-  new URL(`../${folder}`, import.meta.url).href
+  new URL(folder, PACKAGE).href
 );
 
 /** Leaves out frames of this package, and all that called it to run the task. */

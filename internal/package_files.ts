@@ -11,14 +11,20 @@
 import { DistributedError } from "./errors.ts";
 import { runtime } from "./runtime.ts";
 
+/**
+ * URL of this module; in a bundle that is CommonJS it has none. What a client loads finds files from here,
+ * and not by `import.meta.resolve`, which tsx lacks in CommonJS.
+ */
+const HERE: string = import.meta.url ?? "file:///C:/bundle.cjs"; // a path on every system
+
 /** The folder of this package, or its address. */
-export const PACKAGE: URL = new URL("../", import.meta.url);
+export const PACKAGE: URL = new URL("../", HERE);
 
 /**
  * Whether a bundler has put this package into a program's file. Its modules don't exist then, and files at
  * their places are somebody else's.
  */
-const IS_BUNDLED = !/\/internal\/package_files\.[jt]s$/.test(new URL(import.meta.url).pathname);
+export const IS_BUNDLED: boolean = !/\/internal\/package_files\.[jt]s$/.test(new URL(HERE).pathname);
 
 /** Whether a thread may load this package. */
 export function mayLoadPackage(): boolean {

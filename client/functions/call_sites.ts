@@ -12,6 +12,7 @@
 import { SourceMap } from "node:module";
 import { isAbsolute } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { IS_BUNDLED, PACKAGE } from "../../internal/package_files.ts";
 import { type RawFrame, type Stack, withRawStacks } from "../../internal/raw_stacks.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { resolvedHere } from "./import_map.ts";
@@ -36,7 +37,7 @@ const FRAME =
   /at (?:(async )?(?:(eval) \(|([^()]*) \()?)task:([^\s/()]*)\/([0-9a-f]{16})(?:, <anonymous>)?:(\d+):(\d+)\)?/;
 const MODULE = /^(?:file|https?):/;
 /** Frames of this package's client, and of what runs tasks that have a client, are no call sites. */
-const OWN = ["../", "../../worker/"].map((folder) => new URL(folder, import.meta.url).href);
+const OWN = ["client/", "worker/"].map((folder) => new URL(folder, PACKAGE).href);
 /** The same as paths, if they are some: V8 names files by their paths. */
 const OWN_PATHS = OWN.filter((url) => url.startsWith("file:")).map((url) => fileURLToPath(url));
 const TYPESCRIPT = /\.[cm]?ts$/;
@@ -129,6 +130,7 @@ function readStacks(): void {
 
 /** Returns where the program called this package. */
 function callOfProgram(stack: Stack): Call | undefined {
+  if (IS_BUNDLED) return undefined; // both are in one file
   const frames = withRawStacks(() => stack.stack, FRAMES_MAX);
   if (!Array.isArray(frames)) return undefined;
   for (const frame of frames as readonly RawFrame[]) {

@@ -7,7 +7,7 @@
 
 import { getLogger } from "../../config/logging.ts";
 import type { Clock } from "../../internal/clock.ts";
-import { mayLoadPackage } from "../../internal/package_files.ts";
+import { mayLoadPackage, PACKAGE } from "../../internal/package_files.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import type { ConnectionPool } from "../../rpc/pool.ts";
@@ -48,11 +48,11 @@ export class Pulse {
   }
 
   #start(): void {
-    // The package for Node and Bun is JavaScript.
-    const entry = new URL(import.meta.url.endsWith(".js") ? "thread.js" : "thread.ts", import.meta.url);
     if (!mayLoadPackage()) {
       return logger.debug("No signs of life while the program is busy: threads can't load this package");
     }
+    // The package for Node and Bun is JavaScript.
+    const entry = new URL(`client/pulse/thread.${import.meta.url.endsWith(".js") ? "js" : "ts"}`, PACKAGE);
     const thread = runtime.startThread(entry.href, (message) => {
       logger.debug(`No signs of life while the program is busy: ${message}`);
       this.#promise(false);

@@ -19,9 +19,6 @@ const LINES_SHOWN = 5;
 /** Module that runs the role. */
 const ENTRY = "deploy/roles/remote_entry.ts";
 
-/** Where this program has the package from: a URL that ends with a slash. */
-export const PACKAGE: string = import.meta.resolve("../../");
-
 /** Which role is started, and where. */
 export interface RemoteRoleOptions extends RemoteTaskOptions {
   /** Name for messages, such as `Worker "3" on "node-1"`. */

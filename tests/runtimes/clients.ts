@@ -147,3 +147,33 @@ Deno.test("TypeScript knows the types of the installed package, by its declarati
   );
   assertEquals(found, ["wrong:3", "wrong:4"]);
 });
+
+/** Runs a program on Node, in the folder with the package. */
+async function onNode(name: string, program: string, flags: readonly string[], ...args: readonly string[]) {
+  const [node] = runtimes;
+  if (node === undefined) throw new Error("there is no Node");
+  await Deno.writeTextFile(`${node.folder}/${name}`, program);
+  return await runToEnd({ command: [node.program, ...flags, name, ...args], cwd: node.folder });
+}
+
+/** A client starts its thread for signs of life after a second; timers keep their order. */
+const OUTLASTS_A_SECOND = `import { Client } from "@dask/distributed";
+Client.connect(process.argv[2]).then(async (client) => {
+  await new Promise((resolve) => setTimeout(resolve, 1001));
+  console.log(await client.submit((x) => x + 1, 1).result());
+  await client.close();
+});`;
+
+Deno.test("A client works in a bundle that is CommonJS, which has no import.meta", async () => {
+  await using stack = new AsyncDisposableStack();
+  const [address] = await cluster(stack, false);
+  const source = await Deno.makeTempFile({ suffix: ".js" });
+  stack.defer(() => Deno.remove(source));
+  await Deno.writeTextFile(source, OUTLASTS_A_SECOND.replace("@dask/distributed", `${root}mod.ts`));
+  const config = fileURLToPath(new URL("deno.json", root));
+  const made = await runToEnd({
+    command: [Deno.execPath(), "bundle", "--config", config, "--format=cjs", source],
+  });
+  const { stdout, stderr } = await onNode("bundle.cjs", made.stdout, [], address);
+  assertEquals(stdout, "2\n", made.stderr + stderr.slice(-1000));
+});

@@ -5,6 +5,7 @@
  */
 
 import { getLogger } from "../../../config/logging.ts";
+import { PACKAGE } from "../../../internal/package_files.ts";
 import { bytesText } from "../../../internal/units.ts";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import { areSame, excessOf, type Permissions, permissionsText } from "../../../messages/permissions.ts";
@@ -29,7 +30,7 @@ import { Entry, type ProcessEnd, type ProcessListener, type Sandbox, TaskProcess
 
 const logger = getLogger("distributed.worker.executor");
 
-const ENTRY = import.meta.resolve("./entry.ts");
+const ENTRY = new URL("worker/executor/processes/entry.ts", PACKAGE).href;
 /** Processes that end one after the other before they took a command: then their tasks fail. */
 const START_FAILURES_MAX = 3;
 /** Interval of the looks for tasks that wait behind a long one. */

@@ -6,7 +6,7 @@
  */
 
 import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from "node:worker_threads";
-import { mayLoadPackage } from "../../../internal/package_files.ts";
+import { mayLoadPackage, PACKAGE } from "../../../internal/package_files.ts";
 import { runtime } from "../../../internal/runtime.ts";
 import type {} from "../inside/entry.ts"; // for `deno install`: see `internal/package_files.ts`
 import { LINE_BYTES } from "../inside/line.ts";
@@ -15,7 +15,7 @@ import { Slots } from "../inside/slots.ts";
 import { heapMibOf, type TaskRules } from "../inside/task_rules.ts";
 
 /** URL of the module that threads run. */
-export const ENTRY: string = import.meta.resolve("../inside/entry.ts");
+export const ENTRY: string = new URL("worker/executor/inside/entry.ts", PACKAGE).href;
 
 /** A thread that was started, and what it shares with this one. */
 export interface LaunchedThread {
