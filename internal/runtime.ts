@@ -118,6 +118,8 @@ export interface Runtime {
   readonly zeroFillInThread?: (memory: Uint8Array) => Promise<void>;
   /** Connects; `signal` gives up. */
   connect(to: SocketPlace, signal?: AbortSignal): Promise<TcpConn>;
+  /** Whether threads are allowed. */
+  mayStartThreads(): boolean;
   /** Starts a thread that runs a module; `onError` is told why it ended by itself. */
   startThread(module: string, onError: (message: string) => void): Thread;
   /** In such a thread: calls `callback` with each value that is sent. */
@@ -205,6 +207,7 @@ const DENO: Runtime = {
   },
   connect: ({ hostname, port }, signal) =>
     Deno.connect({ hostname, port, ...signal !== undefined && { signal } }),
+  mayStartThreads: () => true,
   startThread(module, onError) {
     const thread = new Worker(module, { type: "module" });
     thread.addEventListener("error", (event) => {
@@ -232,11 +235,14 @@ const FAULTS: Readonly<Record<string, Fault>> = {
 const fs = () => process.getBuiltinModule("node:fs");
 
 /** Node's permissions (`node --permission`); absent where there is no such thing. */
+function nodePermissions(): { has(scope: string, path?: string): boolean } | undefined {
+  return process.permission;
+}
+
 function nodeMay(permission: Permission): boolean {
   if (permission.name === "env" || permission.name === "net") return true;
-  const { permission: model } = process as { permission?: { has(scope: string, path: string): boolean } };
   const path = permission.path instanceof URL ? fileURLToPath(permission.path) : permission.path;
-  return model?.has(`fs.${permission.name}`, path) ?? true;
+  return nodePermissions()?.has(`fs.${permission.name}`, path) ?? true;
 }
 
 const NODE: Runtime = {
@@ -297,6 +303,7 @@ const NODE: Runtime = {
   },
   isFolder: (path) => fs().statSync(path).isDirectory(),
   connect: connectNode,
+  mayStartThreads: () => nodePermissions()?.has("worker") ?? true,
   startThread(module, onError) {
     const thread = new NodeThread(new URL(module));
     thread.on("error", (error) => onError(String(error)));

@@ -51,6 +51,9 @@ export class Pulse {
     if (!mayLoadPackage()) {
       return logger.debug("No signs of life while the program is busy: threads can't load this package");
     }
+    if (!runtime.mayStartThreads()) {
+      return logger.debug("No signs of life while the program is busy: add --allow-worker");
+    }
     // The package for Node and Bun is JavaScript.
     const entry = new URL(`client/pulse/thread.${import.meta.url.endsWith(".js") ? "js" : "ts"}`, PACKAGE);
     const thread = runtime.startThread(entry.href, (message) => {

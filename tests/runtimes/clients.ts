@@ -177,3 +177,11 @@ Deno.test("A client works in a bundle that is CommonJS, which has no import.meta
   const { stdout, stderr } = await onNode("bundle.cjs", made.stdout, [], address);
   assertEquals(stdout, "2\n", made.stderr + stderr.slice(-1000));
 });
+
+Deno.test("On Node, a client that may start no thread does without one", async () => {
+  await using stack = new AsyncDisposableStack();
+  const [address] = await cluster(stack, false);
+  const flags = ["--permission", "--allow-fs-read=*"];
+  const { stdout, stderr } = await onNode("permission.mjs", OUTLASTS_A_SECOND, flags, address);
+  assertEquals(stdout, "2\n", stderr);
+});
