@@ -12,7 +12,7 @@ import { FUNCTION } from "../internal/kinds.ts";
 import { Deadline } from "../internal/deadline.ts";
 import { DistributedError, TimeoutError, wrongArgument } from "../internal/errors.ts";
 import { checkArgument, checkOptions } from "../internal/options.ts";
-import { needsDeno, refuseOldDeno } from "../internal/runtime.ts";
+import { needsDeno, refuseOldDeno, refuseOtherRealm } from "../internal/runtime.ts";
 import type { Address, ClientId } from "../messages/common.ts";
 import { type AnyPlugin, PluginSet } from "../plugins/plugin_set.ts";
 import { preloadPlugins } from "../plugins/preload.ts";
@@ -125,6 +125,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    */
   static async connect(address?: string, options: ClientOptions = {}): Promise<Client> {
     refuseOldDeno();
+    refuseOtherRealm();
     if (address !== undefined) checkArgument("Client.connect", "address", address, SCHEDULER);
     checkOptions("Client.connect", options, CLIENT_OPTIONS);
     const { schedulerFile, config = currentConfig() } = options;

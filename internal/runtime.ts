@@ -339,6 +339,21 @@ export function refuseOldDeno(): void {
 }
 
 /**
+ * Refuses a context of `node:vm`. Bytes and errors that Node makes are no instances of its classes there, so
+ * a certificate would seem to be missing, and what a socket reads would be dropped.
+ *
+ * @throws {DistributedError} With code `"OTHER_REALM"`.
+ */
+export function refuseOtherRealm(): void {
+  if (runtime.name === "Deno" || process.getBuiltinModule("node:buffer").Buffer instanceof Object) return;
+  throw new DistributedError(
+    "OTHER_REALM",
+    `@dask/distributed was loaded into a context of node:vm, whose classes are not those of ${runtime.name}. ` +
+      "Run Jest with --runner=jest-light-runner, and Vitest with --pool=forks",
+  );
+}
+
+/**
  * Refuses what only Deno can do.
  *
  * @param what What was called, such as `"Scheduler.start"`.

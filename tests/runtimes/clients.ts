@@ -185,3 +185,22 @@ Deno.test("On Node, a client that may start no thread does without one", async (
   const { stdout, stderr } = await onNode("permission.mjs", OUTLASTS_A_SECOND, flags, address);
   assertEquals(stdout, "2\n", stderr);
 });
+
+Deno.test("On Node, a client in a context of its own, as under Jest, is refused with what to do", async () => {
+  const program = `import { readFileSync } from "node:fs";
+  import { createContext, SourceTextModule, SyntheticModule } from "node:vm";
+  const context = createContext({ console });
+  const url = new URL("node_modules/@dask/distributed/internal/runtime.js", import.meta.url);
+  const runtime = new SourceTextModule(readFileSync(url, "utf8"), { context });
+  await runtime.link(async (name) => {
+    const all = await import(new URL(name, url));
+    const module = new SyntheticModule(Object.keys(all), () => {
+      for (const key in all) module.setExport(key, all[key]);
+    }, { context });
+    return module;
+  });
+  await runtime.evaluate();
+  runtime.namespace.refuseOtherRealm();`;
+  const { stderr } = await onNode("realm.mjs", program, ["--experimental-vm-modules"]);
+  assertStringIncludes(stderr, "Run Jest with --runner=jest-light-runner");
+});
