@@ -20,6 +20,7 @@ import { findReadParameters } from "../../internal/syntax/read_parameters.ts";
 import type { FunctionHash } from "../../messages/common.ts";
 import { encodeMsgpack } from "../../protocol/msgpack.ts";
 import { currentCall, type Later, rememberSite } from "./call_sites.ts";
+import { adviceForCompiled, isCompiledImport, noteOnMinified, withWrittenImports } from "./compiled_names.ts";
 import { findDependencies, type NameUse } from "../../internal/syntax/free_variables.ts";
 import { isHarmless } from "./harmless.ts";
 import { isImmediate } from "./immediate.ts";
@@ -270,10 +271,22 @@ function standaloneSource(name: string, source: string): Standalone {
     const text = withoutKeptNames(source, node, offset);
     if (text !== source) return standaloneSource(name, text);
   }
+  if (free.some((use) => isCompiledImport(use.name))) {
+    const text = withWrittenImports(source, node, offset);
+    if (text !== source) return standaloneSource(name, text);
+  }
   const placeOf = ({ name, start }: NameUse): SourcePlace => {
     const line = source.slice(0, start - offset).split("\n").length;
     return { name, line, text: (source.split("\n")[line - 1] ?? "").trim().slice(0, LINE_SHOWN) };
   };
+  for (const use of free) { // first, as `this` may be the compiler's, too
+    const advice = adviceForCompiled(use.name);
+    if (advice === undefined) continue;
+    throw refusal(
+      `Cannot send function "${name}" to a worker: it uses "${use.name}", ${advice}`,
+      placeOf(use),
+    );
+  }
   const [use] = bound;
   if (use !== undefined) throw refuseBound(name, placeOf(use));
   const unknown = free.filter((use) => !THREAD_GLOBALS.has(use.name) && !TASK_NAMES.has(use.name));
@@ -394,7 +407,7 @@ function refuseFree(name: string, places: readonly SourcePlace[]): FunctionSourc
     `. If that is the function itself, write "function ${name}(…) {…}": only then it knows its name`;
   return refusal(
     `Cannot send function "${name}" to a worker: it uses ${uses}, ${are} that tasks can use; pass ${it} inside, ` +
-      `${way}${isRecursive ? own : ""}`,
+      `${way}${isRecursive ? own : ""}${noteOnMinified(places.map((place) => place.name))}`,
     places[0],
   );
 }

@@ -300,6 +300,27 @@ Deno.test("functionBody leaves out the helper by which esbuild keeps names, and 
   assertEquals(refusal(of("() => __name")).variable, "__name");
 });
 
+Deno.test("functionBody puts back imports that a compiler has replaced", async () => {
+  for (const name of ["__vite_ssr_import_0__", "import_distributed", "distributed_1", "_distributed"]) {
+    assertEquals(
+      call(of(`() => new ${name}.Reschedule().name + typeof (0, ${name}.currentTask)`)),
+      "Reschedulefunction",
+    );
+    assertEquals(refusal(of(`() => ${name}.Client`)).variable, name);
+    assertEquals(refusal(of(`(currentTask) => ${name}.currentTask()`)).variable, name);
+  }
+  assertEquals(refusal(of("() => state.currentTask")).variable, "state");
+  const base = of('async (path) => (await __vite_ssr_dynamic_import__("node:path")).basename(path)');
+  assertEquals(await call(base, "a/b"), "b");
+});
+
+Deno.test("functionBody says which tool has put a name into a function", () => {
+  assertStringIncludes(refusal(of("(x) => { cov_1ldxtivvu4().f[0]++; return x }")).message, "let V8 count");
+  const awaits = refusal(of("(x) => __awaiter(this, void 0, void 0, function* () { return x })"));
+  assertStringIncludes(awaits.message, '"__awaiter", which looks like a helper of a compiler');
+  assertStringIncludes(refusal(of("() => __dirname")).message, "pass it as an argument");
+});
+
 Deno.test("functionBody refuses a function that would miss a property of its own", () => {
   for (const use of ["f.by", "f['by']", "Object.values(f)[0]"]) {
     const fn = of(`function f(x) { return x * (${use} ?? 1) }`);

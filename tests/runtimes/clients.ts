@@ -156,6 +156,17 @@ async function onNode(name: string, program: string, flags: readonly string[], .
   return await runToEnd({ command: [node.program, ...flags, name, ...args], cwd: node.folder });
 }
 
+/** Bundles a program with this package as CommonJS, to stdout. */
+async function bundled(stack: AsyncDisposableStack, program: string) {
+  const source = await Deno.makeTempFile({ suffix: ".js" });
+  stack.defer(() => Deno.remove(source));
+  await Deno.writeTextFile(source, program.replace("@dask/distributed", `${root}mod.ts`));
+  const config = fileURLToPath(new URL("deno.json", root));
+  return await runToEnd({
+    command: [Deno.execPath(), "bundle", "--config", config, "--format=cjs", source],
+  });
+}
+
 /** A client starts its thread for signs of life after a second; timers keep their order. */
 const OUTLASTS_A_SECOND = `import { Client } from "@dask/distributed";
 Client.connect(process.argv[2]).then(async (client) => {
@@ -167,13 +178,7 @@ Client.connect(process.argv[2]).then(async (client) => {
 Deno.test("A client works in a bundle that is CommonJS, which has no import.meta", async () => {
   await using stack = new AsyncDisposableStack();
   const [address] = await cluster(stack, false);
-  const source = await Deno.makeTempFile({ suffix: ".js" });
-  stack.defer(() => Deno.remove(source));
-  await Deno.writeTextFile(source, OUTLASTS_A_SECOND.replace("@dask/distributed", `${root}mod.ts`));
-  const config = fileURLToPath(new URL("deno.json", root));
-  const made = await runToEnd({
-    command: [Deno.execPath(), "bundle", "--config", config, "--format=cjs", source],
-  });
+  const made = await bundled(stack, OUTLASTS_A_SECOND);
   const { stdout, stderr } = await onNode("bundle.cjs", made.stdout, [], address);
   assertEquals(stdout, "2\n", made.stderr + stderr.slice(-1000));
 });
@@ -203,4 +208,14 @@ Deno.test("On Node, a client in a context of its own, as under Jest, is refused 
   runtime.namespace.refuseOtherRealm();`;
   const { stderr } = await onNode("realm.mjs", program, ["--experimental-vm-modules"]);
   assertStringIncludes(stderr, "Run Jest with --runner=jest-light-runner");
+});
+
+Deno.test("A bundler need not rename what workers know by its name", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { stdout, stderr } = await bundled(
+    stack,
+    `import { Client, currentTask, Reschedule, workerClient } from "@dask/distributed";
+    console.log(Client, [currentTask, Reschedule, workerClient]);`,
+  );
+  assertStringIncludes(stdout.slice(-200), "[currentTask, Reschedule, workerClient]", stderr);
 });

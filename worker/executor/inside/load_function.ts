@@ -252,8 +252,11 @@ const NEEDED = CLIENT.startsWith("file:")
   ? `import,net,read=${fileURLToPath(new URL("../../..", import.meta.url)).replace(/\/$/, "")}`
   : `import=${new URL(CLIENT).host},net`;
 
-/** For functions that were sent as source: they do not know where the worker has this package. */
-async function workerClient(...args: readonly unknown[]): Promise<unknown> {
+/**
+ * For functions that were sent as source: they do not know where the worker has this package. If it were
+ * called `workerClient`, a bundler would rename the one that these functions use.
+ */
+async function loadWorkerClient(...args: readonly unknown[]): Promise<unknown> {
   let module: Readonly<Record<string, unknown>>;
   try {
     module = await importModule(CLIENT);
@@ -288,7 +291,7 @@ function evaluate(
   noteInsertions(url, prefix, source, stops, checks);
   try {
     const made = (0, eval)(text) as TaskFunction; // indirect: sees globals alone
-    return isPlain ? made : made(currentTask, workerClient, Reschedule);
+    return isPlain ? made : made(currentTask, loadWorkerClient, Reschedule);
   } catch (cause) {
     const reason = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
     throw new FunctionLoadError(`Cannot load function "${name}": ${reason}`, { cause });
