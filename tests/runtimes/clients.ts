@@ -219,3 +219,20 @@ Deno.test("A bundler need not rename what workers know by its name", async () =>
   );
   assertStringIncludes(stdout.slice(-200), "[currentTask, Reschedule, workerClient]", stderr);
 });
+
+Deno.test("On Node, the system is not made to end a link before its time-out", async () => {
+  await using stack = new AsyncDisposableStack();
+  const program = `import { Socket } from "node:net";
+  import { Client } from "@dask/distributed";
+  const [address, folder] = process.argv.slice(2);
+  const idle = new Set();
+  Socket.prototype.setKeepAlive = (_, ms) => idle.add(ms);
+  process.on("exit", () => console.log([...idle].join()));
+  process.env.DASK_DISTRIBUTED__COMM__TIMEOUTS__TCP = "1s";
+  const [tlsCaFile, tlsClientCert, tlsClientKey] = ["/ca.pem", "/client.pem", "/client.key"].map((name) => folder + name);
+  await using client = await Client.connect(address, { security: { tlsCaFile, tlsClientCert, tlsClientKey } });
+  await client.event("any").set();
+  await new Promise((resolve) => setTimeout(resolve, 900)); // its link is idle`;
+  const { stdout, stderr } = await onNode("idle.mjs", program, [], ...await cluster(stack, true));
+  assertEquals(stdout, "20000\n", stderr);
+});

@@ -111,9 +111,12 @@ function streamOf(
   peer: TlsPeer,
 ): NodeStream {
   socket.setNoDelay(noDelay);
-  socket.setKeepAlive(keepAlive, 10_000);
+  // Node and Bun end a link after ten probes, a second apart: with 20 s before them, that is the default
+  // time-out. So the system alone probes there. Deno leaves probes 75 s apart.
+  const isPatient = runtime.name === "Deno";
+  socket.setKeepAlive(keepAlive, isPatient ? 10_000 : 20_000);
   inbox.onFlow((on) => flow(socket, on));
-  return new NodeStream(socket, inbox, tls, peer, keepAlive);
+  return new NodeStream(socket, inbox, tls, peer, keepAlive && isPatient);
 }
 
 /**
