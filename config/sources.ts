@@ -27,7 +27,8 @@ export interface Found {
 
 /** Variable that holds the settings of a parent, Dask's way to hand them to a child. */
 const INHERITED = "DASK_INTERNAL_INHERIT_CONFIG";
-const HOME = process.platform === "win32" ? "USERPROFILE" : "HOME";
+/** Variable that names the folder of the user. */
+export const HOME: string = process.platform === "win32" ? "USERPROFILE" : "HOME";
 const PREFIXES = ["VIRTUAL_ENV", "CONDA_PREFIX"];
 /** Variables of Dask's that name places and hold no settings. */
 const PLACES = ["DASK_CONFIG", "DASK_ROOT_CONFIG"];

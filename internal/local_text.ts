@@ -52,6 +52,11 @@ export function programUrl(): string {
   return pathToFileURL(process.argv[1] ?? "program").href;
 }
 
+/** Returns a URL above which Deno finds a main module's project; for a package, in the current folder. */
+export function projectFileOf(mainModule: string): string {
+  return /^(?:npm|jsr):/.test(mainModule) ? pathToFileURL("program").href : mainModule;
+}
+
 /** Yields the URLs of the folder of a file and of those above it, the nearest first. */
 export function* foldersAbove(url: string): Generator<string, void, undefined> {
   for (let folder = new URL(".", url).href, last; folder !== last; folder = new URL("..", folder).href) {

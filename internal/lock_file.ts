@@ -5,8 +5,7 @@
  * @module
  */
 
-import { pathToFileURL } from "node:url";
-import { foldersAbove, programUrl, readText } from "./local_text.ts";
+import { foldersAbove, programUrl, projectFileOf, readText } from "./local_text.ts";
 
 /** The parts of a lock file that versions are in. */
 export interface Lock {
@@ -28,9 +27,9 @@ export function locksFor(importer?: string): Lock[] {
   return urls.map(lockAbove).filter((lock) => lock !== undefined);
 }
 
-/** Returns the lock file that Deno finds for a main module: for a package, that of the current folder. */
+/** Returns the lock file that Deno finds for a main module. */
 export function ownLock(mainModule: string): Lock | undefined {
-  return lockAbove(/^(?:npm|jsr):/.test(mainModule) ? pathToFileURL("program").href : mainModule);
+  return lockAbove(projectFileOf(mainModule));
 }
 
 function lockAbove(url: string): Lock | undefined {

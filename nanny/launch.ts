@@ -7,6 +7,7 @@
 
 import type { Config } from "../config/config.ts";
 import { relayedLine } from "../config/logging.ts";
+import { warnOfUnknownRegistries } from "../config/npm_registries.ts";
 import { needsPackageFiles } from "../internal/package_files.ts";
 import { checkVariable } from "../internal/variables.ts";
 import { preloadsOf } from "../plugins/preload.ts";
@@ -50,6 +51,7 @@ export async function launchOf(options: NannyOptions, config: Config): Promise<L
     unlessAll: await executorFlags(options, config),
     given: options.denoFlags ?? [],
   });
+  warnOfUnknownRegistries();
   const env = guarded(await environmentOf(options, config));
   return { flags, env, preparation: preparationOf(options, config) };
 }

@@ -5,6 +5,7 @@
  */
 
 import { getLogger } from "../../../config/logging.ts";
+import { warnOfUnknownRegistries } from "../../../config/npm_registries.ts";
 import { PACKAGE } from "../../../internal/package_files.ts";
 import { bytesText } from "../../../internal/units.ts";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
@@ -133,6 +134,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     const entry = options.entry ?? ENTRY;
     await cacheEntry(command, entry);
     const permissions = options.permissions ?? await ownPermissions(entry);
+    if (permissions.import !== undefined) warnOfUnknownRegistries();
     const executor = new ProcessExecutor(options, command, permissions);
     try {
       await executor.#started.promise;

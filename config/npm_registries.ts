@@ -1,0 +1,52 @@
+/**
+ * Processes read no `.npmrc` but that of the user. They would ask the public registry for a program's private
+ * packages, and run what anybody has published there.
+ *
+ * @module
+ */
+
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { foldersAbove, projectFileOf, readText } from "../internal/local_text.ts";
+import { runtime } from "../internal/runtime.ts";
+import { getLogger } from "./logging.ts";
+import { HOME } from "./sources.ts";
+
+const logger = getLogger("distributed.security");
+
+const PUBLIC = "https://registry.npmjs.org";
+/** Such as `@corp:registry=https://npm.corp.example/`, or the same without a scope. */
+const REGISTRY = /^[ \t]*((?:@[^\s:]+:)?registry)[ \t]*=[ \t]*(\S+)/gm;
+
+/** Files that were warned of: a cluster has many nannies. */
+const told = new Set<string>();
+
+/** Warns if the `.npmrc` of a program names registries that its processes won't know. */
+export function warnOfUnknownRegistries(
+  mainModule: string = runtime.mainModule,
+  home: string | undefined = runtime.may({ name: "env", variable: HOME })
+    ? runtime.variable(HOME)
+    : undefined,
+): void {
+  const program = projectFileOf(mainModule);
+  if (!program.startsWith("file:")) return;
+  const file = foldersAbove(program).map((folder) => `${folder}.npmrc`)
+    .find((url) => readText(url) !== undefined);
+  if (file === undefined || told.has(file)) return;
+  const known = registriesIn(home === undefined ? "" : pathToFileURL(`${home}/.npmrc`).href);
+  const unknown = [...registriesIn(file)].filter(([name, url]) => url !== (known.get(name) ?? PUBLIC));
+  if (unknown.length === 0) return;
+  told.add(file);
+  const names = unknown.map(([name]) => `"${name}"`).join(", "); // a URL may hold a password
+  logger.warning(
+    `Processes don't read "${
+      fileURLToPath(file)
+    }", which sets ${names}. Unless ~/.npmrc does the same, their ` +
+      "tasks get packages of those names from the public registry, where anybody can publish them",
+  );
+}
+
+/** Returns the registries that a file sets, by the names of their settings. */
+function registriesIn(file: string): Map<string, string> {
+  const lines = (readText(file) ?? "").matchAll(REGISTRY);
+  return new Map(lines.map(([, name = "", url = ""]) => [name, url.replace(/\/$/, "")]));
+}

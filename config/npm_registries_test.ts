@@ -1,0 +1,35 @@
+import { assertEquals, assertMatch } from "@std/assert";
+import { pathToFileURL } from "node:url";
+import { captureLog } from "../testing/logs.ts";
+import { warnOfUnknownRegistries } from "./npm_registries.ts";
+
+/** Returns what is logged for two nannies of a program. Arguments: the texts of the two `.npmrc`. */
+function warningsFor(ofProject: string | undefined, ofUser: string): string[] {
+  const home = Deno.makeTempDirSync();
+  try {
+    Deno.mkdirSync(`${home}/project`);
+    Deno.writeTextFileSync(`${home}/.npmrc`, ofUser);
+    if (ofProject !== undefined) Deno.writeTextFileSync(`${home}/project/.npmrc`, ofProject);
+    const warn = () => warnOfUnknownRegistries(pathToFileURL(`${home}/project/src/main.ts`).href, home);
+    return captureLog(() => [warn(), warn()]);
+  } finally {
+    Deno.removeSync(home, { recursive: true });
+  }
+}
+
+const PRIVATE = "@corp:registry=https://me:secret@npm.corp.example/\n";
+
+Deno.test("warnOfUnknownRegistries names once what only the project sets, without its password", () => {
+  const [line = "", ...more] = warningsFor(`${PRIVATE}registry = https://mirror.example\r\n`, "");
+  assertMatch(
+    line,
+    /WARNING - Processes don't read ".*project.\.npmrc", which sets "@corp:registry", "registry"/,
+  );
+  assertEquals([line.includes("secret"), more], [false, []]);
+});
+
+Deno.test("warnOfUnknownRegistries says nothing where processes ask the same registries", () => {
+  assertEquals(warningsFor(PRIVATE, PRIVATE), []);
+  assertEquals(warningsFor(undefined, PRIVATE), []);
+  assertEquals(warningsFor(`# ${PRIVATE}registry=https://registry.npmjs.org/\nsave-exact=true`, ""), []);
+});
