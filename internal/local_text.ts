@@ -52,7 +52,7 @@ export function programUrl(): string {
   return pathToFileURL(process.argv[1] ?? "program").href;
 }
 
-/** Returns a URL above which Deno finds a main module's project; for a package, in the current folder. */
+/** Returns the file above which Deno looks for a project: the main module, or one in the current folder. */
 export function projectFileOf(mainModule: string): string {
   return /^(?:npm|jsr):/.test(mainModule) ? pathToFileURL("program").href : mainModule;
 }

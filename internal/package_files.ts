@@ -12,8 +12,8 @@ import { DistributedError } from "./errors.ts";
 import { runtime } from "./runtime.ts";
 
 /**
- * URL of this module; in a bundle that is CommonJS it has none. What a client loads finds files from here,
- * and not by `import.meta.resolve`, which tsx lacks in CommonJS.
+ * URL of this module, or a made-up one in a bundle that is CommonJS, which has none. Modules that a client
+ * loads find files by {@linkcode PACKAGE}, not by `import.meta.resolve`, which tsx lacks in CommonJS.
  */
 const HERE: string = import.meta.url ?? "file:///C:/bundle.cjs"; // a path on every system
 

@@ -66,7 +66,7 @@ export interface PerformerParts {
   readonly scope: Scope;
   /** Sends messages to the scheduler. */
   readonly send: (message: SchedulerMessage | CheckData, mayWait: boolean) => void;
-  /** Returns the seconds that the scheduler's clock is ahead: it is told times by that. Default: 0. */
+  /** Returns the seconds that the scheduler's clock is ahead; they are added to times for it. Default: 0. */
   readonly schedulerDelay?: () => number;
   /** Runs tasks. Its outcomes go to {@linkcode Performer.onOutcomes}. */
   readonly executor: Executor;

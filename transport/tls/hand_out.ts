@@ -111,8 +111,8 @@ function streamOf(
   peer: TlsPeer,
 ): NodeStream {
   socket.setNoDelay(noDelay);
-  // Node and Bun end a link after ten probes, a second apart: with 20 s before them, that is the default
-  // time-out. So the system alone probes there. Deno leaves probes 75 s apart.
+  // Node and Bun end a link after ten probes, a second apart; Deno leaves 75 s between them. So on Node and
+  // Bun we ask for no probe, and the system begins after 20 s: with its ten, that is the default time-out.
   const isPatient = runtime.name === "Deno";
   socket.setKeepAlive(keepAlive, isPatient ? 10_000 : 20_000);
   inbox.onFlow((on) => flow(socket, on));

@@ -33,7 +33,7 @@ export class NodeStream implements ByteStream {
   #sending: Uint8Array | undefined = undefined;
   #endsWhenSent = false;
   #error: Error | undefined;
-  /** Whether keep-alive probes are allowed. */
+  /** Whether {@linkcode NodeStream.askMachine} may have the system send a probe. */
   readonly #keepsAlive: boolean;
   /** Seconds of idleness before a keep-alive probe. */
   #idleSeconds = 10;

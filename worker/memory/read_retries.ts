@@ -31,7 +31,7 @@ export class ReadRetries {
     this.#signal = signal;
   }
 
-  /** Calls `read` until it succeeds. Throws its error if that lasts, or the result is no longer wanted. */
+  /** Calls `read` until it succeeds. Throws a fault that stays, or any once the result is not wanted. */
   async run<T>(read: () => Promise<T>, isWanted: () => boolean): Promise<T> {
     for (let waited = 0;; waited += AGAIN_MS) {
       try {

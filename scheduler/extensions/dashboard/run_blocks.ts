@@ -24,7 +24,7 @@ const STEPS_MAX = 10;
 /** Seconds that one step can have taken; workers may write anything. */
 const SECONDS_MAX = 1e6;
 
-/** A run that seems to be told of so many seconds later than others shows that a clock was set. */
+/** If a run is reported so many seconds later than the worker's others, a clock was set. */
 const LATE_SECONDS = 10;
 
 /** A worker that ran something. */
