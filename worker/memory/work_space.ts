@@ -8,6 +8,7 @@
 
 import { getLogger } from "../../config/logging.ts";
 import { messageOf } from "../../internal/errors.ts";
+import { runtime } from "../../internal/runtime.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -51,13 +52,8 @@ export async function makeParent(parent: string): Promise<void> {
 
 /** Removes the folders of workers within `parent` that were killed: nobody holds their locks. */
 export async function removeLeftOvers(parent: string): Promise<void> {
-  // The check fails if it is absent, or on a disk that left-overs fill.
-  const mayLook = (folder: string) => isUsable(folder).catch(() => true);
-  let shared = `${parent}/${SHARED}`;
-  if (!await mayLook(shared)) {
-    shared = await fallbackIn(parent);
-    if (!await mayLook(shared)) return; // its owner could have us open a pipe, and wait for ever
-  }
+  const shared = await sharedToClean(parent);
+  if (shared === undefined) return;
   for (const name of await namesIn(shared)) {
     if (!/^worker-.*\.lock$/.test(name)) continue;
     const path = `${shared}/${name.slice(0, -".lock".length)}`;
@@ -70,6 +66,24 @@ export async function removeLeftOvers(parent: string): Promise<void> {
       // Another worker was faster, or it is another user's.
       logger.debug(`Cannot remove "${path}": ${messageOf(error)}`);
     }
+  }
+}
+
+/** Returns the shared folder, unless it is absent or another's, who could have us wait at a pipe for ever. */
+async function sharedToClean(parent: string): Promise<string | undefined> {
+  const mayLook = (folder: string) =>
+    isUsable(folder).catch((error) => {
+      if (runtime.faultOf(error) === "passing") return true; // as on a disk that left-overs fill
+      throw error;
+    });
+  try {
+    const shared = `${parent}/${SHARED}`;
+    if (await mayLook(shared)) return shared;
+    const own = await fallbackIn(parent);
+    return await mayLook(own) ? own : undefined;
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return undefined; // its owner may have taken the probe away
+    throw error;
   }
 }
 

@@ -108,3 +108,18 @@ Deno.test({
     assert(folder.path.startsWith(`${shared}-0/`), folder.path);
   },
 });
+
+Deno.test("removeLeftOvers opens nothing in a folder whose owner takes the probe away", async () => {
+  await using fixture = new Fixture();
+  const shared = `${fixture.parent}/dask-scratch-space`;
+  await Deno.mkdir(shared);
+  await Deno.writeTextFile(`${shared}/worker-bait.lock`, "");
+  const { remove } = Deno;
+  fixture.defer(() => void (Deno.remove = remove));
+  Deno.remove = async (path, options) => {
+    if (`${path}`.startsWith(`${shared}/probe-`)) await remove(path);
+    await remove(path, options);
+  };
+  await removeLeftOvers(fixture.parent);
+  assert((await Deno.stat(`${shared}/worker-bait.lock`)).isFile);
+});
