@@ -104,7 +104,11 @@ async function fallbackIn(parent: string): Promise<string> {
 
 /** Makes a folder for this user alone, unless it is there. Returns whether it is usable. */
 async function claim(folder: string): Promise<boolean> {
-  await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
+  try {
+    await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
+  } catch (error) {
+    if (!(error instanceof Deno.errors.AlreadyExists)) throw error; // such as another user's link
+  }
   return await isUsable(folder);
 }
 

@@ -123,3 +123,17 @@ Deno.test("removeLeftOvers opens nothing in a folder whose owner takes the probe
   await removeLeftOvers(fixture.parent);
   assert((await Deno.stat(`${shared}/worker-bait.lock`)).isFile);
 });
+
+Deno.test({
+  name: "makeWorkFolder goes to a folder of its user if the shared one is a link that it may not follow",
+  ignore: Deno.build.os === "windows",
+  async fn() {
+    await using fixture = new Fixture();
+    const shared = `${fixture.parent}/dask-scratch-space`;
+    using _shared = othersFolder(shared);
+    await Deno.remove(shared);
+    await Deno.symlink(`${fixture.parent}/hidden`, shared); // to `mkdir`, it is no folder either
+    await using folder = await makeWorkFolder(fixture.parent);
+    assert(folder.path.startsWith(`${shared}-${Deno.uid()}/`), folder.path);
+  },
+});
