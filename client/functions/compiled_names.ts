@@ -48,13 +48,17 @@ export function withWrittenImports(source: string, node: SyntaxNode, offset: num
   );
 }
 
-/** Returns who has put a name into a function, and what to do; undefined if its author did. */
-export function adviceForCompiled(name: string): string | undefined {
-  if (/^cov_[a-z\d]{6,}$/.test(name)) {
+/**
+ * Returns who has put a name into a function, and what to do; undefined if its author did.
+ *
+ * @param use Source from the name on. How it is used tells a counter from an author's `cov_matrix`.
+ */
+export function adviceForCompiled(use: string): string | undefined {
+  if (/^cov_[a-z\d]{6,}(?:\(\))?\.[bfs]\[/.test(use)) {
     return "by which Istanbul counts coverage; let V8 count it, or write /* istanbul ignore next */ before " +
       "the function";
   }
-  return /^__(?!vite_|dirname$|filename$)[a-z]+[A-Za-z]*$/.test(name)
+  return /^__[a-z][A-Za-z]*\(/.test(use)
     ? "which looks like a helper of a compiler; compile for a newer target, such as ESNext, and to ES modules"
     : undefined;
 }

@@ -280,7 +280,7 @@ function standaloneSource(name: string, source: string): Standalone {
     return { name, line, text: (source.split("\n")[line - 1] ?? "").trim().slice(0, LINE_SHOWN) };
   };
   for (const use of free) { // first, as `this` may be the compiler's, too
-    const advice = adviceForCompiled(use.name);
+    const advice = adviceForCompiled(source.slice(use.start - offset));
     if (advice === undefined) continue;
     throw refusal(
       `Cannot send function "${name}" to a worker: it uses "${use.name}", ${advice}`,

@@ -318,7 +318,9 @@ Deno.test("functionBody says which tool has put a name into a function", () => {
   assertStringIncludes(refusal(of("(x) => { cov_1ldxtivvu4().f[0]++; return x }")).message, "let V8 count");
   const awaits = refusal(of("(x) => __awaiter(this, void 0, void 0, function* () { return x })"));
   assertStringIncludes(awaits.message, '"__awaiter", which looks like a helper of a compiler');
-  assertStringIncludes(refusal(of("() => __dirname")).message, "pass it as an argument");
+  for (const own of ["__dirname", "cov_matrix[0]", "cov_between(1, 2)", "2 * __factor"]) {
+    assertStringIncludes(refusal(of(`() => ${own}`)).message, "pass it as an argument");
+  }
 });
 
 Deno.test("functionBody refuses a function that would miss a property of its own", () => {
