@@ -6,6 +6,7 @@
  */
 
 import { IS_BUNDLED } from "../../internal/package_files.ts";
+import type { NameUse } from "../../internal/syntax/free_variables.ts";
 import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/node.ts";
 import { TASK_NAMES } from "./thread_globals.ts";
 
@@ -25,14 +26,21 @@ export function isCompiledImport(name: string): boolean {
  * that positions in stacks are still right.
  *
  * @param offset Where `source` begins in the text that `node` was parsed from.
+ * @param free Names that the function does not declare.
  */
-export function withWrittenImports(source: string, node: SyntaxNode, offset: number): string {
+export function withWrittenImports(
+  source: string,
+  node: SyntaxNode,
+  offset: number,
+  free: readonly NameUse[],
+): string {
+  const packages = new Set<unknown>(free.map(({ name }) => name).filter((name) => PACKAGE.test(name)));
   const found: (readonly [at: SyntaxNode, written: string])[] = [];
   const names = new Set<unknown>();
   const visit = (at: SyntaxNode): void => {
     if (at.type === "MemberExpression" && at["computed"] !== true) {
       const [object, name] = [asNode(at["object"])?.["name"], String(asNode(at["property"])?.["name"])];
-      if (PACKAGE.test(String(object)) && TASK_NAMES.has(name)) return void found.push([at, name]);
+      if (packages.has(object) && TASK_NAMES.has(name)) return void found.push([at, name]);
     }
     const callee = at.type === "CallExpression" ? asNode(at["callee"]) : undefined;
     if (callee?.["name"] === IMPORT) found.push([callee, "import"]);

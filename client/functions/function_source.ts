@@ -272,7 +272,7 @@ function standaloneSource(name: string, source: string): Standalone {
     if (text !== source) return standaloneSource(name, text);
   }
   if (free.some((use) => isCompiledImport(use.name))) {
-    const text = withWrittenImports(source, node, offset);
+    const text = withWrittenImports(source, node, offset, free);
     if (text !== source) return standaloneSource(name, text);
   }
   const placeOf = ({ name, start }: NameUse): SourcePlace => {

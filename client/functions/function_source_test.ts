@@ -310,6 +310,8 @@ Deno.test("functionBody puts back imports that a compiler has replaced", async (
     assertEquals(refusal(of(`(currentTask) => ${name}.currentTask()`)).variable, name);
   }
   assertEquals(refusal(of("() => state.currentTask")).variable, "state");
+  const own = of("(import_task) => [import_task.currentTask, distributed_1.Reschedule.name]");
+  assertEquals(call(own, { currentTask: 1 }), [1, "Reschedule"]);
   const base = of('async (path) => (await __vite_ssr_dynamic_import__("node:path")).basename(path)');
   assertEquals(await call(base, "a/b"), "b");
 });
