@@ -14,8 +14,10 @@ import { HOME } from "./sources.ts";
 const logger = getLogger("distributed.security");
 
 const PUBLIC = "https://registry.npmjs.org";
+/** What `npx jsr add` writes. Deno knows it by itself. */
+const JSR = ["@jsr:registry", "https://npm.jsr.io"] as const;
 /** Such as `@corp:registry=https://npm.corp.example/`, or the same without a scope. */
-const REGISTRY = /^[ \t]*((?:@[^\s:]+:)?registry)[ \t]*=[ \t]*(\S+)/gm;
+const REGISTRY = /^[ \t]*((?:@[^\s:]+:)?registry)[ \t]*=[ \t]*["']?([^\s"']+)/gm;
 
 /** Files that were warned of: a cluster has many nannies. */
 const told = new Set<string>();
@@ -32,7 +34,10 @@ export function warnOfUnknownRegistries(
   const file = foldersAbove(program).map((folder) => `${folder}.npmrc`)
     .find((url) => readText(url) !== undefined);
   if (file === undefined || told.has(file)) return;
-  const known = registriesIn(home === undefined ? "" : pathToFileURL(`${home}/.npmrc`).href);
+  const known = new Map([
+    JSR,
+    ...registriesIn(home === undefined ? "" : pathToFileURL(`${home}/.npmrc`).href),
+  ]);
   const unknown = [...registriesIn(file)].filter(([name, url]) => url !== (known.get(name) ?? PUBLIC));
   if (unknown.length === 0) return;
   told.add(file);

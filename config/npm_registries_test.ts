@@ -31,5 +31,7 @@ Deno.test("warnOfUnknownRegistries names once what only the project sets, withou
 Deno.test("warnOfUnknownRegistries says nothing where processes ask the same registries", () => {
   assertEquals(warningsFor(PRIVATE, PRIVATE), []);
   assertEquals(warningsFor(undefined, PRIVATE), []);
+  assertEquals(warningsFor("@jsr:registry=https://npm.jsr.io\n", ""), []);
+  assertEquals(warningsFor('registry="https://registry.npmjs.org/"', ""), []);
   assertEquals(warningsFor(`# ${PRIVATE}registry=https://registry.npmjs.org/\nsave-exact=true`, ""), []);
 });
