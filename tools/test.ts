@@ -101,7 +101,7 @@ async function tests(): Promise<Counts> {
 /** Writes a module for each group, which imports its test modules. Returns their paths. */
 function writeGroups(folder: string, groups: readonly (readonly string[])[]): Promise<string[]> {
   return Promise.all(groups.map(async (modules, i) => {
-    const group = `${folder}/group_${String(i).padStart(2, "0")}_test.ts`;
+    const group = `${folder}/group_${String(i).padStart(2, "0")}.ts`; // no `_test`: it may be left behind
     await Deno.writeTextFile(group, modules.map((path) => `import "${new URL(path, root)}";\n`).join(""));
     return group;
   }));
