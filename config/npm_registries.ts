@@ -5,6 +5,7 @@
  * @module
  */
 
+import { homedir } from "node:os";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { foldersAbove, projectFileOf, readText } from "../internal/local_text.ts";
 import { runtime } from "../internal/runtime.ts";
@@ -25,9 +26,7 @@ const told = new Set<string>();
 /** Warns if the `.npmrc` of a program names registries that its processes won't know. */
 export function warnOfUnknownRegistries(
   mainModule: string = runtime.mainModule,
-  home: string | undefined = runtime.may({ name: "env", variable: HOME })
-    ? runtime.variable(HOME)
-    : undefined,
+  home: string | undefined = homeFolder(),
 ): void {
   const program = projectFileOf(mainModule);
   if (!program.startsWith("file:")) return;
@@ -48,6 +47,16 @@ export function warnOfUnknownRegistries(
     }", which sets ${names}. Unless ~/.npmrc does the same, their ` +
       "tasks get packages of those names from the public registry, where anybody can publish them",
   );
+}
+
+/** Returns the folder of the user, if this program may know it. */
+function homeFolder(): string | undefined {
+  if (runtime.may({ name: "env", variable: HOME })) return runtime.variable(HOME);
+  try {
+    return runtime.may({ name: "sys", kind: "homedir" }) ? homedir() : undefined;
+  } catch { // a user without one, as in a container
+    return undefined;
+  }
 }
 
 /** Returns the registries that a file sets, by the names of their settings. */

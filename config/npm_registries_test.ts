@@ -1,7 +1,9 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { pathToFileURL } from "node:url";
 import { captureLog } from "../testing/logs.ts";
+import { programCommand, runToEnd } from "../testing/processes.ts";
 import { warnOfUnknownRegistries } from "./npm_registries.ts";
+import { HOME } from "./sources.ts";
 
 /** Returns what is logged for two nannies of a program. Arguments: the texts of the two `.npmrc`. */
 function warningsFor(ofProject: string | undefined, ofUser: string): string[] {
@@ -34,4 +36,18 @@ Deno.test("warnOfUnknownRegistries says nothing where processes ask the same reg
   assertEquals(warningsFor("@jsr:registry=https://npm.jsr.io\n", ""), []);
   assertEquals(warningsFor('registry="https://registry.npmjs.org/"', ""), []);
   assertEquals(warningsFor(`# ${PRIVATE}registry=https://registry.npmjs.org/\nsave-exact=true`, ""), []);
+});
+
+Deno.test("warnOfUnknownRegistries knows the user's own file without --allow-env", async () => {
+  await using stack = new AsyncDisposableStack();
+  const home = stack.adopt(Deno.makeTempDirSync(), (path) => Deno.remove(path, { recursive: true }));
+  Deno.writeTextFileSync(`${home}/.npmrc`, PRIVATE);
+  const program = `import { warnOfUnknownRegistries } from "${import.meta.resolve("./npm_registries.ts")}";
+    Deno.env.set("${HOME}", ${JSON.stringify(home)});
+    Deno.permissions.revokeSync({ name: "env" });
+    warnOfUnknownRegistries("${pathToFileURL(`${home}/project/main.ts`)}");`;
+  const ended = await runToEnd({
+    command: programCommand(program, "--allow-read", "--allow-sys", "--allow-env"),
+  });
+  assertEquals(ended, { code: 0, stdout: "", stderr: "" });
 });

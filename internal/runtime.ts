@@ -19,6 +19,7 @@ import { connectNode, type SocketPlace, type TcpConn } from "./node_conn.ts";
 export type Permission =
   | { readonly name: "read" | "write"; readonly path: string | URL }
   | { readonly name: "env"; readonly variable?: string }
+  | { readonly name: "sys"; readonly kind: "homedir" }
   | { readonly name: "net"; readonly host: string };
 
 /**
@@ -240,7 +241,7 @@ function nodePermissions(): { has(scope: string, path?: string): boolean } | und
 }
 
 function nodeMay(permission: Permission): boolean {
-  if (permission.name === "env" || permission.name === "net") return true;
+  if (!("path" in permission)) return true;
   const path = permission.path instanceof URL ? fileURLToPath(permission.path) : permission.path;
   return nodePermissions()?.has(`fs.${permission.name}`, path) ?? true;
 }
