@@ -23,30 +23,29 @@ const REGISTRY = /^[ \t]*((?:@[^\s:]+:)?registry)[ \t]*=[ \t]*["']?([^\s"']+)/gm
 /** Files that were warned of: a cluster has many nannies. */
 const told = new Set<string>();
 
-/** Warns if the `.npmrc` of a program names registries that its processes won't know. */
+/** Warns if an `.npmrc` above a program names registries that its processes won't know. */
 export function warnOfUnknownRegistries(
   mainModule: string = runtime.mainModule,
   home: string | undefined = homeFolder(),
 ): void {
   const program = projectFileOf(mainModule);
   if (!program.startsWith("file:")) return;
-  const file = foldersAbove(program).map((folder) => `${folder}.npmrc`)
-    .find((url) => readText(url) !== undefined);
-  if (file === undefined || told.has(file)) return;
   const known = new Map([
     JSR,
-    ...registriesIn(home === undefined ? "" : pathToFileURL(`${home}/.npmrc`).href),
+    ...home === undefined ? [] : registriesIn(pathToFileURL(`${home}/.npmrc`).href),
   ]);
-  const unknown = [...registriesIn(file)].filter(([name, url]) => url !== (known.get(name) ?? PUBLIC));
-  if (unknown.length === 0) return;
-  told.add(file);
-  const names = unknown.map(([name]) => `"${name}"`).join(", "); // a URL may hold a password
-  logger.warning(
-    `Processes don't read "${
-      fileURLToPath(file)
-    }", which sets ${names}. Unless ~/.npmrc does the same, their ` +
-      "tasks get packages of those names from the public registry, where anybody can publish them",
-  );
+  for (const folder of foldersAbove(program)) { // all of them: the root of a workspace may be any
+    const file = `${folder}.npmrc`;
+    const unknown = [...registriesIn(file)].filter(([name, url]) => url !== (known.get(name) ?? PUBLIC));
+    if (unknown.length === 0 || told.has(file)) continue;
+    told.add(file);
+    const path = fileURLToPath(file);
+    const names = unknown.map(([name]) => `"${name}"`).join(", "); // a URL may hold a password
+    logger.warning(
+      `Processes don't read "${path}", which sets ${names}. Unless ~/.npmrc does the same, their tasks get ` +
+        "packages of those names from the public registry, where anybody can publish them",
+    );
+  }
 }
 
 /** Returns the folder of the user, if this program may know it. */

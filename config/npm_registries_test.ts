@@ -9,7 +9,8 @@ import { HOME } from "./sources.ts";
 function warningsFor(ofProject: string | undefined, ofUser: string): string[] {
   const home = Deno.makeTempDirSync();
   try {
-    Deno.mkdirSync(`${home}/project`);
+    Deno.mkdirSync(`${home}/project/src`, { recursive: true });
+    Deno.writeTextFileSync(`${home}/project/src/.npmrc`, ""); // nearer, but not the one that Deno reads
     Deno.writeTextFileSync(`${home}/.npmrc`, ofUser);
     if (ofProject !== undefined) Deno.writeTextFileSync(`${home}/project/.npmrc`, ofProject);
     const warn = () => warnOfUnknownRegistries(pathToFileURL(`${home}/project/src/main.ts`).href, home);
