@@ -24,7 +24,7 @@ export interface Clock {
 export const TIMER_MAX_MS: number = 2 ** 31 - 1;
 
 /** Milliseconds by which two readings of the system's clock can differ although nobody has set it. */
-const UNSET_MS = 10;
+const TOLERANCE_MS = 10;
 
 let origin = performance.timeOrigin;
 
@@ -36,7 +36,7 @@ export function timeOrigin(): number {
   const before = performance.now();
   const time = Date.now();
   const after = performance.now();
-  if (origin < time - after - UNSET_MS || origin > time - before + UNSET_MS) origin = time - after;
+  if (origin < time - after - TOLERANCE_MS || origin > time - before + TOLERANCE_MS) origin = time - after;
   return origin;
 }
 

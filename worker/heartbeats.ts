@@ -17,7 +17,7 @@ const logger = getLogger("distributed.worker");
 const FIRST_HEARTBEAT = 1;
 
 /** Seconds by which clocks may seem to differ although they don't. */
-const SAME_SECONDS = 0.01;
+const TOLERANCE_SECONDS = 0.01;
 
 /** Parts of {@linkcode Heartbeats}. */
 export interface HeartbeatsParts {
@@ -77,8 +77,8 @@ export class Heartbeats {
     const { clock } = this.#parts;
     const least = time - clock.time();
     const most = least + (clock.now() - this.#askedAt) / 1000;
-    if (this.delay < least - SAME_SECONDS) this.delay = least;
-    else if (this.delay > most + SAME_SECONDS) this.delay = most;
+    if (this.delay < least - TOLERANCE_SECONDS) this.delay = least;
+    else if (this.delay > most + TOLERANCE_SECONDS) this.delay = most;
   }
 
   /** Stops sending heartbeats. */

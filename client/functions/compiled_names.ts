@@ -11,14 +11,14 @@ import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/node.
 import { TASK_NAMES } from "./thread_globals.ts";
 
 /** What Vitest, esbuild, TypeScript and Babel call this package when they have replaced its `import`. */
-const PACKAGE =
+const COMPILED_PACKAGE =
   /^(?:__vite_ssr_import_\d+__|import_(?:distributed|task)\d*|distributed_\d+|_distributed\d*)$/;
 /** What Vitest writes for `import` in `import(…)`. */
 const IMPORT = "__vite_ssr_dynamic_import__";
 
 /** Whether {@linkcode withWrittenImports} may have to do with this name. */
 export function isCompiledImport(name: string): boolean {
-  return name === IMPORT || PACKAGE.test(name);
+  return name === IMPORT || COMPILED_PACKAGE.test(name);
 }
 
 /**
@@ -34,7 +34,9 @@ export function withWrittenImports(
   offset: number,
   free: readonly NameUse[],
 ): string {
-  const packages = new Set<unknown>(free.map(({ name }) => name).filter((name) => PACKAGE.test(name)));
+  const packages = new Set<unknown>(
+    free.map(({ name }) => name).filter((name) => COMPILED_PACKAGE.test(name)),
+  );
   const found: (readonly [at: SyntaxNode, written: string])[] = [];
   const names = new Set<unknown>();
   const visit = (at: SyntaxNode): void => {

@@ -31,7 +31,7 @@ const logger = getLogger("distributed.client");
 /** Milliseconds that the scheduler waits for a task that it does not know yet. */
 const ARRIVAL_MS = 30_000;
 /** Milliseconds between two looks whether that task was cancelled meanwhile. */
-const CANCELLED_MS = 1000;
+const CANCEL_POLL_MS = 1000;
 /** Milliseconds that a request for an item waits at Dask's own scheduler, if another caller was faster. */
 const ROUND_MS = 500;
 /** First and longest pause between two looks at an empty queue there, in milliseconds. */
@@ -61,7 +61,7 @@ function arrivalOf(
 ): WaitOptions & Disposable {
   const cancelled = new AbortController();
   const state = stateOf(future);
-  const stop = host.platform.clock.every(CANCELLED_MS, () => {
+  const stop = host.platform.clock.every(CANCEL_POLL_MS, () => {
     if (state.status === "cancelled" && !isReleased(future)) cancelled.abort(ownerOf(future).errorOf(state));
   });
   const timeout = timeoutMs(options?.timeout);

@@ -113,10 +113,10 @@ function streamOf(
   socket.setNoDelay(noDelay);
   // Node and Bun end a link after ten probes, a second apart; Deno leaves 75 s between them. So on Node and
   // Bun we ask for no probe, and the system begins after 20 s: with its ten, that is the default time-out.
-  const isPatient = runtime.name === "Deno";
-  socket.setKeepAlive(keepAlive, isPatient ? 10_000 : 20_000);
+  const isDeno = runtime.name === "Deno";
+  socket.setKeepAlive(keepAlive, isDeno ? 10_000 : 20_000);
   inbox.onFlow((on) => flow(socket, on));
-  return new NodeStream(socket, inbox, tls, peer, keepAlive && isPatient);
+  return new NodeStream(socket, inbox, tls, peer, keepAlive && isDeno);
 }
 
 /**
