@@ -61,7 +61,7 @@ export interface Extension {
   /** Whether a worker was told to fetch a result, so that it is believed to have it. */
   isToFetch?(ts: TaskState, ws: WorkerState): boolean;
   /** A worker has fetched a result. */
-  fetched?(ts: TaskState): void;
+  fetched?(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void;
   /** A worker tried to fetch a result from one of its holders, and gave up. */
   notFetched?(ts: TaskState, ws: WorkerState): void;
   /** Keys became known that {@linkcode SchedulerMachine.awaitedKeys} has. */
@@ -180,8 +180,8 @@ export class Extensions {
   }
 
   /** See {@linkcode Extension.fetched}. */
-  fetched(ts: TaskState): void { // hot: per copy
-    for (const extension of this.#fetching) extension.fetched?.(ts);
+  fetched(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per copy
+    for (const extension of this.#fetching) extension.fetched?.(m, ts, ws);
   }
 
   /** See {@linkcode Extension.notFetched}. */

@@ -195,7 +195,7 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
     if (isHeld && isToFetch(m, ts, ws)) {
       addReplica(m, ts, ws);
       ws.fetchedBytes += ts.size;
-      m.extensions.fetched(ts);
+      m.extensions.fetched(m, ts, ws);
     } else redundant.push(key);
   }
   if (redundant.length > 0) {

@@ -21,7 +21,7 @@ import { planMoves, type RebalanceLimits } from "./rebalance.ts";
 
 /** Seconds without a new copy after which the missing ones are given up. */
 const PATIENCE = 30;
-/** With more results than this, an order looks at all of them only at its renewals. */
+/** With more missing copies than this, an order looks at all of them only at its renewals. */
 const FEW = 1000;
 const LATE = `no copy came within ${PATIENCE} s. See the logs of the workers, or try again`;
 
@@ -36,7 +36,7 @@ interface Order {
   readonly refused: Map<TaskState, Set<WorkerState>>;
   /** Results that were given up, and why. */
   readonly failed: Map<TaskState, string>;
-  /** Results that were fetched since the last look, or tried to be. */
+  /** Results that may be done since the last look: their last copy came, or a receiver has failed. */
   readonly tried: Set<TaskState>;
   /** When the missing copies are given up, in seconds since the epoch. */
   until: number;
@@ -132,9 +132,14 @@ export class Copies implements Extension {
   }
 
   /** See {@linkcode Extension.fetched}. */
-  fetched(ts: TaskState): void { // hot: per copy
+  fetched(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per copy
     if (this.#orders.size === 0) return;
-    for (const { receivers, tried } of this.#orders.values()) if (receivers.has(ts)) tried.add(ts);
+    for (const order of this.#orders.values()) {
+      const receivers = order.receivers.get(ts);
+      if (receivers === undefined) continue;
+      if (receivers.delete(ws)) order.until = m.now + PATIENCE;
+      if (receivers.size === 0 || order.refused.has(ts)) order.tried.add(ts);
+    }
   }
 
   /** See {@linkcode Extension.notFetched}. */
@@ -149,7 +154,8 @@ export class Copies implements Extension {
   /** Ends orders whose copies are there. */
   copiesChanged(m: SchedulerMachine): void {
     for (const order of this.#orders.values()) {
-      this.#look(m, order, order.receivers.size <= FEW ? order.receivers.keys() : order.tried);
+      const isFew = order.receivers.size <= FEW && countMissing(order) <= FEW;
+      this.#look(m, order, isFew ? order.receivers.keys() : order.tried);
     }
   }
 

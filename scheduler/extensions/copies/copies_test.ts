@@ -291,6 +291,25 @@ Deno.test("Copies looks at those of many results whose copies have come, not at 
   assertEquals(fixture.answers.get(ask), null);
 });
 
+Deno.test("Copies does not look at all receivers for each copy that comes", () => {
+  const fixture = new ExtensionFixture();
+  const workers = Array.from({ length: 100 }, (_, i) => `tls://10.0.1.${i}:1` as Address);
+  for (const address of workers) fixture.addWorker(address);
+  const [keys, ask] = replicateMany(fixture, 20);
+  const reports = [B, ...workers].map((worker) => {
+    const message = { op: "add-keys", keys: keys as Key[], stimulus_id: "s" } as const;
+    return { op: "worker-messages", worker, messages: [message] } as const;
+  });
+  let looks = 0;
+  for (const address of workers) {
+    Object.defineProperty(fixture.machine.workers.get(address), "address", { get: () => (looks++, address) });
+  }
+  fixture.state.handle(reports.slice(0, 1), fixture.now); // without the validation, which looks at all
+  assertEquals(looks, 0);
+  fixture.handle(...reports.slice(1));
+  assertEquals(fixture.answers.get(ask), null);
+});
+
 Deno.test("A retirement does not count released results among the copies that it waits for", () => {
   const fixture = new ExtensionFixture();
   const [keys, ask] = replicateMany(fixture, COPIES_PER_RENEWAL + 1);
