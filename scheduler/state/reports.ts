@@ -18,6 +18,9 @@ import type { WorkerState } from "./worker_state.ts";
 
 const NO_INPUTS: readonly Input[] = [];
 
+/** Holders that are named to a worker which has the input itself. It needs one only if it just lost that. */
+const SPARE_HOLDERS = 8;
+
 /** Tells a worker to run a task. If the function is new to it, the body is sent first (`_task_to_msg`). */
 export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   const { runSpec } = ts;
@@ -61,10 +64,23 @@ function inputsFor(
 ): Input[] {
   const isWhole = m.reach.isWhole(m.now);
   return needed.map((dts) => {
+    if (dts.whoHas.size > SPARE_HOLDERS && dts.whoHas.has(ws)) {
+      return [dts.key, dts.nbytes, spare(m, dts, ws)];
+    }
     if (dts.whoHas.size > 0) return [dts.key, dts.nbytes, isWhole ? holders(dts) : m.reach.holders(ws, dts)];
     assert(ts.processingOn === null, "A task is sent before its inputs are there, and not ahead");
     return [dts.key, dts.nbytes, ws.addresses]; // it is being made there
   });
+}
+
+/** Returns a few holders that `ws` can reach. With all of them, each task would grow with the cluster. */
+function spare(m: SchedulerMachine, { whoHas }: TaskState, ws: WorkerState): Address[] { // hot: per task
+  const addresses: Address[] = [];
+  for (const holder of whoHas) {
+    if (m.reach.failure(ws, holder) === undefined) addresses.push(holder.address);
+    if (addresses.length === SPARE_HOLDERS) break;
+  }
+  return addresses;
 }
 
 /** Returns a task with Dask's fields alone: a Python worker ends at a field that it does not know. */

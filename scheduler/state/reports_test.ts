@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../messages/common.ts";
+import type { Address, Key } from "../../messages/common.ts";
+import { inputsOf } from "../../messages/scheduler_worker.ts";
 import { A, ALICE, B, keys, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { taskErred, updateGraph } from "../../testing/scheduler_simulation.ts";
 
@@ -37,6 +38,21 @@ Deno.test("A worker is told all that it needs to run a task, and at which attemp
   );
   const sent = Object.fromEntries(again.toWorker)[B]?.at(-1);
   assertEquals(sent, { ...task, run_id: 3, stimulus_id: "erred-y", attempt: 2 });
+});
+
+Deno.test("A worker is told all holders of an input only if it has to fetch it", () => {
+  const fixture = new SchedulerFixture();
+  const holders = [...Array.from({ length: 30 }, (_, i) => `tls://10.0.1.${i}:1` as Address), A];
+  for (const address of [...holders, B]) fixture.addWorker(address);
+  const x = "x" as Key;
+  fixture.client(ALICE, { op: "update-data", who_has: { [x]: holders }, nbytes: { [x]: 1 }, client: ALICE });
+  const told = [A, B].map((worker, i) => {
+    const messages = [updateGraph([[`y${i}`, ["x"]]], { workers: [worker] })];
+    const { toWorker } = fixture.state.handle([{ op: "client-messages", client: ALICE, messages }], 5000);
+    const task = Object.fromEntries(toWorker)[worker]?.find((command) => command.op === "compute-task");
+    return task && inputsOf(task)[0]?.[2];
+  });
+  assertEquals(told, [holders.slice(0, 8), holders]);
 });
 
 Deno.test("A client is told the way from the task that failed to the one that it wanted, at most ten steps", () => {
