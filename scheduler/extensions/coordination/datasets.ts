@@ -15,8 +15,29 @@ import { RequestError } from "../../state/requests.ts";
 import { hold, letAllGo, letGo } from "./holder.ts";
 import { goOn, kept, shown, wait } from "./waiters.ts";
 
-/** Number of ids that are remembered of a client. */
-const HEARD_MAX = 1000;
+/** Number of a client's ids that are remembered after their requests have come. */
+const USED_MAX = 1000;
+
+/** The ids that a client has sent on its stream. */
+class Heard {
+  /** None of these may be forgotten: its request would wait for ever. */
+  readonly #unused = new TextSet<string>();
+  /** Clients of older releases use an id once for each dataset. */
+  readonly #used = new TextSet<string>();
+
+  add(uid: string): void {
+    this.#unused.add(uid);
+  }
+
+  /** A request for an id has come. Returns whether the id was heard. */
+  use(uid: string): boolean {
+    if (!this.#unused.delete(uid)) return this.#used.has(uid);
+    this.#used.add(uid);
+    const [oldest] = this.#used;
+    if (this.#used.size > USED_MAX && oldest !== undefined) this.#used.delete(oldest);
+    return true;
+  }
+}
 
 /** A request that waits for what its client sent before. */
 interface Late {
@@ -33,8 +54,7 @@ interface Late {
  */
 export class Datasets implements Extension {
   readonly #byName = new TextMap<Key, Dataset>();
-  /** The latest ids of each client. */
-  readonly #heard = new Map<ClientState, Set<string>>();
+  readonly #heard = new Map<ClientState, Heard>();
   /** Requests that wait for an id. */
   readonly #late = new TextMap<string, Set<Late>>();
 
@@ -66,7 +86,7 @@ export class Datasets implements Extension {
         },
       }),
     publish_wait_flush: (m, { uid }, ask) => {
-      for (const heard of this.#heard.values()) if (heard.has(uid)) return null; // it asks for each dataset
+      for (const heard of this.#heard.values()) if (heard.use(uid)) return null; // it asks for each dataset
       return this.#wait(m, uid, { client: null, ask, go: () => null });
     },
     publish_get: (_m, { names, isOne }) => {
@@ -80,13 +100,13 @@ export class Datasets implements Extension {
   readonly clientStream: ExtensionHandlers = {
     "publish_flush_batched_send": (m, cs, { uid }) => {
       let heard = this.#heard.get(cs);
-      if (heard === undefined) this.#heard.set(cs, heard = new Set());
+      if (heard === undefined) this.#heard.set(cs, heard = new Heard());
       heard.add(uid);
-      const [oldest] = heard;
-      if (heard.size > HEARD_MAX && oldest !== undefined) heard.delete(oldest);
       const waiting = this.#late.get(uid);
+      if (waiting === undefined) return;
+      heard.use(uid);
       this.#late.delete(uid);
-      for (const { ask, go } of waiting ?? []) goOn(m, ask, go);
+      for (const { ask, go } of waiting) goOn(m, ask, go);
     },
   };
 
@@ -106,7 +126,7 @@ export class Datasets implements Extension {
     if (uid === null || late.client === null) return late.go();
     const cs = m.clients.get(late.client);
     if (cs === undefined) throw new RequestError("RuntimeError", `Client ${late.client} is not connected`);
-    return this.#heard.get(cs)?.has(uid) === true ? late.go() : this.#wait(m, uid, late);
+    return this.#heard.get(cs)?.use(uid) === true ? late.go() : this.#wait(m, uid, late);
   }
 
   #wait(m: SchedulerMachine, uid: string, late: Late): unknown {

@@ -274,6 +274,16 @@ Deno.test("Metadata under the key of a task go with the task", () => {
   assertEquals(fixture.machine.watched.size, 0);
 });
 
+Deno.test("Datasets answers a request, however many ids of its client have overtaken it", () => {
+  const fixture = new ExtensionFixture();
+  const uids = Array.from({ length: 2000 }, (_, i) => new TextEncoder().encode(`id-${i}`));
+  fixture.say(ALICE, ...uids.map((uid) => ({ op: "publish_flush_batched_send", uid })));
+  const answers = uids.map((uid) => fixture.answer("publish_delete", { names: [name], client: ALICE, uid }));
+  assertEquals(new Set(answers), new Set([null]));
+  const again = [uids[0], uids.at(-1)].map((uid) => fixture.answer("publish_wait_flush", { uid }));
+  assertEquals(again, [undefined, null], "of those that were used, only the latest are kept");
+});
+
 Deno.test("Topics keeps events, and tells subscribers until they have enough", () => {
   const fixture = new ExtensionFixture();
   const heard = () => (fixture.reports.get(BOB) ?? []).filter(({ op }) => op === "event").length;
