@@ -51,6 +51,8 @@ export class ClientState {
   readonly overruled: Set<FunctionHash | null> = new Set();
   /** Whether it may only observe. */
   mayOnlyLook = false;
+  /** Whether it only holds tasks, as for a dataset: nobody is told that it comes or goes. */
+  isHolder = false;
   /** Whether it has left. */
   hasLeft = false;
   /** Whether it signed off when it left. */

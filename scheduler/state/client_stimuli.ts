@@ -48,13 +48,15 @@ export function removeClient(m: SchedulerMachine, id: ClientId, saidGoodbye = fa
   m.clients.delete(id);
   if (m.away.delete(cs)) m.awayAt = null;
   m.stranded.graphs.delete(cs);
-  m.tell({ event: "client-removed", client: id });
-  m.extensions.logEvent(m, topicsOf(cs), { action: "remove-client", client: id });
+  if (!cs.isHolder) {
+    m.tell({ event: "client-removed", client: id });
+    m.extensions.logEvent(m, topicsOf(cs), { action: "remove-client", client: id });
+  }
   for (const ts of [...cs.wantsWhat]) releaseTask(m, cs, ts);
   assert(cs.wantsWhat.size === 0, "A client leaves, and still wants something");
   cs.hasLeft = true;
   cs.saidGoodbye = saidGoodbye;
-  return () => m.extensions.clientLeft(m, cs);
+  return cs.isHolder ? undefined : () => m.extensions.clientLeft(m, cs);
 }
 
 /**

@@ -23,7 +23,10 @@ export function hold(m: SchedulerMachine, kind: HolderKind, name: Key, keys: rea
 /** Wants tasks in the name of a client without a link. Unknown keys are left out. */
 export function holdAs(m: SchedulerMachine, id: ClientId, keys: readonly Key[]): void {
   let cs = m.clients.get(id);
-  if (cs === undefined) m.clients.set(id, cs = new ClientState(id, m.now));
+  if (cs === undefined) {
+    m.clients.set(id, cs = new ClientState(id, m.now));
+    cs.isHolder = true;
+  }
   for (const key of keys) {
     const ts = m.tasks.get(key);
     if (ts === undefined) continue;

@@ -303,6 +303,25 @@ Deno.test("Topics keeps events, and tells subscribers until they have enough", (
   ]);
 });
 
+Deno.test("A dataset, queue or variable that ends is no client that leaves", () => {
+  const fixture = new ExtensionFixture();
+  fixture.compute("x");
+  fixture.ask("log_event", { topic: "queue-v", msg: "of a program" });
+  const before = structuredClone(fixture.answer("events"));
+  const flushed = { client: ALICE, uid: "u" };
+  fixture.say(ALICE, { op: "publish_flush_batched_send", uid: "u" });
+  fixture.ask("publish_put", { names: [name], keys: [["x"]], data: [1], ...flushed });
+  fixture.ask("variable_set", { name, key: "x" });
+  fixture.ask("queue_create", { name });
+  fixture.ask("queue_put", { name, key: "x" });
+  assertEquals(fixture.wanters("x").length, 4);
+  fixture.ask("publish_delete", { names: [name], ...flushed });
+  fixture.say(ALICE, { op: "variable_delete", name }, { op: "queue_release", name });
+  assertEquals([fixture.wanters("x"), fixture.answer("events")], [[ALICE], before]);
+  fixture.pass(7200); // the topic of a client that left is forgotten by then
+  assertEquals(fixture.answer("events", { topic: "queue-v" }), [[1000, "of a program"]]);
+});
+
 Deno.test("Topics keeps so many bytes of events, and tells subscribers of larger ones all the same", () => {
   const fixture = new ExtensionFixture();
   const kept = (topic: string) => (fixture.answer("events", { topic }) as unknown[]).length;
