@@ -57,7 +57,7 @@ export class MultiLocks implements Extension {
     multi_lock_release: (m, { id }) => {
       const request = this.#byId.get(id);
       if (request !== undefined) this.#leave(m, request);
-      else if (ownerOf(id) !== undefined) this.#ended.add(id); // Python uses its ids again
+      else if (ownerOf(id) !== undefined) this.#ended.add(id, m.now); // Python uses its ids again
       return null;
     },
   };

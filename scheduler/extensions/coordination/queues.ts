@@ -205,7 +205,7 @@ export class Queues implements Extension {
     if (returnItem(queue, token)) return this.#serve(m, queue);
     const waiting = [...queue.getting].find(([, getting]) => getting.token === token);
     if (waiting !== undefined) return endWait(m, queue, waiting[0]);
-    this.#ended.add(token);
+    this.#ended.add(token, m.now);
   }
 
   /** Gives items to those who wait for them, and room to those who wait for that. */

@@ -217,7 +217,7 @@ export class Semaphores implements Extension {
   #withdraw(m: SchedulerMachine, { waiting }: Semaphore, id: string): null {
     if (ownerOf(id) === undefined) return null;
     const [ask] = waiting.entries().find(([, request]) => request.id === id) ?? [];
-    if (ask === undefined) this.#ended.add(id);
+    if (ask === undefined) this.#ended.add(id, m.now);
     else if (waiting.delete(ask)) m.reply(ask, false);
     return null;
   }

@@ -68,7 +68,7 @@ export class Variables implements Extension {
     "variable-get-ended": (m, _cs, { name, token }) => {
       const variable = this.#byName.get(name);
       const reading = variable?.readings.get(token);
-      if (variable === undefined || reading === undefined) return this.#ended.add(token);
+      if (variable === undefined || reading === undefined) return this.#ended.add(token, m.now);
       variable.readings.delete(token);
       this.#letGoUnread(m, name, variable, reading.key);
     },

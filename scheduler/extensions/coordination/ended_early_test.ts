@@ -1,0 +1,25 @@
+import { assertEquals } from "@std/assert";
+import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
+import { ALICE } from "../../../testing/scheduler_fixture.ts";
+import { EndedEarly } from "./ended_early.ts";
+
+Deno.test("A queue loses no item to a request that is overtaken by the end of thousands", () => {
+  const fixture = new ExtensionFixture();
+  const name = "q";
+  fixture.ask("queue_create", { name });
+  fixture.ask("queue_put", { name, data: 1 });
+  const ended = (i: number) => ({ op: "queue-get-ended", name, token: `${ALICE}/${i}`, got: false });
+  fixture.say(ALICE, ...Array.from({ length: 3000 }, (_, i) => ended(i)));
+  assertEquals(fixture.answer("queue_get", { name, token: `${ALICE}/0` }), null);
+  assertEquals(fixture.answer("queue_qsize", { name }), 1);
+});
+
+Deno.test("EndedEarly forgets tokens that are old and many, or very many", () => {
+  const isKept = (count: number, secondsEach: number) => {
+    const ended = new EndedEarly();
+    for (let i = 0; i < count; i++) ended.add(`${i}`, i * secondsEach);
+    return ended.take("0");
+  };
+  assertEquals([isKept(1000, 3600), isKept(3000, 0.01)], [true, true]);
+  assertEquals([isKept(3000, 1), isKept(100_001, 0)], [false, false]);
+});
