@@ -13,7 +13,7 @@ import type { Future } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { keyOf, randomToken } from "../submit/token.ts";
 
-/** Values that are remembered. Earlier ones were most likely released long ago, or are kept to the end. */
+/** Values that are remembered. With more, any value may be a forgotten one that was just released. */
 const REMEMBERED = 10_000;
 
 /** A client's session, as far as it is used here. */
@@ -39,6 +39,7 @@ export class ScatteredKeys {
   /** The key under which a value was stored last, or may have been. */
   readonly #last = new TextMap<Key, Key>();
   readonly #storing = new TextMap<Key, Storing>();
+  #hasForgotten = false;
 
   constructor(host: Host) {
     this.#host = host;
@@ -68,14 +69,17 @@ export class ScatteredKeys {
 
   /** Chooses the key for calls that store one value at the same time. */
   #begin(hashed: Key, name: string): Storing {
-    const last = this.#last.get(hashed);
+    const last = this.#last.get(hashed) ?? (this.#hasForgotten ? hashed : undefined);
     const held = last !== undefined && this.#host.get(last)?.status === "finished" ? last : undefined;
     const key = last === undefined ? hashed : held ?? keyOf(name, randomToken(this.#host.platform.ids));
     const storing = { key, calls: 0, hold: held === undefined ? undefined : this.#hold(held) };
     this.#storing.set(hashed, storing);
     this.#last.delete(hashed);
     this.#last.set(hashed, key);
-    if (this.#last.size > REMEMBERED) this.#last.delete(this.#last.keys().next().value as Key);
+    if (this.#last.size > REMEMBERED) {
+      this.#last.delete(this.#last.keys().next().value as Key);
+      this.#hasForgotten = true;
+    }
     return storing;
   }
 
