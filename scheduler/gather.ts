@@ -17,6 +17,7 @@ import type { FieldsOf } from "../messages/operations.ts";
 import type { GatherReply, GetData } from "../messages/results.ts";
 import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
 import { SecurityError } from "../security/material/errors.ts";
+import type { SchedulerState } from "./state/scheduler_state.ts";
 
 const logger = getLogger("distributed.scheduler");
 
@@ -34,6 +35,8 @@ const KEYS_LOGGED = 10;
 export interface GatherHost {
   /** Connections to workers. */
   readonly pool: Pick<ConnectionPool, "call">;
+  /** Knows which values workers were told to free. */
+  readonly state: Pick<SchedulerState, "freesOf" | "willFree">;
   /** Returns the addresses of the workers that hold each key now; an empty list for an unknown key. */
   holders(keys: readonly Key[]): ReadonlyMap<Key, readonly Address[]>;
   /** Called when a worker lacks keys that it should hold. */
@@ -73,9 +76,13 @@ export class Gatherer {
     signal: AbortSignal,
   ): Promise<GatherReply> {
     let wasReached = true;
+    const { state } = this.#host;
+    /** How many orders to free a key each worker had been given when it was asked. */
+    const frees = new Map<Address, number>();
     const { data, missing } = await gatherFromWorkers(keys, {
       holders: (wanted) => this.#host.holders(wanted),
       ask: async (worker, wanted, given) => {
+        frees.set(worker, state.freesOf(worker));
         const got = await this.#ask(worker, {
           keys: wanted,
           who: null,
@@ -84,7 +91,11 @@ export class Gatherer {
         if (got === undefined) wasReached = false;
         return got;
       },
-      onLacking: (worker, lacking) => this.#host.onLacking(worker, lacking),
+      onLacking: (worker, lacking) => {
+        // A value that was freed meanwhile may have been scattered again: the answer is not about that copy.
+        const lost = lacking.filter((key) => !state.willFree(worker, key, frees.get(worker) ?? 0));
+        if (lost.length > 0) this.#host.onLacking(worker, lost);
+      },
     }, signal);
     if (missing.length === 0) return { status: "OK", data: Object.fromEntries(data) };
     const shown = missing.slice(0, KEYS_LOGGED).join(", ") + (missing.length > KEYS_LOGGED ? ", …" : "");

@@ -41,16 +41,27 @@ function make(script: Readonly<Record<string, Answer[]>>, holders: readonly Addr
     },
     timer: () => () => {},
   };
+  const orders = { count: 0 };
   const gatherer = new Gatherer({
+    state: { freesOf: () => orders.count, willFree: (_worker, _key, frees) => orders.count > frees },
     onUnreachable: (worker, keys, reason) => void unreachable.push([worker, keys, reason]),
     pool,
     holders: (keys) => new Map(keys.map((key) => [key, holders])),
     onLacking: (worker, keys) => void lacking.push([worker, keys]),
   }, { clock, ids: { ...systemIds, random: () => 0.5 } });
-  return { gatherer, lacking, unreachable, asked, slept };
+  return { gatherer, lacking, unreachable, asked, slept, orders };
 }
 
 const { signal } = new AbortController();
+
+Deno.test("Gatherer does not report a value as lacking that was freed while it asked", async () => {
+  const { gatherer, lacking, orders } = make({ [A]: [{}, {}] }, [A]);
+  const gathering = gatherer.gather([X], null, signal);
+  orders.count++; // and it may have been scattered again
+  assertEquals([await gathering, lacking], [{ status: "error", keys: [X] }, []]);
+  await gatherer.gather([X], null, signal);
+  assertEquals(lacking, [[A, [X]]]);
+});
 
 Deno.test("Gatherer asks a busy worker again, later and later", async () => {
   const value = serializeValue(1);

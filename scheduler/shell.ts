@@ -147,6 +147,7 @@ export class SchedulerShell {
     const [state, performer, peers, pool] = [this.#state, this.#performer, this.#peers, this.#pool];
     this.#gatherer = new Gatherer({
       pool,
+      state,
       holders: (keys) => state.whoHas(keys),
       onLacking: (worker, keys) => performer.handle([{ op: "lacking", worker, keys }]),
       onUnreachable: (worker, keys, reason) => {
