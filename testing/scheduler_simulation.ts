@@ -193,10 +193,8 @@ export class SimulatedWorker {
       case "compute-task":
         return this.#compute(command);
       case "free-keys":
-        this.frees += command.keys.length;
-        for (const key of command.keys) this.#free(key, command.stimulus_id);
-        return;
       case "remove-replicas":
+        this.frees += command.keys.length;
         for (const key of command.keys) this.#free(key, command.stimulus_id);
         return;
       case "refresh-who-has":

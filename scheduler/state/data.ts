@@ -14,6 +14,7 @@ import { isEmptied } from "./emptied.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import {
   addReplica,
+  dropReplicas,
   forgetOldOrders,
   freeValue,
   isFreeing,
@@ -140,7 +141,6 @@ function keep(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[
 function keepNot(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[]): void {
   assert(ts.whoHas.size === 0, "A task is not done, and a worker has its result");
   for (const ws of workers) {
-    if (ts.processingOn === ws) continue;
-    m.outbox.tellWorker(ws, { op: "remove-replicas", keys: [ts.key], stimulus_id: m.stimulusId });
+    if (ts.processingOn !== ws) dropReplicas(m, ws, [ts.key]);
   }
 }

@@ -70,6 +70,24 @@ export function freeReplicas(m: SchedulerMachine, ts: TaskState): void {
 /** Tells a worker to free a scattered value. The value may be given again before the order is carried out. */
 export function freeValue(m: SchedulerMachine, key: Key, ws: WorkerState, isUnannounced = false): void {
   m.outbox.freeKey(ws, key, m.stimulusId);
+  noteOrder(m, key, ws, isUnannounced);
+}
+
+/**
+ * Tells a worker to drop copies. That counts as an order to free them: else one that is being scattered there
+ * would be believed in, and the last real copy could be dropped for it.
+ */
+export function dropReplicas(m: SchedulerMachine, ws: WorkerState, keys: Key[]): void {
+  m.outbox.tellWorker(ws, { op: "remove-replicas", keys, stimulus_id: m.stimulusId });
+  if (ws.pool.runtime !== "deno") return; // Python's may keep a copy, and never confirm
+  for (const key of keys) {
+    ws.frees++;
+    if (m.tasks.get(key)?.isData !== false) noteOrder(m, key, ws, false);
+  }
+}
+
+/** Remembers the last order that a worker was given. */
+function noteOrder(m: SchedulerMachine, key: Key, ws: WorkerState, isUnannounced: boolean): void {
   forgetOldOrders(m, ws);
   const before = ws.freeing.get(key);
   ws.freeing.delete(key);

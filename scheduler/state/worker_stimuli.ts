@@ -32,6 +32,7 @@ import { decideOtherWorker } from "./thieves.ts";
 import {
   addReplica,
   addToLongRunning,
+  dropReplicas,
   exitProcessing,
   isConfirmed,
   isToFetch,
@@ -198,9 +199,7 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
       m.extensions.fetched(m, ts, ws);
     } else redundant.push(key);
   }
-  if (redundant.length > 0) {
-    m.outbox.tellWorker(ws, { op: "remove-replicas", keys: redundant, stimulus_id: m.stimulusId });
-  }
+  if (redundant.length > 0) dropReplicas(m, ws, redundant);
   checkIdleSaturated(m, ws);
 }
 

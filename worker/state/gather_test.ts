@@ -176,6 +176,7 @@ Deno.test("A result that is dropped is fetched again for tasks that wait for a t
   const running = make();
   feed(running, compute("y", { x: [PEER] }), gathered(PEER, "x"), drop);
   assertEquals([running.stateOf("x" as Key), running.stateOf("y" as Key)], ["released", "executing"]);
+  assertEquals(running.frees, 1, "it counts as an order to free");
 });
 
 Deno.test("A quiet free-keys is confirmed only for results that were fetched, or given by a client", () => {

@@ -143,6 +143,7 @@ function isQueued(ts: TaskState): boolean {
 
 /** Drops results, if this worker has them. */
 export function removeReplicas(m: WorkerMachine, stimulus: RemoveReplicas): void {
+  m.frees += stimulus.keys.length;
   for (const key of stimulus.keys) {
     const ts = m.tasks.get(key);
     // Running tasks already have their inputs, so Dask's check of running dependents is not needed.

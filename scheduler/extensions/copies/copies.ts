@@ -13,6 +13,7 @@ import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { Receivers } from "../../state/receivers.ts";
 import { Renewal } from "../../state/renewal.ts";
+import { dropReplicas } from "../../state/replicas.ts";
 import { LATER, RequestError } from "../../state/requests.ts";
 import { State, type TaskState } from "../../state/task_state.ts";
 import type { WorkerState } from "../../state/worker_state.ts";
@@ -250,7 +251,7 @@ function drop(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[
   for (const ws of workers) {
     if (ts.whoHas.size < 2) return;
     loseCopy(m, ws, ts.key);
-    m.outbox.tellWorker(ws, { op: "remove-replicas", keys: [ts.key], stimulus_id: m.stimulusId });
+    dropReplicas(m, ws, [ts.key]);
   }
 }
 

@@ -45,6 +45,20 @@ Deno.test("Copies has more workers hold a result, and answers when they do", () 
   assertEquals(holders(fixture, "x").length, 1);
 });
 
+Deno.test("A copy that was dropped while it was scattered there again is not believed in", () => {
+  const fixture = new ExtensionFixture({
+    memoryManager: { start: true, interval: 2, reducesReplicas: true, emptied: [] },
+  });
+  const give = (frees: number) => {
+    const told = { who_has: { x: [A, B] }, nbytes: { x: 100 }, frees: { [A]: frees, [B]: frees } };
+    fixture.say(ALICE, { op: "update-data", client: ALICE, ...told });
+    return holders(fixture, "x").length;
+  };
+  assertEquals(give(0), 2);
+  fixture.pass(2);
+  assertEquals([holders(fixture, "x").length, give(0), give(1)], [1, 1, 2]);
+});
+
 Deno.test("Copies chooses workers of the language that made a result, as long as there are some", () => {
   const fixture = new ExtensionFixture();
   const python = "tls://10.0.0.9:1" as Address;

@@ -9,6 +9,7 @@
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { memoryUsed } from "../../state/memory.ts";
+import { dropReplicas } from "../../state/replicas.ts";
 import { emptyWorker, stays } from "../../state/retire.ts";
 import type { TaskState } from "../../state/task_state.ts";
 import type { WorkerState } from "../../state/worker_state.ts";
@@ -107,11 +108,7 @@ function dropCopies(m: SchedulerMachine): void {
   }
   for (const [ws, tasks] of orders) {
     for (const ts of tasks) loseCopy(m, ws, ts.key);
-    m.outbox.tellWorker(ws, {
-      op: "remove-replicas",
-      keys: tasks.map(({ key }) => key),
-      stimulus_id: m.stimulusId,
-    });
+    dropReplicas(m, ws, tasks.map(({ key }) => key));
   }
 }
 
