@@ -191,12 +191,16 @@ function withoutTimes(text: string): string {
   return text.replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, "");
 }
 
+/** Facts that never change. Each `identity` asks for those of all links. */
+const lastingFacts = new WeakMap<Certificate, Omit<CertificateFacts, "days_left">>();
+
 function factsOf(certificate: Certificate, now: number): CertificateFacts {
-  return {
+  const lasting = lastingFacts.get(certificate) ?? {
     name: certificateName(certificate),
     subject: nameText(certificate.subject),
     fingerprint256: fingerprint256(certificate.raw),
     valid_to: certificate.validTo.toISOString(),
-    days_left: daysLeft(certificate.validTo, now),
   };
+  lastingFacts.set(certificate, lasting);
+  return { ...lasting, days_left: daysLeft(certificate.validTo, now) };
 }
