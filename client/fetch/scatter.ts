@@ -40,6 +40,7 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { isBorrowed } from "../submit/isolate.ts";
 import { keyOf, largeValueToken, PIECE_BYTES, randomToken, valueToken } from "../submit/token.ts";
+import { JointStores } from "./joint_stores.ts";
 import { ScatteredKeys } from "./scattered_keys.ts";
 import { SpareMemory } from "./spare_memory.ts";
 import type { WorkerRoutes } from "./worker_routes.ts";
@@ -125,11 +126,17 @@ export interface ScatterHost {
   errorOf(state: KeyState): Error;
 }
 
+/** Whether one copy on any worker will do. */
+function isAnywhere({ workers, broadcast = false }: ScatterOptions): boolean {
+  return workers === undefined && broadcast === false;
+}
+
 /** Stores values on workers in turn. */
 export class Scatterer {
   #host: ScatterHost;
   readonly #memory: SpareMemory;
   readonly #onDask: ScatteredKeys;
+  readonly #joint: JointStores<Future<unknown>>;
   #turn = 0;
   /** Whether the last value went to workers of Python. It is converted for them, so it is not sent ahead. */
   #isForPython = false;
@@ -138,6 +145,7 @@ export class Scatterer {
     this.#host = host;
     this.#memory = new SpareMemory(host.sharesMemory);
     this.#onDask = new ScatteredKeys(host);
+    this.#joint = new JointStores((key) => host.future(host.desire(key)));
   }
 
   /** Stores a value; see `Client.scatter`. Its key begins with `name`; default: the name of its type. */
@@ -156,7 +164,10 @@ export class Scatterer {
     // A simulated cluster does not wait for other threads.
     key ??= keyOf(name, await largeValueToken(sent, platform.isSimulated !== true, deadline.signal));
     const store = (under: Key) => this.#store(under, sent, options, deadline);
-    const future = await (isPython && hash ? this.#onDask.store(key, name, store) : store(key));
+    let future: Future<unknown>;
+    if (hash && isPython) future = await this.#onDask.store(key, name, store);
+    else if (hash && isAnywhere(options)) future = await this.#joint.store(key, store, deadline.signal);
+    else future = await store(key);
     if (sent !== given) this.#memory.giveBack(sent);
     return future;
   }
@@ -169,7 +180,6 @@ export class Scatterer {
     deadline: Deadline,
   ): Promise<Future<unknown>> {
     this.#host.checkOpen();
-    const isAnywhere = options.workers === undefined && (options.broadcast ?? false) === false;
     const { routes, isPython } = this.#host;
     const isRelayed = (routes.isFar || routes.isCutOff) && !isPython && !this.#isForPython;
     // To ask whether the cluster has a small value takes as long as to send it.
@@ -178,7 +188,7 @@ export class Scatterer {
       const stored = await this.#tryThroughScheduler(key, sent, options, deadline.signal);
       if (stored !== undefined) return stored;
     }
-    if (isAnywhere && (options.hash ?? true) && !isPython) {
+    if (isAnywhere(options) && (options.hash ?? true) && !isPython) {
       const known = await this.#find(key, deadline.signal);
       if (known !== undefined) return known;
     }

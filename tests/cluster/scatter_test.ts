@@ -87,6 +87,9 @@ Deno.test("Client.scatter of an equal value gives the same key, and sends it onc
   const second = await other.scatter([1, 2]);
   assertEquals(first.key, second.key);
   assertEquals((await holdersOf(client, first)).length, 1);
+  const atOnce = await Promise.all([client.scatter([3]), client.scatter([3]), client.scatter([3])]);
+  atOnce[0].release();
+  assertEquals([(await holdersOf(client, atOnce[1])).length, await atOnce[2].result()], [1, [3]]);
   assertNotEquals((await client.scatter([2, 1])).key, first.key);
   assertNotEquals((await client.scatter([1, 2], { hash: false })).key, first.key);
   first.release();

@@ -1,0 +1,39 @@
+import { assertEquals, assertRejects } from "@std/assert";
+import type { Key } from "../../messages/common.ts";
+import { JointStores } from "./joint_stores.ts";
+
+const X = "x" as Key;
+
+function make() {
+  let holds = 0;
+  const stores = new JointStores(() => `hold ${++holds}`);
+  const first = Promise.withResolvers<string>();
+  const leader = stores.store(X, () => first.promise, undefined);
+  const follow = (signal?: AbortSignal) => stores.store(X, () => Promise.resolve("own"), signal);
+  return { first, leader, follow };
+}
+
+Deno.test("JointStores stores a key once for all calls that come meanwhile, and anew for later ones", async () => {
+  const { first, leader, follow } = make();
+  const calls = Promise.all([leader, follow(), follow()]);
+  first.resolve("first");
+  assertEquals([await calls, await follow()], [["first", "hold 1", "hold 2"], "own"]);
+});
+
+Deno.test("JointStores has calls store for themselves if the first one fails", async () => {
+  const { first, leader, follow } = make();
+  const calls = Promise.all([follow(), follow()]);
+  first.reject(new Error("its own time-out"));
+  await assertRejects(() => leader, Error, "its own time-out");
+  assertEquals(await calls, ["own", "own"]);
+});
+
+Deno.test("JointStores holds nothing for a call that has given up", async () => {
+  const { first, follow } = make();
+  const controller = new AbortController();
+  const [aborted, other] = [follow(controller.signal), follow()];
+  controller.abort(new Error("enough"));
+  await assertRejects(() => aborted, Error, "enough");
+  first.resolve("first");
+  assertEquals(await other, "hold 1");
+});
