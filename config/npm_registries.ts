@@ -1,6 +1,6 @@
 /**
  * Processes read no `.npmrc` but that of the user. They would ask the public registry for a program's private
- * packages, and run what anybody has published there.
+ * packages, and run what anybody has published there (`docs/decisions/0125-registries-of-processes.md`).
  *
  * @module
  */
