@@ -8,9 +8,8 @@
 import { homedir } from "node:os";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { foldersAbove, projectFileOf, readText } from "../internal/local_text.ts";
-import { runtime } from "../internal/runtime.ts";
+import { HOME, runtime } from "../internal/runtime.ts";
 import { getLogger } from "./logging.ts";
-import { HOME } from "./sources.ts";
 
 const logger = getLogger("distributed.security");
 

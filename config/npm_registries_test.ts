@@ -1,9 +1,9 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { pathToFileURL } from "node:url";
+import { HOME } from "../internal/runtime.ts";
 import { captureLog } from "../testing/logs.ts";
 import { programCommand, runToEnd } from "../testing/processes.ts";
 import { warnOfUnknownRegistries } from "./npm_registries.ts";
-import { HOME } from "./sources.ts";
 
 /** Returns what is logged for two nannies of a program. Arguments: the texts of the two `.npmrc`. */
 function warningsFor(ofProject: string | undefined, ofUser: string): string[] {

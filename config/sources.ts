@@ -6,8 +6,7 @@
  */
 
 import { parse as parseYaml } from "@std/yaml/parse";
-import process from "node:process";
-import { runtime } from "../internal/runtime.ts";
+import { HOME, runtime } from "../internal/runtime.ts";
 import { type ConfigLayer, shown, type UnreadPlace } from "./config.ts";
 import { DEFAULTS } from "./defaults.ts";
 import { ConfigError } from "./errors.ts";
@@ -27,8 +26,6 @@ export interface Found {
 
 /** Variable that holds the settings of a parent, Dask's way to hand them to a child. */
 const INHERITED = "DASK_INTERNAL_INHERIT_CONFIG";
-/** Variable that names the folder of the user. */
-export const HOME: string = process.platform === "win32" ? "USERPROFILE" : "HOME";
 const PREFIXES = ["VIRTUAL_ENV", "CONDA_PREFIX"];
 /** Variables of Dask's that name places and hold no settings. */
 const PLACES = ["DASK_CONFIG", "DASK_ROOT_CONFIG"];

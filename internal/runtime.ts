@@ -316,6 +316,9 @@ const NODE: Runtime = {
 /** The runtime of this program. */
 export const runtime: Runtime = "Deno" in globalThis ? DENO : NODE;
 
+/** Variable that names the folder of the user. */
+export const HOME: string = process.platform === "win32" ? "USERPROFILE" : "HOME";
+
 /** Whether the cause of an error of this package is a fault of the system that may pass. */
 export function mayPass(error: unknown): boolean {
   return error instanceof Error && runtime.faultOf(error.cause) === "passing";
