@@ -204,6 +204,7 @@ Deno.test({
       const onAcceptError = () => ++failures === 2 && files.forEach((file) => file.close());
       const plain = listenTcp({ hostname: "127.0.0.1", port: 0, onConnection: () => {}, onAcceptError });
       console.log("begins"); // the first output needs a descriptor
+      Deno.addSignalListener("SIGUSR2", () => {}); // so does the first use of signals, or Deno panics
       try {
         for (;;) files.push(Deno.openSync("/dev/null"));
       } catch {
