@@ -22,6 +22,8 @@ const logger = getLogger("distributed.security");
 
 /** Milliseconds between looks at the files. */
 const POLL_MS = 5000;
+/** Milliseconds that closing waits for a reload. A read can hang for ever, as on NFS without its server. */
+const LAST_RELOAD_MS = 1000;
 
 /** Looks after the credentials of one role until it is closed. A role without TLS has none to look after. */
 export class Credentials {
@@ -177,7 +179,10 @@ export class Credentials {
   async close(): Promise<void> {
     this.#closed = true;
     clearInterval(this.#timer);
-    await this.#reloading;
+    const { promise: late, resolve } = Promise.withResolvers<void>();
+    const timer = setTimeout(resolve, LAST_RELOAD_MS);
+    await Promise.race([this.#reloading, late]);
+    clearTimeout(timer);
   }
 
   /** As {@linkcode close}. */

@@ -127,3 +127,27 @@ Deno.test("Credentials of a role without TLS has nothing to tell, and can't get 
   assertEquals([credentials.facts(), credentials.metrics()], [undefined, {}]);
   await assertRejects(() => credentials.reload({ tlsCaFile: "ca.pem" }), SecurityError, "start it again");
 });
+
+Deno.test({
+  name: "Credentials.close ends although the read of a certificate hangs",
+  ignore: Deno.build.os === "windows",
+}, async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
+  const ca = await TestCa.make();
+  const { cert, key } = await ca.issue("one");
+  const path = `${folder}/pair.pem`;
+  await Deno.writeTextFile(path, cert + key);
+  const credentials = new Credentials(
+    await loadTlsContext({ tlsCaFile: ca.pem, tlsClientCert: path }, "client"),
+  );
+  await Deno.rename(path, `${path}.kept`);
+  await new Deno.Command("mkfifo", { args: [path] }).output();
+  const reloading = credentials.reload();
+  {
+    using _silent = await Deno.open(path, { write: true }); // opens when the reader has
+    await credentials.close();
+    await Deno.rename(`${path}.kept`, path);
+  }
+  await reloading;
+});
