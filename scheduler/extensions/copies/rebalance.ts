@@ -62,24 +62,36 @@ export function planMoves(
     }
   }
   const moves: Move[] = [];
+  recipients.sort(byMost);
   for (const sender of senders.sort(byMost)) {
     for (const task of sender.ws.hasWhat) { // roughly the oldest first
       if (sender.least <= 0) break;
       // A larger one would make a recipient of the sender, and come back.
       if (task.size > sender.most || (movable !== null && !movable.has(task.key))) continue;
-      const recipient = recipients.sort(byMost).find(({ ws, most }) =>
-        task.size <= most && !task.whoHas.has(ws)
-      );
-      if (recipient === undefined) continue;
+      const index = recipients.findIndex(({ ws }) => !task.whoHas.has(ws));
+      const recipient = recipients[index];
+      if (recipient === undefined || task.size > recipient.most) continue; // later ones take even less
       moves.push({ task, from: sender.ws, to: recipient.ws });
       for (const balance of [sender, recipient]) {
         balance.most -= task.size;
         balance.least -= task.size;
       }
-      if (recipient.least <= 0) recipients.splice(recipients.indexOf(recipient), 1);
+      recipients.splice(index, 1);
+      if (recipient.least > 0) recipients.splice(placeOf(recipient, recipients), 0, recipient);
     }
   }
   return moves;
+}
+
+/** Returns where a recipient belongs among sorted ones. To sort them for each move would take seconds. */
+function placeOf({ most }: Balance, sorted: readonly Balance[]): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if ((sorted[middle] as Balance).most > most) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 function byMost(left: Balance, right: Balance): number {
