@@ -4,7 +4,7 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/text_map.ts";
+import { TextMap, TextSet } from "../../../internal/text_map.ts";
 import type { TopicEvent } from "../../../messages/coordination.ts";
 
 /** Events that are kept of each topic; older ones are dropped. */
@@ -27,6 +27,8 @@ interface Topic {
 export class TopicLog {
   /** The topic that was used last is last. */
   readonly #topics = new TextMap<string, Topic>();
+  /** Topics that are dropped before all others. */
+  readonly #givingWay = new TextSet<string>();
   #bytes = 0;
 
   /** The events of a topic, oldest first. */
@@ -52,17 +54,24 @@ export class TopicLog {
       while (topic.events.length > EVENTS_MAX || topic.bytes > TOPIC_BYTES_MAX) this.#dropFirst(topic);
       this.#topics.delete(name); // to stand last
       this.#topics.set(name, topic);
+      this.#givingWay.delete(name);
     }
-    for (const name of this.#topics.keys()) {
-      if (this.#topics.size <= TOPICS_MAX && this.#bytes <= BYTES_MAX) return;
-      this.delete(name);
+    while (this.#topics.size > TOPICS_MAX || this.#bytes > BYTES_MAX) {
+      const [first] = this.#givingWay.size > 0 ? this.#givingWay : this.#topics.keys();
+      this.delete(first as string);
     }
+  }
+
+  /** Has a topic dropped before the others if room is needed, until it gets another event. */
+  giveWay(name: string): void {
+    if (this.#topics.has(name)) this.#givingWay.add(name);
   }
 
   /** Forgets a topic. */
   delete(name: string): void {
     this.#bytes -= this.#topics.get(name)?.bytes ?? 0;
     this.#topics.delete(name);
+    this.#givingWay.delete(name);
   }
 
   #dropFirst(topic: Topic): void {

@@ -132,7 +132,9 @@ export class Topics implements Extension {
   /** Forgets what a client has subscribed to. */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     for (const topic of this.#subscriptions.get(cs) ?? []) this.#unsubscribe(m, topic, cs);
-    if (!cs.mayOnlyLook) this.#leave(m, cs.id); // an observer has no topic of its own
+    if (cs.mayOnlyLook) return; // an observer has no topic of its own
+    this.#leave(m, cs.id);
+    this.#log.giveWay(cs.id); // each task that submits tasks may be a client
   }
 
   #unsubscribe(m: SchedulerMachine, topic: string, cs: ClientState): void {

@@ -355,6 +355,18 @@ Deno.test("Topics forgets the events of clients and workers some time after they
   assertEquals([count(B), count(BOB), count(ALICE)], [3, 0, 1], "who is back keeps them");
 });
 
+Deno.test("Topics keeps a quiet topic while more clients come and go than there is room for", () => {
+  const fixture = new ExtensionFixture();
+  fixture.ask("log_event", { topic: "quiet", msg: 1 });
+  const stimuli = Array.from({ length: 10_001 }, (_, i) => `client-${i}` as ClientId).flatMap((client) => [
+    { op: "add-client", ask: -1, client } as const,
+    { op: "remove-client", client } as const,
+  ]);
+  for (const stimulus of stimuli) fixture.handle(stimulus);
+  const count = (topic: string) => (fixture.answer("events", { topic }) as unknown[]).length;
+  assertEquals(["quiet", ALICE, "client-0", "client-10000"].map(count), [1, 1, 0, 2]);
+});
+
 Deno.test("Queues refuses a task that becomes known after the queue was closed", () => {
   const fixture = new ExtensionFixture();
   fixture.ask("queue_create", { name, maxsize: 0 });
