@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import { currentConfig } from "../config/load.ts";
+import { Config } from "../config/config.ts";
+import { currentConfig, recipeOf } from "../config/load.ts";
 import { launchOf, WaitingProcess } from "./launch.ts";
 import { ExitCode } from "./state/supervisor.ts";
 import type { WorkerTask } from "./worker_task.ts";
@@ -26,17 +27,27 @@ Deno.test("A process that has ended waits no more, so that its nanny starts anot
   assertEquals(process.isWaiting, false);
 });
 
-Deno.test({
-  name: "A process in the place of another asks for a further try if the system fails to read its settings",
-  ignore: Deno.build.os !== "linux",
-  async fn() {
-    const launch = await launchOf({ nthreads: 1, denoFlags: ["--allow-all"] }, currentConfig());
-    const path = "/proc/self/mem"; // a read of it is an I/O error
-    const task = { config: { load: { path } }, isReplacement: true } as WorkerTask;
-    const lines: string[] = [];
-    const listener = { onMessage() {}, onLine: ({ text }: { text: string }) => void lines.push(text) };
-    await using child = new WaitingProcess(launch, undefined, undefined).begin(task, listener);
-    assertEquals((await child.ended).code, ExitCode.crashed);
-    assert(lines.some((line) => line.includes(`ERROR - Cannot read configuration "${path}"`)), lines.join());
-  },
-});
+const path = "/proc/self/mem"; // a read of it is an I/O error
+const UNREADABLE = {
+  settings: [{ config: { load: { path } } }, `configuration "${path}"`],
+  certificates: [
+    { config: recipeOf(new Config(), {}), options: { security: { tlsCaFile: path } } },
+    `"tlsCaFile" file "${path}"`,
+  ],
+} as const;
+
+for (const [what, [fields, file]] of Object.entries(UNREADABLE)) {
+  Deno.test({
+    name: `A process in the place of another asks for a further try if the system fails to read its ${what}`,
+    ignore: Deno.build.os !== "linux",
+    async fn() {
+      const launch = await launchOf({ nthreads: 1, denoFlags: ["--allow-all"] }, currentConfig());
+      const task = { ...fields, isReplacement: true } as WorkerTask;
+      const lines: string[] = [];
+      const listener = { onMessage() {}, onLine: ({ text }: { text: string }) => void lines.push(text) };
+      await using child = new WaitingProcess(launch, undefined, undefined).begin(task, listener);
+      assertEquals((await child.ended).code, ExitCode.crashed);
+      assert(lines.some((line) => line.includes(`ERROR - Cannot read ${file}`)), lines.join());
+    },
+  });
+}

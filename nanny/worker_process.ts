@@ -13,6 +13,7 @@ import { DistributedError, messageOf, TimeoutError } from "../internal/errors.ts
 import { mayPass } from "../internal/runtime.ts";
 import { Parent } from "../processes/parent.ts";
 import { seedTls } from "../security/live/seeding.ts";
+import { SecurityError } from "../security/material/errors.ts";
 import { startThreadsAhead } from "../worker/executor/threads/launch.ts";
 import { MOVING_MS } from "../worker/options.ts";
 import { RejoiningWorker } from "../worker/rejoining.ts";
@@ -54,7 +55,8 @@ async function run(parent: Parent, given: WorkerTask, ahead: AsyncDisposable): P
     worker = await starting;
   } catch (error) {
     if (end.signal.aborted) return 0;
-    if (task.isReplacement && error instanceof ConfigError && mayPass(error)) {
+    const isOfFiles = error instanceof ConfigError || error instanceof SecurityError;
+    if (task.isReplacement && isOfFiles && mayPass(error)) {
       logger.error(error.message);
       return ExitCode.crashed; // the next one may be able to read the file
     }
