@@ -379,6 +379,7 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
       isReplacement,
       followsSignalled,
     };
+    this.#failure = "";
     try {
       const waiting = first?.isWaiting === true
         ? first
@@ -394,11 +395,8 @@ export class NannyShell implements ServedNanny, AsyncDisposable {
         this.#handle({ op: "exit", code, signal });
       });
     } catch (error) {
-      // The system may lack memory, processes or descriptors for a while, often for what ended the last one.
-      const triesAgain = isReplacement && mayPass(error);
-      if (triesAgain) logger.error(messageOf(error));
-      else this.#failure = messageOf(error);
-      this.#handle({ op: "exit", code: triesAgain ? ExitCode.crashed : ExitCode.refused, signal: null });
+      this.#failure = messageOf(error);
+      this.#handle({ op: "spawn-failed", reason: this.#failure, mayPass: mayPass(error) });
     }
   }
 

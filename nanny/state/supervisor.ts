@@ -13,6 +13,8 @@
 export type NannyStimulus =
   /** The nanny begins. */
   | { readonly op: "start" }
+  /** No process could be started. `mayPass`: the system lacks something just now. */
+  | { readonly op: "spawn-failed"; readonly reason: string; readonly mayPass: boolean }
   /** The worker is registered with its scheduler. */
   | { readonly op: "up"; readonly memoryLimit: number }
   /** The worker's main thread runs. `memory`: bytes that its process uses. */
@@ -99,10 +101,12 @@ export class Supervisor {
   #silence = 0;
   /** … and until it is killed, or until the next one starts. */
   #countdown = 0;
-  /** Number of deaths in a row of workers that were not healthy. */
+  /** Number of failures in a row: deaths of workers that were not healthy, and starts that were refused. */
   #deaths = 0;
   /** Whether there was a process. */
   #hasSpawned = false;
+  /** Whether the last one that was asked for takes the place of another. */
+  #isReplacement = false;
   /** Whether the last one got a signal to end. */
   #wasSignalled = false;
 
@@ -123,6 +127,8 @@ export class Supervisor {
     switch (stimulus.op) {
       case "start":
         return this.#spawn();
+      case "spawn-failed":
+        return this.#onSpawnFailed(stimulus.reason, stimulus.mayPass);
       case "up":
         this.#memoryMax = stimulus.memoryLimit === 0
           ? Infinity
@@ -163,9 +169,10 @@ export class Supervisor {
     this.#silence = 0;
     this.#hasLoaded = false;
     this.#memoryMax = Infinity;
+    this.#isReplacement = this.#hasSpawned;
     this.#effects.push({
       op: "spawn",
-      isReplacement: this.#hasSpawned,
+      isReplacement: this.#isReplacement,
       followsSignalled: this.#wasSignalled,
     });
     this.#hasSpawned = true;
@@ -228,14 +235,25 @@ export class Supervisor {
     const isDeath = !wasTold && (code !== 0 || signal !== null || this.#phase === "loading");
     if (isDeath) this.#log("warning", `Worker process ${how}`);
     this.#deaths = !isDeath || this.#age >= HEALTHY_SECONDS ? 0 : this.#deaths + 1;
-    // At once after the first death, then after 2, 4, 8, … seconds.
-    this.#countdown = this.#deaths <= 1 ? 0 : Math.min(2 ** (this.#deaths - 1), PAUSE_MAX);
+    this.#countdown = pauseAfter(this.#deaths);
     this.#phase = "waiting";
     if (this.#countdown === 0) {
       if (!wasTold) this.#log(isDeath ? "warning" : "info", "Restarting worker");
       return this.#spawn();
     }
     this.#log("warning", `Restarting worker in ${this.#countdown} s: it died ${this.#deaths} times in a row`);
+  }
+
+  /** The system may lack memory, processes or descriptors for a while, often for what ended the last one. */
+  #onSpawnFailed(reason: string, mayPass: boolean): void {
+    if (!mayPass || !this.#isReplacement) {
+      this.#log("error", reason);
+      return this.#end(ExitCode.refused);
+    }
+    this.#countdown = pauseAfter(++this.#deaths);
+    this.#phase = "waiting";
+    this.#log("error", `${reason}. Trying again${this.#countdown === 0 ? "" : ` in ${this.#countdown} s`}`);
+    if (this.#countdown === 0) this.#spawn();
   }
 
   #end(code: number): void {
@@ -246,4 +264,9 @@ export class Supervisor {
   #log(level: "info" | "warning" | "error", text: string): void {
     this.#effects.push({ op: "log", level, text });
   }
+}
+
+/** Seconds until the next start: none after the first failure in a row, then 2, 4, 8, … */
+function pauseAfter(failures: number): number {
+  return failures <= 1 ? 0 : Math.min(2 ** (failures - 1), PAUSE_MAX);
 }

@@ -189,3 +189,18 @@ Deno.test("Supervisor takes an end with 0 for a death if the worker was never up
 Deno.test("Supervisor takes an end with 1 for a crash if the worker was up", () => {
   assertEquals(supervise(UP).say(exit(1)), ["spawn"]);
 });
+
+Deno.test("Supervisor tries again, less and less often, if the system has no room for the next process", () => {
+  const refused = { op: "spawn-failed", reason: "No room", mayPass: true } as const;
+  const supervisor = new Supervisor(OPTIONS);
+  for (const one of [{ op: "start" }, UP, KILLED] as const) supervisor.handle(one);
+  assertEquals(supervisor.handle(refused), [{
+    op: "log",
+    level: "error",
+    text: "No room. Trying again in 2 s",
+  }]);
+  const { say } = supervise(UP, exit(0));
+  assertEquals([say(refused), say(refused, TICK), say(TICK)], [["spawn"], [], ["spawn"]]);
+  assertEquals(say({ ...refused, mayPass: false }), ["end 1"]);
+  assertEquals(supervise().say(refused), ["end 1"], "whoever starts the nanny is told at once");
+});
