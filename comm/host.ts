@@ -9,27 +9,30 @@ import { isIP } from "node:net";
 import type { Address } from "../messages/common.ts";
 import { addressHost, formatAddress, isWildcard, parseAddress } from "./address.ts";
 import { AddressError } from "./errors.ts";
+import { orAborted } from "../internal/deadline.ts";
 import { messageOf } from "../internal/errors.ts";
 
 /**
  * Replaces a host name by its IP address, IPv4 if it has one. Source: `resolve_address`.
  *
+ * @param signal Gives up the wait for a name; the promise rejects with its reason.
  * @throws {AddressError} If the name is unknown.
  */
-export async function resolveAddress(address: string): Promise<Address> {
+export async function resolveAddress(address: string, signal?: AbortSignal): Promise<Address> {
   const { scheme, host, port } = parseAddress(address);
   if (scheme === "inproc" || isWildcard(host)) return address as Address;
-  return formatAddress(scheme, await resolveHost(address, host), port);
+  return formatAddress(scheme, await resolveHost(address, host, signal), port);
 }
 
-async function resolveHost(address: string, host: string): Promise<string> {
+async function resolveHost(address: string, host: string, signal: AbortSignal | undefined): Promise<string> {
   if (isIP(host.split("%", 1)[0] ?? host) !== 0) return host;
   try {
-    const found = await lookup(host, { all: true });
+    const found = await orAborted(lookup(host, { all: true }), signal);
     const best = found.find(({ family }) => family === 4) ?? found[0];
     if (best !== undefined) return best.address;
     throw new Error("it has no address");
   } catch (cause) {
+    signal?.throwIfAborted();
     const message = `Cannot resolve host "${host}" of "${address}": ${messageOf(cause)}`;
     throw new AddressError(address, message, { cause });
   }

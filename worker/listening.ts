@@ -17,10 +17,13 @@ import {
   type Place,
   plainTextNotice,
 } from "../comm/plain_text.ts";
+import { seconds } from "../comm/retry.ts";
 import { type SchedulerPlace, schedulerPlace } from "../comm/scheduler_search.ts";
 import type { Config } from "../config/config.ts";
 import { getLogger } from "../config/logging.ts";
-import { wrongArgument } from "../internal/errors.ts";
+import type { Clock } from "../internal/clock.ts";
+import { Deadline } from "../internal/deadline.ts";
+import { TimeoutError, wrongArgument } from "../internal/errors.ts";
 import type { Server } from "../rpc/server.ts";
 import type { Address } from "../messages/common.ts";
 import type { WorkerOptions } from "./options.ts";
@@ -101,9 +104,16 @@ function checkWhole(what: string, address: string, links: LinkOptions): void {
 
 /**
  * Returns the address that peers connect to: the given one, with its host name resolved, or the listener's.
+ *
+ * @throws {TimeoutError} If the name is not resolved within `deathTimeout`.
  */
-export async function contactOf(listener: Listener, { contactAddress }: WorkerOptions): Promise<Address> {
-  return contactAddress === undefined ? listener.contactAddress : await resolveAddress(contactAddress);
+export async function contactOf(listener: Listener, options: WorkerOptions, clock: Clock): Promise<Address> {
+  const { contactAddress, signal, deathTimeout: timeout } = options;
+  if (contactAddress === undefined) return listener.contactAddress;
+  const gaveUp = (ms: number) =>
+    new TimeoutError(`Cannot resolve the host of "${contactAddress}": no answer within ${seconds(ms)}`);
+  using deadline = new Deadline({ signal, timeout }, gaveUp, clock);
+  return await resolveAddress(contactAddress, deadline.signal);
 }
 
 /**

@@ -277,7 +277,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       }),
     );
     const listener = await listenForPeers(server, comm, wishes);
-    const contact = await contactOf(listener, options);
+    const contact = await contactOf(listener, options, platform.clock);
     const startThreads: StartExecutor = (given) =>
       startExecutor({
         address: contact,

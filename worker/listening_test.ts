@@ -1,0 +1,17 @@
+import { assertRejects } from "@std/assert";
+import type { Listener } from "../comm/comm.ts";
+import { TimeoutError } from "../internal/errors.ts";
+import { ManualClock } from "../testing/manual_clock.ts";
+import { contactOf } from "./listening.ts";
+
+Deno.test("contactOf waits for a name no longer than the worker may take to start", async () => {
+  const contactAddress = "tls://localhost:9000";
+  const clock = new ManualClock();
+  const late = contactOf({} as Listener, { contactAddress, deathTimeout: "3s" }, clock);
+  clock.expire();
+  await assertRejects(() => late, TimeoutError, `"${contactAddress}": no answer within 3 s`);
+  const caller = new AbortController();
+  const given = contactOf({} as Listener, { contactAddress, signal: caller.signal }, clock);
+  caller.abort(new RangeError("enough"));
+  await assertRejects(() => given, RangeError, "enough");
+});
