@@ -371,7 +371,7 @@ export abstract class ClusterView {
    * function of TypeScript there is nothing, unless workers have V8 look at the stacks of their tasks
    * (`distributed.worker.profile.low-level`).
    *
-   * @param since Default: as far back as workers remember, an hour at least.
+   * @param since By the scheduler's clock. Default: as far back as workers remember, an hour at least.
    */
   async profile(since?: Date, options?: WaitOptions): Promise<Profile> {
     if (since !== undefined) checkArgument("Client.profile", "since", since, DATE);

@@ -65,8 +65,7 @@ export class Diagnostics {
 
   /** Returns how long functions ran. */
   profile(asked: Profiled): Profile {
-    const { performer } = this.#parts;
-    return performer.executor.stacks?.(asked) ?? performer.profile.tree(asked);
+    return this.#parts.performer.profile(asked);
   }
 
   /** Returns samples of what the process and its machine did. */

@@ -15,6 +15,7 @@ import type { Clock } from "../internal/clock.ts";
 import type { Scope } from "../internal/scope.ts";
 import { type StoryEntry, TRANSITION } from "../internal/story.ts";
 import type { Address, Key } from "../messages/common.ts";
+import type { Profile, Profiled } from "../messages/profile.ts";
 import { isNative, type NativeSpec, type OpaqueSpec } from "../messages/run_spec.ts";
 import type { KeepResults } from "../messages/scheduler_worker.ts";
 import type { CheckData } from "../messages/worker_scheduler.ts";
@@ -111,8 +112,8 @@ export class Performer {
   failedRuns = 0;
   /** For what time and bytes were spent. */
   readonly fine: FineMetrics = new FineMetrics();
-  /** How long functions ran. */
-  readonly profile: TimeProfile = new TimeProfile();
+  /** How long functions ran, by the scheduler's clock. */
+  readonly #profile: TimeProfile = new TimeProfile();
 
   constructor(parts: PerformerParts) {
     this.#parts = parts;
@@ -393,9 +394,11 @@ export class Performer {
     const { start, stop, thread } = outcome;
     const { spans } = this.#parts;
     spans?.ran(key, start, stop);
-    if (this.#parts.hasProfile !== false) this.profile.add(start, stop, () => this.functionOf(key));
-    this.fine.ran(outcome);
     const delay = this.#parts.schedulerDelay?.() ?? 0;
+    if (this.#parts.hasProfile !== false) {
+      this.#profile.add(start + delay, stop + delay, () => this.functionOf(key));
+    }
+    this.fine.ran(outcome);
     if (outcome.kind === "failure") {
       this.failedRuns++;
       const task = this.#parts.state.executingTask(key);
@@ -435,6 +438,14 @@ export class Performer {
       result: toInline(result),
       stimulus_id: stimulusId,
     };
+  }
+
+  /** Returns how long functions ran between two times of the scheduler's clock. */
+  profile(asked: Profiled): Profile {
+    const delay = this.#parts.schedulerDelay?.() ?? 0;
+    const here = (time: number | null) => time === null ? null : time - delay;
+    const stacks = this.executor.stacks?.({ ...asked, start: here(asked.start), stop: here(asked.stop) });
+    return stacks ?? this.#profile.tree(asked);
   }
 
   /** Returns the name of the function of a running task. */

@@ -134,9 +134,23 @@ Deno.test("Performer notes how long functions run, unless profiles are off", asy
     const outcome = { kind: "success", key: Y, runId: 7, result: VALUE, typename: "number" } as const;
     performer.onOutcomes([{ ...outcome, start: 1, stop: 2, thread: 1 }]);
     performer.close();
-    return performer.profile.tree({ start: null, stop: null, key: null }).count;
+    return performer.profile({ start: 100, stop: 103, key: null }).count; // by the scheduler's clock
   });
   assertEquals(samples, [100, 0]);
+});
+
+Deno.test("Performer asks its executor for stacks by the clock of this machine", async () => {
+  await using scope = new Scope();
+  const asked: unknown[] = [];
+  const performer = performerOf(
+    new LaterStore(),
+    { ...UNUSED, stacks: (one) => void asked.push(one) },
+    scope,
+    [],
+  );
+  performer.profile({ start: 101, stop: null, key: "f" });
+  performer.close();
+  assertEquals(asked, [{ start: 1, stop: null, key: "f" }]);
 });
 
 Deno.test("Performer runs nothing that is withdrawn while its operands are read", async () => {
