@@ -57,13 +57,15 @@ export class Authority {
   /**
    * Creates a CA. Its certificates are valid for `days`. The CA is valid ten times as long, for renewals. It
    * can't sign other CAs.
+   *
+   * @param earlyMs For how long before now all of them are valid.
    */
-  static async make(name: NameAttributes, days: number): Promise<Authority> {
+  static async make(name: NameAttributes, days: number, earlyMs: number = CLOCK_SKEW_MS): Promise<Authority> {
     const keys = await makeKeys();
     const issuer: Issuer = { name, keys };
     const now = Date.now();
     const after = (count: number): Date => new Date(now + count * DAY_MS);
-    const validFrom = new Date(now - CLOCK_SKEW_MS);
+    const validFrom = new Date(now - earlyMs);
     const cert = await makeCertificate({
       validFrom,
       validTo: after(days * CA_LIFETIMES),

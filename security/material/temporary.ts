@@ -41,12 +41,14 @@ export interface TemporaryPems {
 
 /** As Dask's (`Security.temporary`, 365 days). */
 const DAYS = 365;
+/** Nobody renews them if the clock is set back, as when it was that of another time zone. */
+const EARLY_MS = 86_400_000;
 
 const ORGANIZATION = ["O", "dask-internal"] as const;
 
 /** Makes them; about 3 ms. */
 export async function temporaryPems(options: TemporaryOptions): Promise<TemporaryPems> {
-  const authority = await Authority.make([ORGANIZATION, ["CN", "dask-internal-ca"]], DAYS);
+  const authority = await Authority.make([ORGANIZATION, ["CN", "dask-internal-ca"]], DAYS, EARLY_MS);
   const pair = (role: string) =>
     authority.issue([ORGANIZATION, ["CN", role]], { dnsNames: ["dask-internal"] });
   const [client, scheduler, worker] = options.shared === true
