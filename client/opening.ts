@@ -8,6 +8,7 @@ import { CONNECT_TIMEOUT } from "../comm/connect.ts";
 import type { LinkOptions } from "../comm/link_options.ts";
 import { defaultScheme } from "../comm/plain_text.ts";
 import type { Platform } from "../comm/platform.ts";
+import { SchedulerRoute } from "../comm/scheduler_route.ts";
 import { schedulerPlace, SchedulerSearch } from "../comm/scheduler_search.ts";
 import { linkOptions } from "../comm/secure.ts";
 import { applyErrorLength } from "../comm/settings.ts";
@@ -82,7 +83,7 @@ export async function openLink(
   const needsSeed = task === undefined && platform.isSimulated !== true && hasAuthority(security, config);
   const seeding = needsSeed ? seedTls() : undefined;
   await using _seeding = { [Symbol.asyncDispose]: async () => await seeding };
-  const links = await linkOptions(security, "client", config);
+  const links = { ...await linkOptions(security, "client", config), route: new SchedulerRoute() };
   if (needsSeed) rehearse(); // the handshake would wait for the seed anyway
   const hasTls = links.context !== undefined || links.requireEncryption === true;
   const place = schedulerPlace({ address, schedulerFile }, defaultScheme(hasTls, config), config);

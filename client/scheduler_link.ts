@@ -89,7 +89,7 @@ export class SchedulerLink {
     if (sharesEventLoop(this.comm.peerInfo)) return; // both are busy at the same time
     const intervalMs = this.#pool.liveness.beatMs(this.comm);
     if (intervalMs === Infinity) return;
-    const task = { scheduler: this.address, client, secret, intervalMs };
+    const task = { scheduler: this.address, ip: this.comm.peerIp, client, secret, intervalMs };
     this.#pulse = new Pulse(task, context, this.#pool, this.#clock);
   }
 

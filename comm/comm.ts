@@ -47,6 +47,8 @@ export interface Comm extends AsyncDisposable {
   readonly localAddress: Address;
   /** The other end: the dialled address, or for an accepted comm its ephemeral one. */
   readonly peerAddress: Address;
+  /** IP address that a dialled link has reached; absent where there is none. */
+  readonly peerIp?: string | undefined;
   /** The peer's first message. */
   readonly peerInfo: HandshakeInfo;
   /**

@@ -9,10 +9,17 @@ import type { Address } from "../messages/common.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
 import { dialTcp } from "../transport/tcp.ts";
 import { tlsTransport } from "../transport/tls/transport.ts";
-import { DEFAULT_PORT, formatAddress, parseAddress, type ParsedAddress } from "./address.ts";
+import {
+  DEFAULT_PORT,
+  formatAddress,
+  normalizeAddress,
+  parseAddress,
+  type ParsedAddress,
+} from "./address.ts";
 import type { Comm } from "./comm.ts";
 import { checkLink, type LinkOptions } from "./link_options.ts";
 import type { Attempt } from "./retry.ts";
+import { dialKnownFirst } from "./scheduler_route.ts";
 import { openStreamComm } from "./stream_comm.ts";
 
 /** A host that TLS can name (SNI), as Dask does for proxies that route by it; without a dot at its end. */
@@ -31,7 +38,7 @@ async function dial(
   signal: AbortSignal,
   onLink: () => void,
 ): Promise<Comm> {
-  const stream = await dialStream(parsed, options, signal);
+  const stream = await dialStream(peerAddress, parsed, options, signal);
   onLink();
   const { hostname, port } = stream.localAddr;
   // The interface of a link-local address: it is that of both ends, and the system leaves it out.
@@ -39,6 +46,7 @@ async function dial(
   return await openStreamComm(stream, {
     localAddress: formatAddress(parsed.scheme, zone === undefined ? hostname : `${hostname}%${zone}`, port),
     peerAddress,
+    peerIp: stream.remoteAddr.hostname,
     compression: options.compression ?? null,
     silenceTimeout: options.silenceTimeout,
     shardBytes: options.shardBytes,
@@ -63,19 +71,22 @@ export async function dialBytes(
 ): Promise<ByteStream> {
   const parsed = parseAddress(address);
   checkLink("connect to", address, parsed, options);
-  if (parsed.scheme !== "inproc") return await dialStream(parsed, options, signal);
+  if (parsed.scheme !== "inproc") return await dialStream(normalizeAddress(address), parsed, options, signal);
   throw new DistributedError("NO_SOCKET", `"${address}" can be reached by its own program alone: use tls://`);
 }
 
 async function dialStream(
+  address: Address,
   { scheme, host, port = DEFAULT_PORT }: ParsedAddress,
-  { context, expect, schedulerSni }: LinkOptions,
+  { context, expect, schedulerSni, route }: LinkOptions,
   signal: AbortSignal,
 ): Promise<ByteStream> {
-  const hostname = host === "" ? "127.0.0.1" : host;
-  if (scheme !== "tls") return await dialTcp({ hostname, port, signal });
-  // `checkLink` has refused this before.
-  if (context === undefined) throw new TypeError("TLS without certificates");
   const sni = expect === "scheduler" ? schedulerSni ?? DNS_NAME.exec(host)?.[1] : undefined;
-  return await tlsTransport.dial({ hostname, port, context, expect, signal, sni });
+  const dialOne = (hostname: string, signal: AbortSignal, onConnect: () => void) => {
+    if (scheme !== "tls") return dialTcp({ hostname, port, signal });
+    // `checkLink` has refused this before.
+    if (context === undefined) throw new TypeError("TLS without certificates");
+    return tlsTransport.dial({ hostname, port, context, expect, signal, sni, onConnect });
+  };
+  return await dialKnownFirst(route?.ipOf(address), host === "" ? "127.0.0.1" : host, dialOne, signal);
 }

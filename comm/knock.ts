@@ -13,6 +13,7 @@ import type { Address } from "../messages/common.ts";
 import { dialTcp } from "../transport/tcp.ts";
 import { hostPort } from "../transport/tls/hand_out.ts";
 import { DEFAULT_PORT, parseAddress } from "./address.ts";
+import { dialKnownFirst, type SchedulerRoute } from "./scheduler_route.ts";
 
 /** Milliseconds after a refused connection until the next try. */
 const PAUSE_MS = 250;
@@ -38,8 +39,8 @@ export class NotAskedError extends Error {
  * @throws The reason of `signal`, when that is aborted.
  * @throws {NotAskedError} If this machine can't open connections.
  */
-export function knock(address: Address, signal: AbortSignal): Promise<void> {
-  return tryUntil(address, signal, () => false);
+export function knock(address: Address, signal: AbortSignal, route?: SchedulerRoute): Promise<void> {
+  return tryUntil(address, signal, () => false, route);
 }
 
 /**
@@ -62,14 +63,16 @@ async function tryUntil(
   address: Address,
   signal: AbortSignal,
   isEnough: (error: unknown) => boolean,
+  route?: SchedulerRoute,
 ): Promise<void> {
   const { scheme, host, port = DEFAULT_PORT } = parseAddress(address);
   if (scheme === "inproc") return;
   const hostname = host === "" ? "127.0.0.1" : host;
+  const dial = (hostname: string, signal: AbortSignal) => dialTcp({ hostname, port, signal });
   for (;;) {
     using attempt = new Deadline({ signal, timeout: ATTEMPT_MS }, () => new TimeoutError("No answer"));
     try {
-      const stream = await dialTcp({ hostname, port, signal: attempt.signal });
+      const stream = await dialKnownFirst(route?.ipOf(address), hostname, dial, attempt.signal ?? signal);
       stream.abort();
       return;
     } catch (error) {

@@ -11,6 +11,7 @@ import { ContradictionError } from "../security/material/errors.ts";
 import type { ParsedAddress } from "./address.ts";
 import type { HandshakeInfo } from "./comm.ts";
 import type { FullLinkLimits } from "./limits/limits.ts";
+import type { SchedulerRoute } from "./scheduler_route.ts";
 
 /** How often requests for data are sent again (`distributed.comm.retry`). */
 export interface RequestRetries {
@@ -32,6 +33,8 @@ export interface LinkOptions {
   readonly expect?: "scheduler" | "worker" | undefined;
   /** Name that is sent in the TLS handshake with a scheduler. Default: that in its address, if any. */
   readonly schedulerSni?: string | undefined;
+  /** Where the role's stream has reached its scheduler. Default: each link looks up the name. */
+  readonly route?: SchedulerRoute | undefined;
   /** Compression that is offered to peers on other hosts. Default: none. */
   readonly compression?: string | null | undefined;
   /** Time-out for connecting: milliseconds, or a text such as `"30s"`, the default. */

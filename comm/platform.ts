@@ -11,6 +11,7 @@ import type { Comm, Listener } from "./comm.ts";
 import { connect, type ConnectOptions } from "./connect.ts";
 import { findMachine, knock } from "./knock.ts";
 import { listen, type ListenOptions } from "./listen.ts";
+import type { SchedulerRoute } from "./scheduler_route.ts";
 
 /** Opens and accepts links. */
 export interface Network {
@@ -19,7 +20,7 @@ export interface Network {
   /** As {@linkcode listen}. */
   listen(address: string, options: ListenOptions): Promise<Listener>;
   /** As {@linkcode knock}. */
-  knock(address: Address, signal: AbortSignal): Promise<void>;
+  knock(address: Address, signal: AbortSignal, route?: SchedulerRoute): Promise<void>;
   /** As {@linkcode findMachine}. */
   findMachine(address: Address, signal: AbortSignal): Promise<void>;
 }

@@ -103,7 +103,7 @@ export class SchedulerSearch implements Disposable {
   }
 
   /**
-   * Returns a link to the scheduler.
+   * Returns a link to the scheduler. The route of the links, if they have one, follows it.
    *
    * @throws {TimeoutError} If the time is over; the message has the last cause. If there was an address, it
    * is a {@linkcode CommTimeoutError}.
@@ -118,6 +118,7 @@ export class SchedulerSearch implements Disposable {
           ? await this.#dialFile(this.#place.file)
           : await this.#dial(this.#place.address, this.signal);
         this.#cancelReport();
+        this.#options.links.route?.follow(comm);
         this.#found(`The scheduler at "${comm.peerAddress}" took the link, but did not answer`);
         return comm;
       } catch (error) {
@@ -138,6 +139,7 @@ export class SchedulerSearch implements Disposable {
     }
     return await network.connect(address, {
       ...links,
+      route: undefined, // the scheduler may be elsewhere now
       expect: "scheduler",
       signal,
       timeout: Math.max(1, Math.min(SERIES_MS, this.#end - clock.now())),

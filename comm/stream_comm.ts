@@ -58,6 +58,8 @@ export interface StreamCommOptions {
   readonly localAddress: Address;
   /** The other end. */
   readonly peerAddress: Address;
+  /** See {@linkcode Comm.peerIp}. */
+  readonly peerIp?: string | undefined;
   /** Compression that this side offers. */
   readonly compression: string | null;
   /** See {@linkcode LinkOptions}. */
@@ -258,6 +260,10 @@ class StreamComm implements Comm {
       ...ends.shardBytes !== undefined && { shardBytes: ends.shardBytes },
     };
     this.#decoding = { ...decoding, values: ours.request.values };
+  }
+
+  get peerIp(): string | undefined {
+    return this.#terms.options.peerIp;
   }
 
   get peerLimits(): MessageLimits {

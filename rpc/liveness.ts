@@ -14,6 +14,7 @@ import { CommClosed } from "../comm/errors.ts";
 import { mayBeBusy, sharesEventLoop } from "../comm/handshake.ts";
 import { NotAskedError } from "../comm/knock.ts";
 import type { Platform } from "../comm/platform.ts";
+import type { SchedulerRoute } from "../comm/scheduler_route.ts";
 import type { Clock } from "../internal/clock.ts";
 import { Scope } from "../internal/scope.ts";
 import type { Address } from "../messages/common.ts";
@@ -78,6 +79,8 @@ export interface LivenessOptions {
   readonly silenceTimeout?: number | undefined;
   /** Clock and network. */
   readonly platform: Platform;
+  /** Where the scheduler was reached. */
+  readonly route?: SchedulerRoute | undefined;
   /** Opens a link to a peer that is asked for a sign of life. */
   connect(address: Address, signal: AbortSignal): Promise<Comm>;
 }
@@ -166,7 +169,7 @@ export class LivenessMonitor {
     this.#inquiries.add(async (ended) => {
       const given = AbortSignal.any([signal, ended]);
       try {
-        await this.#options.platform.network.knock(address, given);
+        await this.#options.platform.network.knock(address, given, this.#options.route);
         watched.reached = Reached.machine;
         const comm = await this.#options.connect(address, given);
         watched.reached = Reached.process;

@@ -103,6 +103,7 @@ export class ConnectionPool implements AsyncDisposable {
     this.liveness = new LivenessMonitor({
       silenceTimeout: options.silenceTimeout,
       platform: this.#platform,
+      route: options.route,
       connect: (address, signal) => this.#connect(address, signal, { isProbe: true }),
     });
   }

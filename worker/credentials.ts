@@ -6,6 +6,7 @@
  */
 
 import type { LinkOptions } from "../comm/link_options.ts";
+import { SchedulerRoute } from "../comm/scheduler_route.ts";
 import { linkOptions } from "../comm/secure.ts";
 import { currentConfig } from "../config/load.ts";
 import { Credentials } from "../security/live/credentials.ts";
@@ -31,7 +32,11 @@ export class WorkerCredentials implements AsyncDisposable {
   /** @throws {SecurityError | ConfigError} If the record, a setting, or a file can't be used. */
   static async load(options: WorkerOptions): Promise<WorkerCredentials> {
     const { security, schedulerSni, config = currentConfig() } = options;
-    const links = { ...await linkOptions(security, "worker", config), schedulerSni };
+    const links = {
+      ...await linkOptions(security, "worker", config),
+      schedulerSni,
+      route: new SchedulerRoute(),
+    };
     return new WorkerCredentials(links, new ClientLinks(security, config, links));
   }
 

@@ -94,7 +94,7 @@ export class TaskLinkServer implements LinkServer {
       const signal = AbortSignal.any([passage.gone.signal, AbortSignal.timeout(DIAL_MS)]);
       if (expect === "machine") {
         // Without TLS: a peer that is busy would not answer, and any other would take the end for a refusal.
-        await knock(address as Address, signal);
+        await knock(address as Address, signal, (await this.#links()).route);
         return this.#answer({ kind: "opened", id, local: NOWHERE, remote: NOWHERE });
       }
       const stream = passage.stream = await dialBytes(address, { ...await this.#links(), expect }, signal);
@@ -203,9 +203,9 @@ export class ClientLinks implements AsyncDisposable {
     if (!this.#wasAsked) this.#config = freshConfig(this.#config); // it may have changed since the start
     this.#wasAsked = true;
     if (!this.#hasClient) return this.#own;
-    const { schedulerSni } = this.#own;
+    const { schedulerSni, route } = this.#own;
     const own = await linkOptions(this.#security, "client", this.#config);
-    const links = this.#client = { ...own, schedulerSni };
+    const links = this.#client = { ...own, schedulerSni, route };
     this.#credentials = new Credentials(links.context);
     return links;
   }

@@ -6,6 +6,7 @@
 
 import { connect } from "../../comm/connect.ts";
 import type { LinkOptions } from "../../comm/link_options.ts";
+import { SchedulerRoute } from "../../comm/scheduler_route.ts";
 import { linkOptions } from "../../comm/secure.ts";
 import { Config } from "../../config/config.ts";
 import { setLogLevel } from "../../config/logging.ts";
@@ -21,6 +22,8 @@ import type { Security } from "../../security/security.ts";
 export interface PulseTask {
   /** The scheduler. */
   readonly scheduler: Address;
+  /** IP address at which the client's stream has reached it. */
+  readonly ip?: string | undefined;
   /** Name of the client. */
   readonly client: ClientId;
   /** Secret from the scheduler, which proves that signs of life are this client's. */
@@ -40,11 +43,13 @@ let latest: PulseTask | undefined;
  * @throws {SecurityError} If it never could read the certificates. The client then takes its promise back.
  */
 async function beat(first: PulseTask): Promise<void> {
-  const { scheduler, client, secret, intervalMs } = first;
+  const { scheduler, ip, client, secret, intervalMs } = first;
+  const route = new SchedulerRoute();
+  route.follow({ peerAddress: scheduler, peerIp: ip, closed: false }); // this thread ends with the stream
   const load = () => linkOptions((latest ?? first).security, "client", new Config());
   for (let links: LinkOptions = await load();;) {
     try {
-      await using comm = await connect(scheduler, { ...links, expect: "scheduler" });
+      await using comm = await connect(scheduler, { ...links, route, expect: "scheduler" });
       for (;;) {
         await call(comm, SCHEDULER_OPERATIONS.client_pulse, { client, secret, ends: false });
         await systemClock.sleep(intervalMs);

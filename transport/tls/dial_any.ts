@@ -23,6 +23,7 @@ export async function dialAny<T extends { abort(): void }>(
   dial: DialOne<T>,
   signal: AbortSignal | undefined,
   clock: Pick<Clock, "timer"> = systemClock,
+  headStartMs: number = HEAD_START_MS,
 ): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>();
   const left = [...addresses];
@@ -36,7 +37,7 @@ export async function dialAny<T extends { abort(): void }>(
     cancelTimer();
     const address = left.shift();
     if (address !== undefined) {
-      if (left.length > 0) cancelTimer = clock.timer(HEAD_START_MS, next);
+      if (left.length > 0) cancelTimer = clock.timer(headStartMs, next);
       void attempt(address);
     } else if (dialling === 0) reject(failure);
     else if (connected === 0 && runtime.faultOf(failure) !== "unpermitted") {

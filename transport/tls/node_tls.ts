@@ -38,7 +38,7 @@ async function dial(options: TlsDialOptions): Promise<ByteStream> {
       throw error;
     }
   };
-  if (isIP(hostname) !== 0) return await dialOne(hostname, signal);
+  if (isIP(hostname) !== 0) return await dialOne(hostname, signal, options.onConnect);
   return await dialAny(await addressesOf(hostname, peer, signal), dialOne, signal);
 }
 

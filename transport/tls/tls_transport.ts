@@ -23,6 +23,8 @@ export interface TlsDialOptions {
   readonly expect?: "scheduler" | "worker" | undefined;
   /** Gives up; the promise rejects with its reason. */
   readonly signal?: AbortSignal | undefined;
+  /** If `hostname` is an IP address: called when its machine has answered, before the handshake. */
+  readonly onConnect?: (() => void) | undefined;
 }
 
 /** Where to listen, with which certificate, and what to do with peers. */
