@@ -20,6 +20,9 @@ import type { ExtensionRequest } from "./state/requests.ts";
 import type { SchedulerState } from "./state/scheduler_state.ts";
 import type { ClientMessage, SchedulerStimulus, WaitForWorkers } from "./state/stimulus.ts";
 
+/** Seconds by which the time must outrun the monotonic clock to count as set ahead. */
+const STEP_SECONDS = 1;
+
 /** What to wait for. */
 export type WorkersWanted = Omit<WaitForWorkers, "op" | "ask">;
 
@@ -55,6 +58,8 @@ export class Performer {
   #asks = 0;
   #deadline: number | null = null;
   #cancelTimer: (() => void) | undefined;
+  /** The time less the monotonic clock, in seconds, at the last stimuli. */
+  #origin = Infinity;
   #isStopped = false;
   #onTransition: ((entry: StoryEntry<string>) => void) | undefined;
 
@@ -165,10 +170,14 @@ export class Performer {
     this.#waiting.clear();
   }
 
-  #decide(stimuli: readonly SchedulerStimulus[]): Effects | undefined {
+  #decide(given: readonly SchedulerStimulus[]): Effects | undefined {
     if (this.#isStopped) return undefined;
     const { state, clock, recorder, onFailure } = this.#parts;
     const now = clock.time();
+    const origin = now - clock.now() / 1000;
+    const seconds = origin - this.#origin;
+    this.#origin = origin;
+    const stimuli = seconds < STEP_SECONDS ? given : [{ op: "clock-ahead", seconds } as const, ...given];
     try {
       recorder?.record(stimuli, now, state);
       return state.handle(stimuli, now);

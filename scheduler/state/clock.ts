@@ -1,5 +1,5 @@
 /**
- * A clock that was set back: what is due, and what was heard, stays as long ago or as far ahead as it was.
+ * A clock that was set: what is due, and what was heard, stays as long ago or as far ahead as it was.
  *
  * @module
  */
@@ -17,8 +17,14 @@ export function noteTime(m: SchedulerMachine, now: number): void {
   assert(m.generationTime <= now, "The last graph is yet to come");
 }
 
+/** Moves all that is measured. The time alone does not show such a step, so the shell tells of it. */
+export function setAhead(m: SchedulerMachine, seconds: number): undefined {
+  assert(seconds > 0, "The clock is set ahead to an earlier time");
+  setBack(m, -seconds);
+}
+
 function setBack(m: SchedulerMachine, seconds: number): void {
-  assert(seconds > 0, "The clock is set back to a later time");
+  assert(Number.isFinite(seconds), "The clock is set to no time");
   m.lastSilenceLook -= seconds;
   m.generationTime = Math.min(m.generationTime - seconds, m.latest); // differences of times are rounded
   m.stealAt -= seconds;

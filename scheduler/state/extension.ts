@@ -70,7 +70,7 @@ export interface Extension {
   readonly deadline?: number;
   /** The deadline has passed. */
   tick?(m: SchedulerMachine): void;
-  /** The clock was set back. */
+  /** The clock was set back; ahead, if `seconds` is negative. */
   setBack?(seconds: number): void;
   /**
    * A client sent a graph; its tasks are not created yet. Without the client, only they need the functions.

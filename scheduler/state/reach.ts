@@ -103,7 +103,7 @@ export class Reach {
     return peers.size;
   }
 
-  /** The clock was set back. */
+  /** The clock was set back; ahead, if `seconds` is negative. */
   setBack(seconds: number): void {
     this.#end -= seconds;
     for (const failures of this.#failures.values()) {

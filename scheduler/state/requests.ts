@@ -164,7 +164,7 @@ export class OpenRequests {
     return due;
   }
 
-  /** The clock was set back. */
+  /** The clock was set back; ahead, if `seconds` is negative. */
   setBack(seconds: number): void {
     this.#next -= seconds;
     for (const request of this.#open.values()) request.deadline -= seconds;

@@ -78,7 +78,7 @@ export class Claims<Task> {
     return this.#isHeld(name, need) ? now - (this.#progressAt.get(name) ?? now) : 0;
   }
 
-  /** The clock was set back. */
+  /** The clock was set back; ahead, if `seconds` is negative. */
   setBack(seconds: number): void {
     for (const [name, time] of this.#progressAt) this.#progressAt.set(name, time - seconds);
   }

@@ -78,7 +78,7 @@ export class Pauses {
     return due;
   }
 
-  /** The clock was set back. */
+  /** The clock was set back; ahead, if `seconds` is negative. */
   setBack(seconds: number): void {
     for (const pause of this.#byTask.values()) pause.at -= seconds;
     this.#findDeadline();

@@ -10,6 +10,7 @@ import type { WorkerStreamMessage } from "../../messages/worker_scheduler.ts";
 import { clientAway, resumeClient } from "./away.ts";
 import type { ClientState } from "./client_state.ts";
 import * as clients from "./client_stimuli.ts";
+import { setAhead } from "./clock.ts";
 import { dropData, updateData } from "./data.ts";
 import { updateGraph } from "./graph.ts";
 import { outOfReach } from "./detour.ts";
@@ -94,6 +95,8 @@ export function handleStimulus(m: SchedulerMachine, stimulus: SingleStimulus, no
     case "request":
       m.begin(`${stimulus.request.op}-${now}`, now);
       return m.extensions.ask(m, stimulus.request, stimulus.ask);
+    case "clock-ahead":
+      return setAhead(m, stimulus.seconds);
     case "graphs-wait":
       return noteGraphs(m, stimulus);
     case "making-graphs": {

@@ -278,6 +278,14 @@ export interface MakingGraphs {
   readonly isMaking: boolean;
 }
 
+/** The clock was set ahead, or the machine slept, since the last call. It comes before other stimuli. */
+export interface ClockAhead {
+  /** Kind. */
+  readonly op: "clock-ahead";
+  /** Seconds that don't count as time that has passed. */
+  readonly seconds: number;
+}
+
 /** Time has passed: handles deadlines that are due. */
 export interface Tick {
   /** Kind. */
@@ -308,4 +316,5 @@ export type SchedulerStimulus =
   | Forget
   | GraphsWait
   | MakingGraphs
+  | ClockAhead
   | Tick;

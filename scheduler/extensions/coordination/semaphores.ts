@@ -205,7 +205,7 @@ export class Semaphores implements Extension {
     }
   }
 
-  /** The clock was set back. */
+  /** The clock was set back; ahead, if `seconds` is negative. */
   setBack(seconds: number): void {
     this.#deadline -= seconds;
     for (const { leases } of this.#held) {

@@ -112,7 +112,7 @@ export class Topics implements Extension {
     }
   }
 
-  /** The clock was set back. */
+  /** The clock was set back; ahead, if `seconds` is negative. */
   setBack(seconds: number): void {
     for (const [topic, due] of this.#leaving) this.#leaving.set(topic, due - seconds);
   }

@@ -119,7 +119,7 @@ export class Copies implements Extension {
     }
   }
 
-  /** The clock was set back. */
+  /** The clock was set back; ahead, if `seconds` is negative. */
   setBack(seconds: number): void {
     for (const order of this.#orders.values()) {
       order.renewal.at -= seconds;

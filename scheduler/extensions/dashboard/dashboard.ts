@@ -78,7 +78,7 @@ export class Dashboard implements Extension {
     this.#runs.remove(ws);
   }
 
-  /** The clock was set back. */
+  /** The clock was set back; ahead, if `seconds` is negative. */
   setBack(seconds: number): void {
     this.#askedAt -= seconds;
     this.#watchedUntil -= seconds;

@@ -68,7 +68,7 @@ export class MemorySampler implements Extension {
     for (const sampler of this.#byKey.values()) if (sampler.next <= m.now) sample(m, sampler);
   }
 
-  /** The clock was set back. */
+  /** The clock was set back; ahead, if `seconds` is negative. */
   setBack(seconds: number): void {
     for (const sampler of this.#byKey.values()) sampler.next -= seconds;
   }

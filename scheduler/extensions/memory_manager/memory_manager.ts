@@ -90,7 +90,7 @@ export class MemoryManager implements Extension {
     }
   }
 
-  /** The clock was set back. */
+  /** The clock was set back; ahead, if `seconds` is negative. */
   setBack(seconds: number): void {
     this.#deadline -= seconds;
   }

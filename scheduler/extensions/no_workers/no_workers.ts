@@ -51,7 +51,7 @@ export class NoWorkers implements Extension {
     this.#since = since;
   }
 
-  /** The clock was set back. */
+  /** The clock was set back; ahead, if `seconds` is negative. */
   setBack(seconds: number): void {
     this.deadline -= seconds;
     for (const [ts, begin] of this.#since) this.#since.set(ts, begin - seconds);
