@@ -346,7 +346,7 @@ export class Performer {
 
   /** Drops a result that is no longer good. The scheduler is told. */
   lose(key: Key): void {
-    this.handle([{ op: "remove-replicas", keys: [key], stimulus_id: this.stimulusId("lost") }]);
+    this.handle([{ op: "result-lost", key, stimulus_id: this.stimulusId("lost") }]);
   }
 
   /** Drops results. */

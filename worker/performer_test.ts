@@ -195,3 +195,14 @@ Deno.test("Performer fails a task of another runtime in words, and goes on", asy
   );
   performer.close();
 });
+
+Deno.test("Performer does not count a lost result as an order to free it", async () => {
+  const sent: SchedulerMessage[] = [];
+  await using scope = new Scope();
+  const performer = performerOf(new MemoryStore(), UNUSED, scope, sent);
+  performer.takeData(new Map([[X, VALUE]]));
+  performer.lose(X);
+  assertEquals(sent.map(({ op }) => op), ["release-worker-data"]);
+  assertEquals(performer.takeData(new Map([[Y, VALUE]])).frees, 0, "the scheduler has given none");
+  performer.close();
+});

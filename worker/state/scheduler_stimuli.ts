@@ -144,13 +144,16 @@ function isQueued(ts: TaskState): boolean {
 /** Drops results, if this worker has them. */
 export function removeReplicas(m: WorkerMachine, stimulus: RemoveReplicas): void {
   m.frees += stimulus.keys.length;
-  for (const key of stimulus.keys) {
-    const ts = m.tasks.get(key);
-    // Running tasks already have their inputs, so Dask's check of running dependents is not needed.
-    if (ts === undefined || ts.state !== State.MEMORY) continue;
-    m.note(ts, "remove-replica");
-    m.recommend(ts, State.RELEASED);
-  }
+  for (const key of stimulus.keys) dropResult(m, key);
+}
+
+/** Drops a result, if this worker has it. */
+export function dropResult(m: WorkerMachine, key: Key): void {
+  const ts = m.tasks.get(key);
+  // Running tasks already have their inputs, so Dask's check of running dependents is not needed.
+  if (ts === undefined || ts.state !== State.MEMORY) return;
+  m.note(ts, "remove-replica");
+  m.recommend(ts, State.RELEASED);
 }
 
 /** Fetches results. */

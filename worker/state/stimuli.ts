@@ -20,6 +20,7 @@ import {
   acquireReplicas,
   cancelCompute,
   computeTask,
+  dropResult,
   freeKeys,
   pause,
   recallTasks,
@@ -88,6 +89,8 @@ function recommend(m: WorkerMachine, stimulus: Exclude<Stimulus, ExecuteSuccess>
       return gatherFailure(m, stimulus);
     case "remove-replicas":
       return removeReplicas(m, stimulus);
+    case "result-lost":
+      return dropResult(m, stimulus.key);
     case "acquire-replicas":
       return acquireReplicas(m, stimulus);
     case "refresh-who-has":

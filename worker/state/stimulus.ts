@@ -149,6 +149,16 @@ export interface UpdateData {
   readonly stimulus_id: string;
 }
 
+/** A result is no longer good, such as one whose file can't be read. Nobody has ordered it freed. */
+export interface ResultLost {
+  /** Operation. */
+  readonly op: "result-lost";
+  /** Its key. */
+  readonly key: Key;
+  /** What caused it. */
+  readonly stimulus_id: string;
+}
+
 /** A peer is too busy to answer. */
 export interface GatherBusy {
   /** Operation. */
@@ -238,6 +248,7 @@ export type Stimulus =
   | ExecutionAge
   | GatherSuccess
   | UpdateData
+  | ResultLost
   | GatherBusy
   | GatherNetworkFailure
   | GatherFailure
