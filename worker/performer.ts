@@ -493,7 +493,8 @@ export class Performer {
   #keep(results: Results): Map<Key, number> {
     const kept = new TextMap<Key, number>();
     for (const [key, value] of results) {
-      this.#parts.store.set(key, keepable(value));
+      // A client may have given the value meanwhile.
+      if (!this.#parts.store.has(key)) this.#parts.store.set(key, keepable(value));
       kept.set(key, value.nbytes);
     }
     return kept;

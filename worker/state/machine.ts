@@ -64,8 +64,8 @@ export interface WorkerStateOptions {
 
 /** A request to a peer that has not come to its end. */
 export interface Transfer {
-  /** What was asked for. */
-  readonly tasks: readonly TaskState[];
+  /** What was asked for, without values that were given since. */
+  tasks: readonly TaskState[];
   /** Bytes that it counts for. */
   readonly nbytes: number;
   /** Those that were cancelled meanwhile, and whose keys may mean other tasks now. */

@@ -20,7 +20,6 @@ const NO_PRIORITY = [] as const;
 function gatherDone(m: WorkerMachine, worker: Address): readonly TaskState[] {
   const transfer = m.inFlightWorkers.get(worker);
   assert(transfer !== undefined, () => `A transfer from "${worker}" ended that was not under way`);
-  assert(transfer.tasks.length > 0, () => `A transfer from "${worker}" was of nothing`);
   m.inFlightWorkers.delete(worker);
   m.transferIncomingBytes -= transfer.nbytes;
   assert(m.transferIncomingBytes >= 0, "More bytes came than were under way");
@@ -69,14 +68,16 @@ export function gatherSuccess(m: WorkerMachine, stimulus: GatherSuccess): void {
 }
 
 /**
- * Handles values that a client sent. Ours: a value is refused while its task is computed or fetched here;
- * Dask accepts it instead.
+ * Handles values that a client sent. Ours: a value is refused while its task is computed here; Dask accepts
+ * it instead. One that is on its way from a peer is taken: the scheduler will count on this copy, and the
+ * transfer may be cancelled, or find nothing.
  */
 export function updateData(m: WorkerMachine, stimulus: UpdateData): void {
   for (const [key, nbytes] of stimulus.data) {
     assert(nbytes >= 0, () => `"${key}" was given with ${nbytes} bytes`);
     const ts = m.ensureTask(key, NO_PRIORITY);
     ts.wasAdded = true;
+    if (ts.state === State.FLIGHT || ts.state === State.CANCELLED) leaveTransfer(m, ts);
     if (ts.state === State.MEMORY) {
       m.nbytes += nbytes - ts.nbytes;
       ts.nbytes = nbytes;
@@ -86,6 +87,16 @@ export function updateData(m: WorkerMachine, stimulus: UpdateData): void {
       m.recommend(ts, State.MEMORY);
     }
   }
+}
+
+/** Takes a task out of its transfer, if it has one. That goes on, and no longer counts for the task. */
+function leaveTransfer(m: WorkerMachine, ts: TaskState): void {
+  if (ts.comingFrom === null) return;
+  const transfer = m.inFlightWorkers.get(ts.comingFrom);
+  assert(transfer !== undefined, () => `"${ts.key}" comes by a transfer that is not under way`);
+  transfer.tasks = transfer.tasks.filter((other) => other !== ts);
+  m.purge(ts);
+  m.setState(ts, State.RELEASED);
 }
 
 /** Handles a busy peer: it is asked again later. */

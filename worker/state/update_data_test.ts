@@ -57,13 +57,24 @@ Deno.test("WorkerState begins tasks that miss a value as soon as it is given", (
   assertEquals(ops(state.handle([given("x")], 2).instructions), ["execute y"]);
 });
 
-Deno.test("WorkerState refuses a value that it computes or gathers", () => {
+Deno.test("WorkerState refuses a value that it computes", () => {
   const state = make();
   state.handle([compute("x")], 1);
   assertEquals(ops(state.handle([given("x")], 2).instructions), ["drop-data x"]);
   assertEquals(state.stateOf(X), "executing");
-  const gathers = make();
-  assertEquals(ops(gathers.handle([compute("y", { x: [PEER] })], 1).instructions), ["gather-dep"]);
-  assertEquals(ops(gathers.handle([given("x")], 2).instructions), ["drop-data x"]);
-  assertEquals(gathers.stateOf(X), "flight");
+});
+
+Deno.test("WorkerState keeps a value that is given while it is gathered, whatever becomes of the transfer", () => {
+  const cancel: Stimulus = { op: "free-keys", keys: ["y" as Key], stimulus_id: "free" };
+  for (const isCancelled of [false, true]) {
+    for (const data of [new Map<Key, number>(), new Map([[X, 8]])]) {
+      const state = make();
+      assertEquals(ops(state.handle([compute("y", { x: [PEER] })], 1).instructions), ["gather-dep"]);
+      if (isCancelled) state.handle([cancel], 1);
+      assertEquals(ops(state.handle([given("x")], 2).instructions), isCancelled ? [] : ["execute y"]);
+      const ended: Stimulus = { op: "gather-success", worker: PEER, data, stimulus_id: "ended" };
+      assertEquals(ops(state.handle([ended], 3).instructions), []);
+      assertEquals([state.stateOf(X), state.nbytes, state.transferIncomingCount], ["memory", 8, 0]);
+    }
+  }
 });
