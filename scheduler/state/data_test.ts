@@ -162,6 +162,17 @@ Deno.test("updateData: a worker's word that it freed a value does not count for 
   assertEquals([waiting, unconfirmed()?.length], [1, 1], "it is still to be confirmed");
 });
 
+Deno.test("updateData refuses a value that is freed because its worker still looked for an earlier one", () => {
+  const s = started();
+  const give = (frees: number) =>
+    s.client(ALICE, { ...given("x", [A]), frees: { [A]: frees } } as ClientStreamMessage);
+  const asked = s.worker(A, { op: "request-refresh-who-has", keys: keys("x"), stimulus_id: "r" });
+  assertEquals(asked, [`${A} free-keys x`]);
+  give(0);
+  assertEquals(s.stateOf("x"), "unknown");
+  assertEquals(give(1), ["alice key-in-memory x"]);
+});
+
 Deno.test("checkData has a worker free the values that nobody announced, and believes it nothing", () => {
   const s = started();
   s.client(ALICE, given("own", [A]));

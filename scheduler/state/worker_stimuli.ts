@@ -34,6 +34,7 @@ import {
   addToLongRunning,
   dropReplicas,
   exitProcessing,
+  freeValue,
   isConfirmed,
   isToFetch,
   removeReplica,
@@ -343,7 +344,9 @@ function refreshWhoHas(
   for (const key of keys) {
     const ts = m.tasks.get(key);
     if (ts === undefined) {
-      m.outbox.freeKey(ws, key, m.stimulusId);
+      // It may be a value that a client brings again. Python's would be waited for to confirm, in vain.
+      if (ws.pool.runtime === "deno") freeValue(m, key, ws);
+      else m.outbox.freeKey(ws, key, m.stimulusId);
       continue;
     }
     const isCutOff = !isWhole && ts.whoHas.size > 0 && !m.reach.canHave(ws, ts);
