@@ -173,6 +173,28 @@ Deno.test("updateData refuses a value that is freed because its worker still loo
   assertEquals(give(1), ["alice key-in-memory x"]);
 });
 
+Deno.test("A worker's word that it fetched a value does not count while it is to free that", () => {
+  const s = started();
+  const holders = () => s.state.whoHas(keys("x")).get("x" as Key);
+  const fetched = (id: string) => s.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: id });
+  const freed = () => {
+    const id = s.state.workers.get(B)?.freeing.get("x" as Key)?.unconfirmed.at(-1) ?? "";
+    return () => s.worker(B, { op: "release-worker-data", key: "x" as Key, stimulus_id: id });
+  };
+  s.client(ALICE, given("x", [B]));
+  s.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
+  const confirm = freed();
+  s.client(ALICE, given("x", [A]));
+  s.client(ALICE, updateGraph([["y", ["x"]]], { workers: [B] }));
+  fetched("before the order");
+  confirm();
+  assertEquals(holders(), [A]);
+  fetched("after it"); // it is told to drop this one, too: the two can't be told apart
+  freed()();
+  fetched("again");
+  assertEquals(holders(), [A, B], "an order that found nothing to free is not waited for");
+});
+
 Deno.test("checkData has a worker free the values that nobody announced, and believes it nothing", () => {
   const s = started();
   s.client(ALICE, given("own", [A]));

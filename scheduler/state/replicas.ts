@@ -136,7 +136,7 @@ export function isConfirmed(ws: WorkerState, key: Key, stimulusId: string): bool
   const order = ws.freeing.get(key);
   if (order === undefined) return false;
   const at = order.unconfirmed.indexOf(stimulusId);
-  if (at >= 0) order.unconfirmed.splice(at, 1);
+  order.unconfirmed.splice(0, at + 1); // earlier orders that found nothing to free are never confirmed
   return at >= 0;
 }
 

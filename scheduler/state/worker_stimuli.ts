@@ -36,6 +36,7 @@ import {
   exitProcessing,
   freeValue,
   isConfirmed,
+  isFreeing,
   isToFetch,
   removeReplica,
 } from "./replicas.ts";
@@ -194,7 +195,9 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
     const ts = m.tasks.get(key);
     const isHeld = ts !== undefined && ts.state === State.MEMORY;
     if (isHeld && ts.whoHas.has(ws)) continue;
-    if (isHeld && isToFetch(m, ts, ws)) {
+    // It may have said so before an order to free the value came, whose confirmation takes no copy away.
+    const mayBeGone = isHeld && ts.isData && ws.pool.runtime === "deno" && isFreeing(m, ws, key);
+    if (isHeld && !mayBeGone && isToFetch(m, ts, ws)) {
       addReplica(m, ts, ws);
       ws.fetchedBytes += ts.size;
       m.extensions.fetched(m, ts, ws);
