@@ -193,7 +193,9 @@ export class Scatterer {
       if (known !== undefined) return known;
     }
     for (let tries = 1;; tries++) {
-      const future = await this.#give(key, sent, options, deadline.signal);
+      const future = tries < TRIES
+        ? await this.#give(key, sent, options, deadline.signal)
+        : await this.#giveLast(key, sent, options, deadline.signal);
       await this.#ended(future, deadline.signal);
       if (future.status !== "cancelled") return future;
       future.release();
@@ -352,6 +354,17 @@ export class Scatterer {
       if (running === null || candidates.every((worker) => running.includes(worker))) throw error;
       return await this.#give(key, value, options, signal, false);
     }
+  }
+
+  /** The last try. An order to free the value may be slow to reach a worker: the scheduler waits for that. */
+  async #giveLast(
+    key: Key,
+    value: Serialized,
+    { broadcast = false, workers }: ScatterOptions,
+    signal: AbortSignal | undefined,
+  ): Promise<Future<unknown>> {
+    const [candidates, payload] = await this.#place(value, workers ?? null, signal);
+    return await this.#throughScheduler(key, payload, candidates, broadcast, signal);
   }
 
   /** Whether a large value takes the way through the scheduler. A small one has tried that before. */

@@ -255,3 +255,11 @@ Deno.test("Client.scatter turns to a worker that took the place of the one that 
   await cluster.addWorker();
   assertEquals(await (await scattered).result(), "value");
 });
+
+Deno.test("Client.scatter stores a value again while the order to free it is slow to reach the worker", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const first = await cluster.client.scatter("value");
+  cluster.slowDown("scheduler", { latency: "1s" }, "w1");
+  first.release();
+  assertEquals(await (await cluster.client.scatter("value")).result(), "value");
+});
