@@ -15,6 +15,7 @@ import { Receivers } from "../../state/receivers.ts";
 import { Renewal } from "../../state/renewal.ts";
 import { dropReplicas } from "../../state/replicas.ts";
 import { LATER, RequestError } from "../../state/requests.ts";
+import { stays } from "../../state/retire.ts";
 import { State, type TaskState } from "../../state/task_state.ts";
 import type { WorkerState } from "../../state/worker_state.ts";
 import { loseCopy } from "../../state/worker_stimuli.ts";
@@ -246,10 +247,10 @@ function request(m: SchedulerMachine, order: Order): void {
   requests.send(m, m.stimulusId);
 }
 
-/** Has workers drop their copies; the last one stays. */
+/** Has workers drop their copies; the last one on a worker that stays is kept. */
 function drop(m: SchedulerMachine, ts: TaskState, workers: readonly WorkerState[]): void {
   for (const ws of workers) {
-    if (ts.whoHas.size < 2) return;
+    if (!ts.whoHas.values().some((other) => other !== ws && stays(other))) continue;
     loseCopy(m, ws, ts.key);
     dropReplicas(m, ws, [ts.key]);
   }

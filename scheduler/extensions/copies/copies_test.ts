@@ -104,6 +104,15 @@ Deno.test("Copies moves results from workers that hold much to those that hold l
   assertEquals(fixture.answer("rebalance"), { status: "OK" });
 });
 
+Deno.test("Copies does not drop a result for its copy on a worker that has begun to leave", () => {
+  const fixture = new ExtensionFixture(LIMITS);
+  fixture.compute("a", "b");
+  const ask = fixture.ask("rebalance");
+  fixture.handle({ op: "retire", ask: -1, options: { workers: [B], remove: false }, stimulusId: "s" });
+  fetched(fixture, "a");
+  assertEquals([fixture.answers.get(ask), holders(fixture, "a")], [{ status: "OK" }, [A, B]]);
+});
+
 Deno.test("Copies leaves a result that can't be fetched where it is, moves the others, and says why", () => {
   const fixture = new ExtensionFixture(LIMITS);
   fixture.compute("a", "b", "c", "d");
