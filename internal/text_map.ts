@@ -9,8 +9,9 @@
  * @module
  */
 
-/** Stands before a number inside. It begins no key: what follows U+0001 there is JSON. */
+/** Stands before a number inside, and before a text that begins with it, as a name may but no key does. */
 const GUARD = "\u0001#";
+const GUARD_FIRST = GUARD.charCodeAt(0);
 const GUARD_LENGTH = GUARD.length;
 /** Fewer digits make at most a thousand texts that collide. */
 const DIGITS_MIN = 7;
@@ -30,7 +31,8 @@ export function isLongNumber(text: string): boolean {
 }
 
 function guarded<T extends string>(text: T): T { // hot: per access
-  return isLongNumber(text) ? GUARD + text as T : text;
+  const looksGuarded = text.charCodeAt(0) === GUARD_FIRST && text.startsWith(GUARD);
+  return looksGuarded || isLongNumber(text) ? GUARD + text as T : text;
 }
 
 function bare<T extends string>(text: T): T {

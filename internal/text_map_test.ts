@@ -1,8 +1,10 @@
 import { assert, assertEquals } from "@std/assert";
 import { TextMap, TextSet } from "./text_map.ts";
 
+/** Texts that look like what stands for a number inside. */
+const LIKE_GUARDED = ["\u0001#x", "\u0001#1000131072"];
 /** Texts of which V8 makes one hash, and others. */
-const TEXTS = ["1000131072", "x", "1000262144", "12", "\u0001[1]", "", "10000000000"];
+const TEXTS = ["1000131072", "x", "1000262144", "12", "\u0001[1]", "", "10000000000", ...LIKE_GUARDED];
 
 /** Whether V8 hashes a text as the number that it is. */
 function isNumber(text: string): boolean {
