@@ -36,6 +36,7 @@ function setBack(m: SchedulerMachine, seconds: number): void {
     ws.progressAt -= seconds;
     ws.reportedAt -= seconds;
     ws.claims?.setBack(seconds);
+    for (const order of ws.freeing.values()) order.time -= seconds;
   }
   for (const cs of m.clients.values()) cs.lastSeen -= seconds;
   m.reach.setBack(seconds);

@@ -80,3 +80,18 @@ Deno.test("A graph is taken although the clock was set back by decades", () => {
     assertEquals(fixture.stateOf("x"), "queued");
   }
 });
+
+Deno.test("An order to free a value is remembered as long as ever although the clock was set ahead", () => {
+  const fixture = new SchedulerFixture();
+  const { state } = fixture;
+  const keys = ["v" as Key];
+  fixture.addWorker(A);
+  fixture.give(A, ...keys);
+  fixture.client(ALICE, { op: "client-releases-keys", keys });
+  const ask = state.nextAsk();
+  const now = fixture.now + 3600;
+  state.handle([{ op: "clock-ahead", seconds: 3600 }], now);
+  state.heartbeat(A, METRICS, {}, now);
+  state.handle([{ op: "wait-until-freed", ask, worker: A, keys }], now);
+  assertEquals([state.answers.has(ask), state.nextDeadline], [false, now + 30]);
+});

@@ -59,7 +59,7 @@ export interface FreeOrder {
   /** Number of keys that the worker was told to free until then. */
   readonly number: number;
   /** When it was given, in seconds since the epoch. */
-  readonly time: number;
+  time: number;
   /** Stimuli of this order, and of those before it, that the worker has not confirmed. */
   readonly unconfirmed: string[];
   /** Whether one of them freed a value that nobody had announced. */
