@@ -16,7 +16,7 @@ import { messageOf } from "../internal/errors.ts";
 import type { Address } from "../messages/common.ts";
 import { grantText } from "../messages/grant.ts";
 import { excessOf, type Permissions } from "../messages/permissions.ts";
-import { Credentials } from "../security/live/credentials.ts";
+import { Credentials, lastRead } from "../security/live/credentials.ts";
 import { SecurityError } from "../security/material/errors.ts";
 import type { Security } from "../security/security.ts";
 import { certificateName } from "../security/x509/certificate.ts";
@@ -163,6 +163,7 @@ export class ClientLinks implements AsyncDisposable {
   #client: LinkOptions | undefined;
   #credentials: Credentials | undefined;
   #wasAsked = false;
+  #closed = false;
   #loading: Promise<unknown> = Promise.resolve();
 
   /** @param own Options of the worker's links. */
@@ -206,7 +207,7 @@ export class ClientLinks implements AsyncDisposable {
     const { schedulerSni, route } = this.#own;
     const own = await linkOptions(this.#security, "client", this.#config);
     const links = this.#client = { ...own, schedulerSni, route };
-    this.#credentials = new Credentials(links.context);
+    if (!this.#closed) this.#credentials = new Credentials(links.context);
     return links;
   }
 
@@ -222,7 +223,8 @@ export class ClientLinks implements AsyncDisposable {
 
   /** Stops checking files. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#loading;
+    this.#closed = true;
+    await lastRead(this.#loading);
     await this.#credentials?.close();
   }
 }

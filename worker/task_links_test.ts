@@ -4,6 +4,7 @@ import { linkOptions } from "../comm/secure.ts";
 import { Config } from "../config/config.ts";
 import { SecurityError } from "../security/material/errors.ts";
 import { tlsSides } from "../testing/links.ts";
+import { TestCa } from "../testing/pki/pki.ts";
 import { RuledPki } from "../testing/pki/rules.ts";
 import type { LinkMessage } from "./executor/links.ts";
 import { TaskLinks } from "./executor/inside/task_links.ts";
@@ -144,4 +145,29 @@ Deno.test("ClientLinks shows the latest certificate of a client, and never that 
   assertEquals(await shown(), "ann");
   await links.reload(await record("bob"));
   assertEquals(await shown(), "bob");
+});
+
+Deno.test({
+  name: "ClientLinks closes although the first read of its certificate hangs",
+  ignore: Deno.build.os === "windows",
+}, async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
+  const ca = await TestCa.make();
+  const { cert, key } = await ca.issue("one");
+  const own = { tlsCaFile: ca.pem, tlsWorkerCert: cert + key };
+  const path = `${folder}/pair.pem`;
+  await new Deno.Command("mkfifo", { args: [path] }).output();
+  const config = new Config();
+  const ownLinks = await linkOptions(own, "worker", config);
+  const links = new ClientLinks({ ...own, tlsClientCert: path }, config, ownLinks);
+  const asked = links.options();
+  {
+    using slow = await Deno.open(path, { write: true }); // opens when the reader has
+    await links[Symbol.asyncDispose]();
+    await Deno.writeTextFile(`${path}.new`, cert + key); // for further reads
+    await Deno.rename(`${path}.new`, path);
+    await slow.write(new TextEncoder().encode(cert + key));
+  }
+  await asked; // no timer may be left that looks after the file
 });

@@ -22,8 +22,15 @@ const logger = getLogger("distributed.security");
 
 /** Milliseconds between looks at the files. */
 const POLL_MS = 5000;
-/** Milliseconds that closing waits for a reload. A read can hang for ever, as on NFS without its server. */
-const LAST_RELOAD_MS = 1000;
+/** Milliseconds that closing waits for a read. One can hang for ever, as on NFS without its server. */
+const LAST_READ_MS = 1000;
+
+/** Waits for the read of certificates that is under way when a role closes, unless it hangs. */
+export async function lastRead(reading: Promise<unknown>): Promise<void> {
+  const { promise: late, resolve } = Promise.withResolvers<void>();
+  const timer = setTimeout(resolve, LAST_READ_MS);
+  await Promise.race([reading, late]).finally(() => clearTimeout(timer));
+}
 
 /** Looks after the credentials of one role until it is closed. A role without TLS has none to look after. */
 export class Credentials {
@@ -179,10 +186,7 @@ export class Credentials {
   async close(): Promise<void> {
     this.#closed = true;
     clearInterval(this.#timer);
-    const { promise: late, resolve } = Promise.withResolvers<void>();
-    const timer = setTimeout(resolve, LAST_RELOAD_MS);
-    await Promise.race([this.#reloading, late]);
-    clearTimeout(timer);
+    await lastRead(this.#reloading);
   }
 
   /** As {@linkcode close}. */
