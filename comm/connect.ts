@@ -8,22 +8,20 @@ import { parseTimedelta } from "../internal/units.ts";
 import type { Clock } from "../internal/clock.ts";
 import { normalizeAddress, parseAddress } from "./address.ts";
 import type { Comm } from "./comm.ts";
-import { dialling } from "./dial.ts";
+import { dialling, type DialOptions } from "./dial.ts";
 import { connectInproc } from "./inproc.ts";
-import { checkLink, type LinkOptions } from "./link_options.ts";
+import { checkLink } from "./link_options.ts";
 import { withRetries } from "./retry.ts";
 
 /** Dask's `distributed.comm.timeouts.connect`. */
 export const CONNECT_TIMEOUT = "30s";
 
 /** Options of a connection. */
-export interface ConnectOptions extends LinkOptions {
+export interface ConnectOptions extends DialOptions {
   /** Tries at most. Default: as many as fit into the time. */
   readonly tries?: number | undefined;
   /** Cancels the attempt; the promise rejects with its reason. */
   readonly signal?: AbortSignal | undefined;
-  /** Whether the link is to show that the peer answers. Then it is a new connection, never a channel. */
-  readonly isProbe?: boolean | undefined;
   /** Time, for tests. */
   readonly clock?: Clock | undefined;
   /** Randomness of pauses, for tests. */

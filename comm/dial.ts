@@ -25,8 +25,14 @@ import { openStreamComm } from "./stream_comm.ts";
 /** A host that TLS can name (SNI), as Dask does for proxies that route by it; without a dot at its end. */
 const DNS_NAME = /^(?=.{1,253}$)((?:\w(?:[\w-]{0,61}\w)?\.)*[a-z](?:[\w-]{0,61}\w)?)\.?$/i;
 
+/** Options of one try. */
+export interface DialOptions extends LinkOptions {
+  /** Whether the link is to show that the peer answers. Then it is a new connection, never a channel. */
+  readonly isProbe?: boolean | undefined;
+}
+
 /** Returns one try to connect, which can be made again and again. */
-export function dialling(peerAddress: Address, parsed: ParsedAddress, options: LinkOptions): Attempt<Comm> {
+export function dialling(peerAddress: Address, parsed: ParsedAddress, options: DialOptions): Attempt<Comm> {
   return (signal, onLink) => dial(peerAddress, parsed, options, signal, onLink);
 }
 
@@ -34,7 +40,7 @@ export function dialling(peerAddress: Address, parsed: ParsedAddress, options: L
 async function dial(
   peerAddress: Address,
   parsed: ParsedAddress,
-  options: LinkOptions,
+  options: DialOptions,
   signal: AbortSignal,
   onLink: () => void,
 ): Promise<Comm> {
@@ -78,7 +84,7 @@ export async function dialBytes(
 async function dialStream(
   address: Address,
   { scheme, host, port = DEFAULT_PORT }: ParsedAddress,
-  { context, expect, schedulerSni, route }: LinkOptions,
+  { context, expect, schedulerSni, route, isProbe }: DialOptions,
   signal: AbortSignal,
 ): Promise<ByteStream> {
   const sni = expect === "scheduler" ? schedulerSni ?? DNS_NAME.exec(host)?.[1] : undefined;
@@ -88,5 +94,6 @@ async function dialStream(
     if (context === undefined) throw new TypeError("TLS without certificates");
     return tlsTransport.dial({ hostname, port, context, expect, signal, sni, onConnect });
   };
-  return await dialKnownFirst(route?.ipOf(address), host === "" ? "127.0.0.1" : host, dialOne, signal);
+  const name = host === "" ? "127.0.0.1" : host;
+  return await dialKnownFirst(route?.ipOf(address), name, dialOne, { signal, isProbe });
 }

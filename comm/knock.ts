@@ -72,7 +72,8 @@ async function tryUntil(
   for (;;) {
     using attempt = new Deadline({ signal, timeout: ATTEMPT_MS }, () => new TimeoutError("No answer"));
     try {
-      const stream = await dialKnownFirst(route?.ipOf(address), hostname, dial, attempt.signal ?? signal);
+      const probe = { signal: attempt.signal ?? signal, isProbe: true };
+      const stream = await dialKnownFirst(route?.ipOf(address), hostname, dial, probe);
       stream.abort();
       return;
     } catch (error) {

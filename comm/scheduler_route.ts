@@ -6,7 +6,7 @@
  */
 
 import { isIP } from "node:net";
-import { systemClock } from "../internal/clock.ts";
+import { type Clock, systemClock } from "../internal/clock.ts";
 import { runtime } from "../internal/runtime.ts";
 import type { Address } from "../messages/common.ts";
 import { dialAny, type DialOne } from "../transport/tls/dial_any.ts";
@@ -16,6 +16,8 @@ import type { Comm } from "./comm.ts";
 
 /** Milliseconds without a connection after which the name is tried as well: time for one lost packet. */
 const HEAD_START_MS = 1500;
+/** The same for a probe. Its answer would else seem late, and a dead scheduler be waited for longer. */
+const PROBE_HEAD_START_MS = 300;
 
 /** What a route needs of a stream. */
 type Stream = Pick<Comm, "peerAddress" | "peerIp" | "closed">;
@@ -41,6 +43,16 @@ export class SchedulerRoute {
   }
 }
 
+/** Options of {@linkcode dialKnownFirst}. */
+export interface KnownFirstOptions {
+  /** Gives up; the promise rejects with its reason. */
+  readonly signal: AbortSignal;
+  /** Whether the link is to show that the peer answers. */
+  readonly isProbe?: boolean | undefined;
+  /** Time, for tests. */
+  readonly clock?: Clock | undefined;
+}
+
 /**
  * Dials `ip`, if there is one, and `host` if that fails or is silent: a load balancer that gives up one of
  * its addresses keeps the links that it has there, but takes no new ones.
@@ -49,8 +61,8 @@ export function dialKnownFirst<T extends { abort(): void }>(
   ip: string | undefined,
   host: string,
   dial: DialOne<T>,
-  signal: AbortSignal,
+  { signal, isProbe = false, clock = systemClock }: KnownFirstOptions,
 ): Promise<T> {
   if (ip === undefined) return dial(host, signal, () => {});
-  return dialAny([ip, host], dial, signal, systemClock, HEAD_START_MS);
+  return dialAny([ip, host], dial, signal, clock, isProbe ? PROBE_HEAD_START_MS : HEAD_START_MS);
 }

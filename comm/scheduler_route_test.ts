@@ -1,5 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { Address } from "../messages/common.ts";
+import { ManualClock } from "../testing/manual_clock.ts";
 import { knock } from "./knock.ts";
 import { dialKnownFirst, SchedulerRoute } from "./scheduler_route.ts";
 
@@ -28,8 +29,24 @@ Deno.test("dialKnownFirst turns to the name if the IP address takes no links", a
   const dial = (host: string) =>
     host === "10.0.0.5" ? Promise.reject(new Error("refused")) : Promise.resolve({ host, abort() {} });
   const { signal } = new AbortController();
-  assertEquals((await dialKnownFirst("10.0.0.5", "name", dial, signal)).host, "name");
-  assertEquals((await dialKnownFirst("10.0.0.6", "name", dial, signal)).host, "10.0.0.6");
+  assertEquals((await dialKnownFirst("10.0.0.5", "name", dial, { signal })).host, "name");
+  assertEquals((await dialKnownFirst("10.0.0.6", "name", dial, { signal })).host, "10.0.0.6");
+});
+
+Deno.test("dialKnownFirst turns to the name if the IP address is silent, and a probe does so sooner", async () => {
+  const dial = (host: string) =>
+    host === "name" ? Promise.resolve({ host, abort() {} }) : new Promise<never>(() => {});
+  for (const [isProbe, milliseconds] of [[false, 1500], [true, 300]] as const) {
+    const clock = new ManualClock();
+    const link = dialKnownFirst("10.0.0.5", "name", dial, {
+      signal: new AbortController().signal,
+      isProbe,
+      clock,
+    });
+    assertEquals([...clock.timers.values()], [milliseconds]);
+    clock.expire();
+    assertEquals((await link).host, "name");
+  }
 });
 
 Deno.test("knock finds a scheduler by its route", async () => {
