@@ -36,6 +36,7 @@ export class NotAskedError extends Error {
  * Resolves when a connection to `address` could be opened; it is closed at once, without a word. Tries again
  * until then.
  *
+ * @param route Tells the IP address to try first, if `address` is that of the role's scheduler.
  * @throws The reason of `signal`, when that is aborted.
  * @throws {NotAskedError} If this machine can't open connections.
  */

@@ -11,7 +11,7 @@ import { runtime } from "../internal/runtime.ts";
 import type { Address } from "../messages/common.ts";
 import { dialAny, type DialOne } from "../transport/tls/dial_any.ts";
 import { isLinkLocal } from "../transport/tls/link_local.ts";
-import { addressHostPort, DEFAULT_PORT, formatHostPort } from "./address.ts";
+import { addressHostPort, formatHostPort } from "./address.ts";
 import type { Comm } from "./comm.ts";
 
 /** Milliseconds without a connection after which the name is tried as well: time for one lost packet. */
@@ -36,8 +36,8 @@ export class SchedulerRoute {
     const stream = this.#stream;
     if (stream?.peerAddress !== address || stream.closed) return undefined;
     const { peerIp: ip = "" } = stream;
-    if (isIP(ip) === 0 || isLinkLocal(ip)) return undefined; // that one lacks its interface
-    const { host, port = DEFAULT_PORT } = addressHostPort(address);
+    if (isIP(ip) === 0 || isLinkLocal(ip)) return undefined; // a link-local one comes without its interface
+    const { host, port } = addressHostPort(address);
     // The permission may be for the name alone, and Deno must not ask for another.
     return host !== ip && runtime.may({ name: "net", host: formatHostPort(ip, port) }) ? ip : undefined;
   }

@@ -8,7 +8,7 @@
 export interface Clock {
   /** Milliseconds since some fixed moment; never goes back. For measuring how long something took. */
   now(): number;
-  /** Seconds since the epoch, as in Dask's messages; may be set back. */
+  /** Seconds since the epoch, as in Dask's messages; may be set back or ahead. */
   time(): number;
   /** Resolves after that many milliseconds; rejects with the signal's reason if that is aborted first. */
   sleep(milliseconds: number, signal?: AbortSignal): Promise<void>;

@@ -278,7 +278,7 @@ export interface MakingGraphs {
   readonly isMaking: boolean;
 }
 
-/** The clock was set ahead, or the machine slept, since the last call. It comes before other stimuli. */
+/** The clock was set ahead, or the computer slept, since the last call. It comes before other stimuli. */
 export interface ClockAhead {
   /** Kind. */
   readonly op: "clock-ahead";
