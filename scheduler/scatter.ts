@@ -136,8 +136,10 @@ export class ScatterRelay {
   }
 
   /**
-   * Stores values on a worker. Returns false if it frees them at once. `frees`: see {@linkcode UpdateData}.
-   * It goes on when the client has given up: else nobody would know whether the worker has the values.
+   * Stores values on a worker. Returns false if it has left, or frees them at once. It goes on when the
+   * client has given up: else nobody would know whether the worker has the values.
+   *
+   * @param frees See {@linkcode UpdateData}.
    */
   async #give(
     worker: Address,
@@ -150,6 +152,7 @@ export class ScatterRelay {
     const [signal, dial] = limit === undefined ? [closing] : [limit.signal ?? closing, SCATTER_DIAL];
     for (let tries = 1; tries <= TRIES; tries++) {
       await this.#settle(worker, values, tries > 1, signal);
+      if (!state.hasWorker(worker)) return false; // a dial would be tried until its time is over
       const before = state.freesOf(worker);
       const taken = await pool.call(worker, WORKER_OPERATIONS.update_data, { data: values }, signal, dial);
       const number = frees[worker] = taken.frees ?? before;

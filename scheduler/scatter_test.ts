@@ -12,7 +12,7 @@ const WORKER = "tcp://127.0.0.1:1" as Address;
  * @param frees What it answers each time: the number of orders to free that it has had, of three.
  */
 async function asked(
-  { isPython, wasFreed }: { isPython: boolean; wasFreed: boolean },
+  { isPython, wasFreed, leaves = false }: { isPython: boolean; wasFreed: boolean; leaves?: boolean },
   frees: number[] = [],
 ): Promise<string[]> {
   const operations: string[] = [];
@@ -25,6 +25,7 @@ async function asked(
     },
     state: {
       hasClient: () => true,
+      hasWorker: () => !(leaves && operations.includes("wait")),
       freesOf: () => 3,
       wasToldToFree: () => wasFreed,
       willFree: (_worker: Address, _key: Key, frees: number) => wasFreed && frees < 3,
@@ -56,6 +57,10 @@ Deno.test("ScatterRelay waits until workers of Python have freed a value before 
   assertEquals(await asked({ isPython: false, wasFreed: true }), ["update_data"]);
 });
 
+Deno.test("ScatterRelay does not dial a worker that has left meanwhile", async () => {
+  assertEquals(await asked({ isPython: true, wasFreed: true, leaves: true }), ["wait"]);
+});
+
 Deno.test("ScatterRelay gives a value again when the worker has confirmed the order that freed it", async () => {
   const operations = await asked({ isPython: false, wasFreed: true }, [2, 3]);
   assertEquals(operations, ["update_data", "wait", "update_data"]);
@@ -77,6 +82,7 @@ Deno.test("ScatterRelay gives a value again that was freed while another worker 
     },
     state: {
       hasClient: () => true,
+      hasWorker: () => true,
       freesOf: () => 0,
       wasToldToFree: (worker: Address) => worker === WORKER && orders > 0,
       willFree: (worker: Address, _key: Key, frees: number) => worker === WORKER && orders > frees,
