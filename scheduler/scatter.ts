@@ -25,6 +25,9 @@ import type { SchedulerState } from "./state/scheduler_state.ts";
 /** How often a worker is given values that it frees at once, because they were released before. */
 const TRIES = 5;
 
+/** Pauses between questions whether a worker has carried out orders, each twice as long as the one before. */
+const PAUSE_MS = { first: 2, last: 2 ** 14 };
+
 /** Maximum seconds for which a request waits for workers. */
 const WAIT_MAX = 3600;
 
@@ -162,15 +165,30 @@ export class ScatterRelay {
   }
 
   /**
-   * Waits until a worker has confirmed that it freed a key, before it is given the same key again. One of
-   * Python is always waited for, as it does not say how many orders it had carried out. One of this package
-   * says so, and is waited for only after a try in vain (`isAgain`).
+   * Waits until a worker has freed a key, before it is given the same key again. One of Python is always
+   * waited for, as it does not say how many orders it had carried out. One of this package says so, and is
+   * waited for only after a try in vain (`isAgain`).
    */
   async #settle(worker: Address, values: Values, isAgain: boolean, signal: AbortSignal): Promise<void> {
     const { performer, state, peers } = this.#host;
     const keys = Object.keys(values) as Key[];
     if (!keys.some((key) => state.wasToldToFree(worker, key))) return;
     const isPython = peers.hurry(worker);
-    if (isPython || isAgain) await performer.waitUntilFreed(worker, keys, signal);
+    if (isPython) await performer.waitUntilFreed(worker, keys, signal);
+    else if (isAgain) await this.#catchUp(worker, signal);
+  }
+
+  /**
+   * Waits until a worker has carried out the orders so far, or has had long enough. It is asked for their
+   * number, with no values: it would never confirm an order that finds nothing to free.
+   */
+  async #catchUp(worker: Address, signal: AbortSignal): Promise<void> {
+    const { pool, state, clock } = this.#host;
+    const orders = state.freesOf(worker);
+    for (let pause = PAUSE_MS.first; pause <= PAUSE_MS.last && state.hasWorker(worker); pause *= 2) {
+      const { frees = orders } = await pool.call(worker, WORKER_OPERATIONS.update_data, { data: {} }, signal);
+      if (frees >= orders) return;
+      await clock.sleep(pause, signal);
+    }
   }
 }

@@ -18,8 +18,8 @@ async function asked(
   const operations: string[] = [];
   const host = {
     pool: {
-      call: (_worker: Address, { op }: { readonly op: string }) => {
-        operations.push(op);
+      call: (_worker: Address, { op }: { readonly op: string }, { data }: { readonly data: object }) => {
+        operations.push("x" in data ? op : "count");
         return Promise.resolve({ status: "OK", frees: frees.shift() });
       },
     },
@@ -38,6 +38,7 @@ async function asked(
       },
       clientSays: () => {},
     },
+    clock: { sleep: () => Promise.resolve() },
     peers: { hurry: () => isPython },
   } as unknown as ScatterHost;
   await new ScatterRelay(host).scatter({
@@ -61,9 +62,9 @@ Deno.test("ScatterRelay does not dial a worker that has left meanwhile", async (
   assertEquals(await asked({ isPython: true, wasFreed: true, leaves: true }), ["wait"]);
 });
 
-Deno.test("ScatterRelay gives a value again when the worker has confirmed the order that freed it", async () => {
-  const operations = await asked({ isPython: false, wasFreed: true }, [2, 3]);
-  assertEquals(operations, ["update_data", "wait", "update_data"]);
+Deno.test("ScatterRelay gives a value again when the worker has carried out the order that freed it", async () => {
+  const operations = await asked({ isPython: false, wasFreed: true }, [2, 2, 3, 3]);
+  assertEquals(operations, ["update_data", "count", "count", "update_data"]);
 });
 
 Deno.test("ScatterRelay gives a value again that was freed while another worker took its own", async () => {

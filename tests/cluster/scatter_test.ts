@@ -263,3 +263,21 @@ Deno.test("Client.scatter stores a value again while the order to free it is slo
   first.release();
   assertEquals(await (await cluster.client.scatter("value")).result(), "value");
 });
+
+Deno.test("Client.scatter through the scheduler does not wait for an order that finds nothing to free", async () => {
+  await using cluster = await TestCluster.start({ seed: 2 });
+  const { client } = cluster;
+  const outsider = await cluster.connectClient({ directToWorkers: false });
+  const onFirst = { workers: ["w1"] };
+  await outsider.scatter("opens the link", onFirst);
+  const first = await client.scatter("value", { workers: ["w2"] });
+  cluster.slowDown("scheduler", { latency: "50ms" }, "w1");
+  const task = client.with(onFirst).submit((value: string) => value, first);
+  await cluster.until(() => cluster.running.has(task.key));
+  const second = await client.scatter("value", onFirst);
+  const again = outsider.scatter("value", { ...onFirst, timeout: "5s" }); // of the cluster's time
+  await cluster.advance(5);
+  // One order for the release, and one for the worker's late word that it has fetched the value.
+  for (const future of [task, first, second]) future.release();
+  assertEquals(await (await again).result(), "value");
+});
