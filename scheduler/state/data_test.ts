@@ -195,6 +195,18 @@ Deno.test("A worker's word that it fetched a value does not count while it is to
   assertEquals(holders(), [A, B], "an order that found nothing to free is not waited for");
 });
 
+Deno.test("A computed result is gone from a worker that confirms an order of the time when its key was unknown", () => {
+  const s = started();
+  s.worker(B, { op: "request-refresh-who-has", keys: keys("x"), stimulus_id: "r" });
+  const [order = ""] = s.state.workers.get(B)?.freeing.get("x" as Key)?.unconfirmed ?? [];
+  s.client(ALICE, updateGraph([["x"]], { workers: [A] }));
+  s.finish("x");
+  s.client(ALICE, updateGraph([["y", ["x"]]], { workers: [B] }));
+  s.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: "before the order" });
+  s.worker(B, { op: "release-worker-data", key: "x" as Key, stimulus_id: order });
+  assertEquals(s.state.whoHas(keys("x")).get("x" as Key), [A]);
+});
+
 Deno.test("checkData has a worker free the values that nobody announced, and believes it nothing", () => {
   const s = started();
   s.client(ALICE, given("own", [A]));

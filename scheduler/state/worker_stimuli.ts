@@ -213,7 +213,9 @@ function releaseWorkerData(
   ws: WorkerState,
   { key, stimulus_id }: ReleaseWorkerData,
 ): void {
-  if (!isConfirmed(ws, key, stimulus_id) && !isBeforeHandOver(ws, key, stimulus_id)) loseCopy(m, ws, key);
+  // Only a value can have come again by another link. Of a computed result, this is the latest news.
+  const mayBeBack = isConfirmed(ws, key, stimulus_id) && m.tasks.get(key)?.isData !== false;
+  if (!mayBeBack && !isBeforeHandOver(ws, key, stimulus_id)) loseCopy(m, ws, key);
 }
 
 /** A worker no longer holds a result. */
