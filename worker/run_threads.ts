@@ -28,6 +28,14 @@ const [THREADS_MIN, THREADS_MAX] = [4, 64];
 /** Milliseconds for which calls wait while all threads are taken and no call ends. */
 const PATIENCE_MS = 30_000;
 
+/** Milliseconds that a call takes outside of its thread. With less inside, one thread is enough. */
+const CALL_MS = 2;
+/** The mean time of calls counts when so many were timed, and is of about so many of the latest. */
+const [TIMED_MIN, TIMED_MAX] = [3, 32];
+/** Milliseconds for which a start is put off, and how often in a row while no call ends. */
+const [PAUSE_MS, PAUSES] = [40, 5];
+const UNTIMED = { calls: 0, meanMs: 0, pauses: 0 };
+
 /** Returns how many threads a worker may have for `Client.run`. `memoryLimit` is in bytes; 0 is none. */
 export function maxRunThreads(memoryLimit: number): number {
   const fitting = Math.floor((memoryLimit || Infinity) / BYTES_PER_THREAD);
@@ -40,7 +48,7 @@ type Turn = "oldest" | "latest";
 /**
  * The threads of a worker for `Client.run`. Starting one is slow and costs some 20 MiB, so one idle thread is
  * kept. If none is idle, calls wait, and new threads start one at a time until no call is left, or the
- * worker has as many as its memory allows.
+ * worker has as many as its memory allows. None starts while the calls that end are short.
  */
 export class RunThreads {
   readonly #startExecutor: StartExecutor;
@@ -53,6 +61,8 @@ export class RunThreads {
   /** Number of threads that have started, and not ended. */
   #threads = 0;
   #isStarting = false;
+  /** Calls for which others waited: their number, their mean time, and the pauses since the last one. */
+  #timed = UNTIMED;
   /** Ends the timer after which the calls that wait are refused. */
   #cancelRefusal: (() => void) | undefined;
   #kept: { readonly thread: RunThread; readonly cancelEnd: () => void } | undefined;
@@ -81,6 +91,7 @@ export class RunThreads {
     let isKept = false;
     try {
       const reply = await orAborted(thread.call(request), signal);
+      if (this.#waiting.size > 0) this.#noteTime(thread.lastCallMs);
       isKept = this.#lifeLeft(thread) > 0 && this.#passOn(thread, "oldest");
       return reply;
     } finally {
@@ -129,6 +140,10 @@ export class RunThreads {
   async #startThreads(closing: AbortSignal): Promise<void> {
     this.#isStarting = true;
     while (this.#waiting.size > 0 && this.#threads < this.#maxThreads && !closing.aborted) {
+      if (this.#areThreadsEnough()) {
+        await this.#pause(closing);
+        continue;
+      }
       try {
         const thread = await RunThread.start(this.#startExecutor, this.#clock.now());
         // The latest call comes first, or a short one would wait for one start per slow call before it.
@@ -141,6 +156,28 @@ export class RunThreads {
     }
     this.#isStarting = false;
     this.#serveWaiting();
+  }
+
+  #noteTime(ms: number | undefined): void {
+    if (ms === undefined) return;
+    const { calls, meanMs } = this.#timed;
+    const count = Math.min(calls + 1, TIMED_MAX);
+    this.#timed = { calls: count, meanMs: meanMs + (ms - meanMs) / count, pauses: 0 };
+  }
+
+  /** Whether calls keep ending, and are too short to be faster with another thread. */
+  #areThreadsEnough(): boolean {
+    const { calls, meanMs, pauses } = this.#timed;
+    return calls >= TIMED_MIN && pauses < PAUSES && meanMs < CALL_MS * this.#threads;
+  }
+
+  async #pause(closing: AbortSignal): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const [cancel, stop] = [this.#clock.timer(PAUSE_MS, resolve), onAbort(closing, resolve)];
+    this.#timed = { ...this.#timed, pauses: this.#timed.pauses + 1 };
+    await promise;
+    cancel();
+    stop();
   }
 
   async #end(thread: RunThread): Promise<void> {
@@ -199,6 +236,7 @@ export class RunThreads {
   }
 
   #endKept(): void {
+    this.#timed = UNTIMED;
     const thread = this.#takeKept();
     if (thread !== undefined) this.#scope.add(() => this.#end(thread));
   }
@@ -208,6 +246,8 @@ export class RunThreads {
 class RunThread {
   /** In milliseconds. */
   readonly startedAt: number;
+  /** Milliseconds that its last call took inside of it; undefined for the first, which is always slow. */
+  lastCallMs: number | undefined;
   readonly #executor: Executor;
   #onOutcome: (outcome: ExecutionOutcome | undefined) => void = () => {};
   /** The last function. It stays compiled, as calls that follow each other often have the same. */
@@ -234,9 +274,12 @@ class RunThread {
     this.#executor.execute([{ key: KEY, runId, functionHash, args, references: [], dependencies: [] }]);
     const outcome = await promise;
     this.#onOutcome = () => {}; // or the result would be kept with the thread
-    if (outcome?.kind === "success") return { status: "OK", result: outcome.result };
-    if (outcome?.kind === "failure") return { status: "error", exception: outcome.error };
-    throw new Error("The function was withdrawn before it ended");
+    if (outcome?.kind !== "success" && outcome?.kind !== "failure") {
+      throw new Error("The function was withdrawn before it ended");
+    }
+    if (runId > 1) this.lastCallMs = 1000 * (outcome.stop - outcome.start);
+    if (outcome.kind === "success") return { status: "OK", result: outcome.result };
+    return { status: "error", exception: outcome.error };
   }
 
   #loadFunction(body: Uint8Array): FunctionHash {

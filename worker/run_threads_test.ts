@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { functionBody } from "../client/functions/function_source.ts";
-import { deserializeValue, serializeArguments } from "../protocol/values.ts";
+import { deserializeValue, serializeArguments, serializeValue } from "../protocol/values.ts";
 import { ManualClock } from "../testing/manual_clock.ts";
-import type { StartExecutor } from "./executor/executor.ts";
+import type { Executor, StartExecutor } from "./executor/executor.ts";
 import { ThreadExecutor } from "./executor/threads/thread_executor.ts";
 import { maxRunThreads, RunThreads } from "./run_threads.ts";
 
@@ -106,6 +106,38 @@ Deno.test("Many calls of run at once share threads, which start one after the ot
   } finally {
     slowStart.resolve();
   }
+});
+
+Deno.test("No thread starts for calls of run that are short, until one of them does not end", async () => {
+  const clock = new ManualClock();
+  const result = serializeValue(null);
+  const ends: (() => void)[] = [];
+  let starts = 0;
+  let started = Promise.withResolvers<void>();
+  const start: StartExecutor = async ({ onOutcomes }) => {
+    if (++starts > 1) await started.promise;
+    const execute = () =>
+      ends.push(() => onOutcomes([{ kind: "success", result, start: 1, stop: 1 } as never]));
+    return { execute, addFunction: () => {}, close: () => Promise.resolve() } as unknown as Executor;
+  };
+  const threads = new RunThreads(start, clock);
+  const request = { op: "run", body: functionBody(count).body, args: serializeArguments([]) } as const;
+  const calls = Array.from({ length: 20 }, () => threads.run(request, new AbortController().signal));
+  const startsAfter = async (times: number, act: () => void) => {
+    for (let i = 0; i < times; i++) {
+      act();
+      await new Promise((resolve) => setTimeout(resolve));
+    }
+    return starts;
+  };
+  assertEquals(await startsAfter(6, () => ends.shift()?.()), 2);
+  started.resolve();
+  started = Promise.withResolvers();
+  assertEquals(await startsAfter(8, () => (ends.shift()?.(), clock.expire())), 2);
+  assertEquals(await startsAfter(6, () => clock.expire()), 3);
+  started.resolve();
+  await startsAfter(20, () => (ends.shift()?.(), clock.expire()));
+  await Promise.all([...calls, threads.close()]);
 });
 
 Deno.test("A call of run behind endless ones gets the first new thread, and they get the next", async () => {
