@@ -98,7 +98,7 @@ export class ConnectionPool implements AsyncDisposable {
       limit: this.#limit,
       opensFreely: options.opensFreely === true,
       distance: options.distance,
-      isDialling: (address) => this.#dialling.has(address),
+      dials: () => this.#dials.size,
     });
     this.liveness = new LivenessMonitor({
       silenceTimeout: options.silenceTimeout,
@@ -176,7 +176,7 @@ export class ConnectionPool implements AsyncDisposable {
     const { clock } = this.#platform;
     const began = clock.now();
     const isDue = seconds === 0;
-    const throttle = this.#throttles.of(address, isDue ? `${operation.op} at once` : operation.op);
+    const throttle = this.#throttles.of(address, isDue ? `${operation.op} at once` : operation.op, !isDue);
     let timeout = seconds;
     try {
       using limit = new Deadline({ signal, timeout: isDue ? Infinity : 1000 * seconds }, () => DUE, clock);
@@ -200,7 +200,7 @@ export class ConnectionPool implements AsyncDisposable {
     dial: DialLimits | undefined,
     onPart: OnPart<Reply> | undefined,
   ): Promise<Reply> { // hot: per request
-    const throttle = this.#throttles.of(address, operation.op);
+    const throttle = this.#throttles.of(address, operation.op, operation.isTimed === true);
     const wait = throttle.enter(this.#idle.has(address), signal);
     return this.#send(throttle, wait, address, operation, request, signal, dial, onPart);
   }

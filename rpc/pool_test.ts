@@ -8,7 +8,7 @@ import { CommClosed, CommTimeoutError } from "../comm/errors.ts";
 import { systemPlatform } from "../comm/platform.ts";
 import { type Clock, systemClock } from "../internal/clock.ts";
 import { RpcError } from "./errors.ts";
-import { DIAL_LOOKS, LOOK_MS } from "./throttle.ts";
+import { DIAL_LOOKS, DIALS_MAX, LOOK_MS } from "./throttle.ts";
 import { ConnectionPool } from "./pool.ts";
 import { Server } from "./server.ts";
 
@@ -250,15 +250,20 @@ Deno.test("ConnectionPool asks for results again if nothing came over a link: it
 });
 
 /** A pool whose requests wait in their throttles until `look` is called. */
-function poolWithLooks(network = systemPlatform.network): { pool: ConnectionPool; look: () => void } {
+function poolWithLooks(network = systemPlatform.network) {
+  let now = 0;
   const looks = new Set<() => void>();
   const every: Clock["every"] = (milliseconds, callback) => {
     if (milliseconds !== LOOK_MS) return systemClock.every(milliseconds, callback);
     looks.add(callback);
     return () => void looks.delete(callback);
   };
-  const platform = { ...systemPlatform, network, clock: { ...systemClock, every } };
-  return { pool: new ConnectionPool({ platform }), look: () => [...looks].forEach((f) => f()) };
+  const platform = { ...systemPlatform, network, clock: { ...systemClock, every, now: () => now } };
+  const look = (after = LOOK_MS) => {
+    now += after;
+    for (const one of [...looks]) one();
+  };
+  return { pool: new ConnectionPool({ platform }), look };
 }
 
 const numbersTo = (length: number) => Array.from({ length }, (_, x) => x);
@@ -289,6 +294,34 @@ Deno.test("ConnectionPool opens more links for requests that take long, and uses
   for (const held of peer.held) held.resolve(null);
   await Promise.all(again);
   assertEquals(peer.comms.size, 30);
+});
+
+Deno.test("ConnectionPool gives requests time after slow dials, before it opens more links", async () => {
+  await using peer = await Peer.start();
+  const { pool, look } = poolWithLooks();
+  await using _ = pool;
+  const replies = Promise.allSettled(numbersTo(30).map(() => pool.call(peer.address, ...hold)));
+  const openAfter = async (ms: number) => {
+    look(ms);
+    await new Promise((resolve) => setTimeout(resolve));
+    return pool.open;
+  };
+  look(500); // this process was busy with the handshakes
+  await peer.holding(8);
+  assertEquals([await openAfter(LOOK_MS), await openAfter(1500), await openAfter(LOOK_MS)], [8, 8, 24]);
+  await pool.close();
+  await replies;
+});
+
+Deno.test("ConnectionPool opens few links at a time, however many peers it has", async () => {
+  await using stack = new AsyncDisposableStack();
+  const peers: Peer[] = [];
+  while (peers.length < 20) peers.push(stack.use(await Peer.start("inproc")));
+  await using pool = poolWithLooks().pool;
+  const numbers = numbersTo(200);
+  const replies = numbers.map((x) => pool.call((peers[x % 20] as Peer).address, ...echo(x)));
+  const { open } = pool;
+  assertEquals([await Promise.all(replies), open], [numbers, DIALS_MAX]);
 });
 
 Deno.test("ConnectionPool adds one link at a time while requests move on", async () => {
