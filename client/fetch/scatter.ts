@@ -43,6 +43,7 @@ import { keyOf, largeValueToken, PIECE_BYTES, randomToken, valueToken } from "..
 import { JointStores } from "./joint_stores.ts";
 import { ScatteredKeys } from "./scattered_keys.ts";
 import { SpareMemory } from "./spare_memory.ts";
+import { Uploads } from "./uploads.ts";
 import type { WorkerRoutes } from "./worker_routes.ts";
 
 const logger = getLogger("distributed.client");
@@ -137,6 +138,7 @@ export class Scatterer {
   readonly #memory: SpareMemory;
   readonly #onDask: ScatteredKeys;
   readonly #joint: JointStores<Future<unknown>>;
+  readonly #uploads = new Uploads();
   #turn = 0;
   /** Whether the last value went to workers of Python. It is converted for them, so it is not sent ahead. */
   #isForPython = false;
@@ -408,10 +410,13 @@ export class Scatterer {
     signal: AbortSignal | undefined,
   ): Promise<UpdateWorkerDataReply | undefined> {
     const { routes, platform } = this.#host;
-    using limit = timeToTake(worker, data, signal, platform.clock);
-    try {
+    const upload = async () => {
+      using limit = timeToTake(worker, data, signal, platform.clock);
       const values = { data, stimulus_id: `scatter-${key}` };
       return await routes.call(worker, WORKER_OPERATIONS.update_data, values, limit.signal, SCATTER_DIAL);
+    };
+    try {
+      return await this.#uploads.inTurn(worker, upload, signal);
     } catch (error) {
       if (!(error instanceof CommClosed || error instanceof TimeoutError) || signal?.aborted) throw error;
       logger.debug(`Cannot give "${key}" to ${worker}: ${messageOf(error)}`);

@@ -1,6 +1,7 @@
 import { assert, assertEquals, assertNotEquals, assertRejects } from "@std/assert";
 import { Scatterer } from "../../client/fetch/scatter.ts";
 import { SpareMemory } from "../../client/fetch/spare_memory.ts";
+import { UPLOADS_MAX } from "../../client/fetch/uploads.ts";
 import { Session } from "../../client/session.ts";
 import {
   CancelledError,
@@ -205,6 +206,26 @@ Deno.test("Client.scatter that fails at one worker leaves nothing on those that 
   await after.result();
   await using comm = await connect(taker);
   assertEquals(await call(comm, WORKER_OPERATIONS.keys, {}), [after.key]);
+});
+
+Deno.test("Client.scatter of many values at once has a few on their way, whose time runs", async () => {
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  await using stack = new AsyncDisposableStack();
+  const session = stack.adopt(await Session.open(cluster.scheduler.address, {}), (open) => open.close());
+  const ask = session.pool.call.bind(session.pool);
+  const allPlaced = Promise.withResolvers<void>();
+  let [placed, underWay, most] = [0, 0, 0];
+  session.pool.call = (async (...request: Parameters<typeof ask>) => {
+    if (request[1].op !== WORKER_OPERATIONS.update_data.op) {
+      return await ask(...request).finally(() => ++placed === 40 && allPlaced.resolve());
+    }
+    most = Math.max(most, ++underWay);
+    await allPlaced.promise;
+    return await ask(...request).finally(() => underWay--);
+  }) as typeof ask;
+  const scatterer = new Scatterer(session);
+  const futures = await Promise.all(Array.from({ length: 40 }, (_, i) => scatterer.scatter(i, {})));
+  assertEquals([new Set(futures.map(({ status }) => status)), most], [new Set(["finished"]), UPLOADS_MAX]);
 });
 
 Deno.test("Scatter of many values and tasks leaves nothing behind when all is released", async () => {
