@@ -1,8 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import type { Key } from "../../messages/common.ts";
 import { JointStores } from "./joint_stores.ts";
 
-const X = "x" as Key;
+const X = "x";
 
 function make() {
   let holds = 0;

@@ -132,6 +132,11 @@ function isAnywhere({ workers, broadcast = false }: ScatterOptions): boolean {
   return workers === undefined && broadcast === false;
 }
 
+/** Returns a text that is the same for calls that store one value in the same places. */
+function orderOf(key: Key, { workers, broadcast = false }: ScatterOptions): string {
+  return JSON.stringify([key, broadcast, workers]);
+}
+
 /** Stores values on workers in turn. */
 export class Scatterer {
   #host: ScatterHost;
@@ -147,7 +152,7 @@ export class Scatterer {
     this.#host = host;
     this.#memory = new SpareMemory(host.sharesMemory);
     this.#onDask = new ScatteredKeys(host);
-    this.#joint = new JointStores((key) => host.future(host.desire(key)));
+    this.#joint = new JointStores(({ key }) => host.future(host.desire(key)));
   }
 
   /** Stores a value; see `Client.scatter`. Its key begins with `name`; default: the name of its type. */
@@ -166,10 +171,10 @@ export class Scatterer {
     // A simulated cluster does not wait for other threads.
     key ??= keyOf(name, await largeValueToken(sent, platform.isSimulated !== true, deadline.signal));
     const store = (under: Key) => this.#store(under, sent, options, deadline);
-    let future: Future<unknown>;
-    if (hash && isPython) future = await this.#onDask.store(key, name, store);
-    else if (hash && isAnywhere(options)) future = await this.#joint.store(key, store, deadline.signal);
-    else future = await store(key);
+    const hashed = key;
+    const upload = () => isPython ? this.#onDask.store(hashed, name, store) : store(hashed);
+    const future =
+      await (hash ? this.#joint.store(orderOf(key, options), upload, deadline.signal) : store(key));
     if (sent !== given) this.#memory.giveBack(sent);
     return future;
   }

@@ -228,6 +228,22 @@ Deno.test("Client.scatter of many values at once has a few on their way, whose t
   assertEquals([new Set(futures.map(({ status }) => status)), most], [new Set(["finished"]), UPLOADS_MAX]);
 });
 
+Deno.test("Client.scatter sends an equal value once for calls at once that name the same places", async () => {
+  await using cluster = await startCluster({ protocol: "tcp" });
+  await using stack = new AsyncDisposableStack();
+  const session = stack.adopt(await Session.open(cluster.scheduler.address, {}), (open) => open.close());
+  const ask = session.pool.call.bind(session.pool);
+  let uploads = 0;
+  session.pool.call = ((...request: Parameters<typeof ask>) => {
+    if (request[1].op === WORKER_OPERATIONS.update_data.op) uploads++;
+    return ask(...request);
+  }) as typeof ask;
+  const scatterer = new Scatterer(session);
+  const places = [{ workers: ["w0"] }, { broadcast: true }];
+  await Promise.all([...places, ...places, ...places].map((options) => scatterer.scatter("x", options)));
+  assertEquals(uploads, 3);
+});
+
 Deno.test("Scatter of many values and tasks leaves nothing behind when all is released", async () => {
   await using cluster = await startCluster();
   const { client } = cluster;
