@@ -23,7 +23,7 @@ import type { Key } from "../messages/common.ts";
 import type { StreamStart } from "../messages/membership.ts";
 import { hasAuthority, seedTls } from "../security/live/seeding.ts";
 import type { ClientOptions } from "./client_options.ts";
-import { clientId, type FirstLink, firstTry, type Registration, type Ticket } from "./register.ts";
+import { type FirstLink, firstTry, type Registration, type Ticket } from "./register.ts";
 import { rehearse } from "./rehearsal.ts";
 
 const logger = getLogger("distributed.client");
@@ -97,15 +97,14 @@ export async function openLink(
     platform,
     logger,
   });
-  const client = clientId(name, platform.ids);
-  const { start, hasReached } = firstTry(search, { client, task, reconnectMs }, platform.clock);
+  const { start, hasReached } = firstTry(search, { name, task, reconnectMs }, platform);
   const first = await startSteadily(start, {
     clock: platform.clock,
     logger,
     signal: search.signal,
     hasReached,
   });
-  const registration = { name, client, task, reconnectMs, ticket: ticketOf(first.start) };
+  const registration = { name, client: first.client, task, reconnectMs, ticket: ticketOf(first.start) };
   const limits = { heartbeatMs, largeBytes };
   const terms = { registration, links, hasPulse, ...limits, isDirect, config, platform };
   return { first, terms };

@@ -68,11 +68,14 @@ export interface FirstLink extends RegisteredLink {
   readonly distance: Distance | undefined;
 }
 
-/** Returns one try to find a scheduler and register for the first time, and tells whether it found one. */
+/**
+ * Returns one try to find a scheduler and register for the first time, and tells whether it found one. Each
+ * try has a new name: the scheduler may not have seen yet that the link of the last one broke.
+ */
 export function firstTry(
   search: Pick<SchedulerSearch, "reach" | "signal">,
-  who: Pick<Registration, "client" | "task" | "reconnectMs">,
-  clock: Pick<Clock, "now">,
+  { name, ...who }: Pick<Registration, "name" | "task" | "reconnectMs">,
+  { clock, ids }: { readonly clock: Pick<Clock, "now">; readonly ids: Ids },
 ): { readonly start: () => Promise<FirstLink>; readonly hasReached: () => boolean } {
   let hasReached = false;
   const start = async () => {
@@ -81,7 +84,7 @@ export function firstTry(
     hasReached = true;
     try {
       const began = clock.now();
-      const registering = register(comm, who, search.signal);
+      const registering = register(comm, { ...who, client: clientId(name, ids) }, search.signal);
       const isHere = sharesMemory(comm.peerAddress) || sameHost(comm.localAddress, comm.peerAddress);
       if (isHere) rehearse(); // elsewhere it would count as distance
       const link = await registering;

@@ -131,3 +131,21 @@ Deno.test("Session sends big plain arguments of run and of actors beside the bod
     assertEquals(frames.map(({ length }) => Math.floor(length / 100_000)), [0, 0, 1]);
   }
 });
+
+Deno.test("Session registers under another name if its link broke: the scheduler may not know yet", async () => {
+  const names = new Set<unknown>();
+  const last = Promise.withResolvers<Comm>();
+  const scheduler = listenInproc("inproc://" as Address, async (comm) => {
+    const { client } = await comm.read() as RawMessage;
+    const error = names.has(client) ? "it is connected" : "";
+    if (names.add(client).size === 1 && error === "") return comm.abort();
+    await comm.write([{ op: "stream-start", warning: "", error }]);
+    last.resolve(comm);
+  });
+  const session = await Session.open(scheduler.listenAddress, { config: new Config() });
+  assertEquals(session.id, [...names][1]);
+  const closing = session.close();
+  (await last.promise).abort();
+  await closing;
+  await scheduler.close();
+});
