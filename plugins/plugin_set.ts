@@ -48,6 +48,12 @@ interface Member<Plugin> {
   giveUp(): void;
 }
 
+/** A call of {@linkcode PluginSet.add} that has not ended. */
+interface Adding {
+  /** Outcome of the next call for the same name. */
+  later?: Promise<unknown>;
+}
+
 /** A teardown that runs. */
 interface Teardown {
   /** Resolves to what it threw. */
@@ -76,6 +82,8 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   readonly #plugins = new Map<string, Member<Plugin>>();
   /** Cancels each plugin whose setup has not begun, by name. */
   readonly #coming = new Map<string, () => void>();
+  /** The last call of {@linkcode add} for each name, until it has ended. */
+  readonly #adding = new Map<string, Adding>();
   /** Teardowns that run, by name. */
   readonly #leaving = new Map<string, Teardown>();
   /** Names that were added or removed before {@linkcode start} has ended; undefined after that. */
@@ -141,11 +149,19 @@ export class PluginSet<Host, Plugin extends AnyPlugin<Host>> {
   /**
    * Sets a plugin up, in place of one with the same name. Returns what it threw; `undefined` if nothing.
    * Rejects if `making` does. The last call for a name counts: a plugin that is removed or replaced before
-   * its turn is never set up.
+   * its turn is never set up. A call whose plugin is replaced ends as the later call does, since several
+   * programs may bring the same plugin at once.
    */
   add(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {
     this.#overtaken?.add(name);
-    return this.#replace(making, name);
+    const call: Adding = {};
+    const outcome = this.#replace(making, name)
+      .finally(() => this.#adding.get(name) === call && this.#adding.delete(name))
+      .then((error) => error instanceof RemovedEarly ? call.later ?? error : error);
+    const earlier = this.#adding.get(name);
+    if (earlier !== undefined) earlier.later = outcome;
+    this.#adding.set(name, call);
+    return outcome;
   }
 
   async #replace(making: Plugin | Promise<Plugin>, name: string): Promise<unknown> {

@@ -100,8 +100,8 @@ Deno.test("PluginSet.add waits no longer for a plugin that is removed before it 
   const endless = () => new Promise<void>(() => {});
   const first = set.add({ setup: endless }, "a");
   const second = set.add({ setup: endless }, "a");
-  assertEquals((await first as Error).message, "It was removed before it was set up");
   await set.close();
+  assertEquals((await first as Error).message, "It was removed before it was set up");
   assertEquals((await second as Error).message, "It was removed before it was set up");
 });
 
@@ -138,8 +138,8 @@ Deno.test("PluginSet.add sets up no plugin that is removed, replaced or closed m
     const adding = set.add(making.promise, "a");
     assertEquals(set.isEmpty, false);
     await end(set);
-    assertMatch(String(await adding), /removed before it was set up/);
     const kept = set.get("a");
+    assertMatch(String(await adding), kept === undefined ? /removed before it was set up/ : /^undefined$/);
     making.resolve({ setup: () => {} });
     await making.promise;
     assertEquals(set.get("a"), kept);

@@ -140,6 +140,22 @@ Deno.test("Client.registerPlugin reaches workers that are there and that join la
   await news.return?.();
 });
 
+Deno.test("Client.registerPlugin of one name several times at once fails in none of the calls", async () => {
+  await using cluster = await Cluster.start();
+  const { client } = cluster;
+  await cluster.worker("w");
+  const quick = workerPlugin("shared", () => ({ setup: () => {} }));
+  const news = await client.topic<string>("setups").subscribe();
+  const endless = workerPlugin("shared", () => ({
+    setup: (worker) => new Promise<void>(() => worker.logEvent("setups", "begun")),
+  }));
+  const first = client.registerPlugin(endless);
+  assertEquals((await news.next()).value?.message, "begun");
+  await Promise.all([first, client.registerPlugin(quick)]);
+  await Promise.all(Array.from({ length: 20 }, () => client.registerPlugin(quick)));
+  await news.return?.();
+});
+
 Deno.test("Client.registerPlugin tells where a plugin failed, and its worker goes on", async () => {
   await using cluster = await Cluster.start();
   const { client } = cluster;
