@@ -5,6 +5,7 @@
  * @module
  */
 
+import { CommAuthError } from "../../comm/errors.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import { Gate } from "../../internal/gate.ts";
 import type { Address } from "../../messages/common.ts";
@@ -14,23 +15,32 @@ export const UPLOADS_MAX = 16;
 
 /** The uploads of one client. */
 export class Uploads {
-  readonly #gates = new Map<Address, Gate>();
+  /** By worker; `taken` counts the uploads that succeeded. */
+  readonly #lines = new Map<Address, { readonly gate: Gate; taken: number }>();
 
-  /** Calls `upload` when it is its turn. If one times out, those that wait for that worker fail with it. */
+  /**
+   * Calls `upload` when it is its turn. If one times out or is refused, and the worker has taken no other
+   * meanwhile, those that wait for that worker fail with it.
+   */
   async inTurn<T>(worker: Address, upload: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-    const gate = this.#gates.get(worker) ?? new Gate(UPLOADS_MAX);
-    this.#gates.set(worker, gate);
+    const line = this.#lines.get(worker) ?? { gate: new Gate(UPLOADS_MAX), taken: 0 };
+    this.#lines.set(worker, line);
+    const { gate } = line;
     const wait = gate.enter(signal);
     if (wait !== undefined) await wait;
+    const { taken } = line;
     try {
-      return await upload();
+      const reply = await upload();
+      line.taken++;
+      return reply;
     } catch (error) {
-      // Else the time-outs would add up. That of a caller says nothing about the worker.
-      if (error instanceof TimeoutError && signal?.aborted !== true) gate.turnAway(error);
+      // Else the times of the failures would add up. The time-out of a caller says nothing about the worker.
+      const isSlowFailure = error instanceof TimeoutError || error instanceof CommAuthError;
+      if (isSlowFailure && line.taken === taken && signal?.aborted !== true) gate.turnAway(error);
       throw error;
     } finally {
       gate.leave();
-      if (gate.inside === 0) this.#gates.delete(worker);
+      if (gate.inside === 0) this.#lines.delete(worker);
     }
   }
 }

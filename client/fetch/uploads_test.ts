@@ -1,16 +1,38 @@
 import { assertEquals } from "@std/assert";
+import { CommAuthError, CommTimeoutError } from "../../comm/errors.ts";
 import { TimeoutError } from "../../internal/errors.ts";
 import type { Address } from "../../messages/common.ts";
 import { Uploads, UPLOADS_MAX } from "./uploads.ts";
 
+const worker = "tcp://127.0.0.1:1" as Address;
+
 Deno.test("Uploads that wait fail with one that times out, unless its caller gave up", async () => {
   for (const signal of [undefined, AbortSignal.abort()]) {
     const uploads = new Uploads();
-    const worker = "tcp://127.0.0.1:1" as Address;
     const late = () => uploads.inTurn(worker, () => Promise.reject(new TimeoutError("late")), signal);
     const first = Promise.allSettled(Array.from({ length: UPLOADS_MAX }, late));
     const last = uploads.inTurn(worker, () => Promise.resolve("taken"), undefined).catch(String);
     await first;
     assertEquals(await last, signal === undefined ? "TimeoutError: late" : "taken");
   }
+});
+
+Deno.test("Uploads that wait go on after a failure, if the worker has taken a value meanwhile", async () => {
+  const uploads = new Uploads();
+  const ends = Array.from({ length: UPLOADS_MAX + 2 }, () => Promise.withResolvers<string>());
+  const all = ends.map(({ promise }) => uploads.inTurn(worker, () => promise, undefined).catch(String));
+  ends[0]?.resolve("taken");
+  await all[0];
+  ends[1]?.reject(new CommTimeoutError(worker, "one dial was lost"));
+  await all[1];
+  for (const { resolve } of ends) resolve("taken");
+  assertEquals((await Promise.all(all)).at(-1), "taken");
+});
+
+Deno.test("Uploads that wait fail with one that the worker refuses", async () => {
+  const uploads = new Uploads();
+  let dials = 0;
+  const refused = () => (dials++, Promise.reject(new CommAuthError(worker, "refused")));
+  await Promise.allSettled(Array.from({ length: 100 }, () => uploads.inTurn(worker, refused, undefined)));
+  assertEquals(dials, UPLOADS_MAX);
 });
