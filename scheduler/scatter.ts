@@ -31,6 +31,9 @@ const PAUSE_MS = { first: 2, last: 2 ** 14 };
 /** Maximum seconds for which a request waits for workers. */
 const WAIT_MAX = 3600;
 
+/** The workers that took each value, and how many orders to free a key each had carried out by then. */
+type Holders = ReadonlyMap<Key, Map<Address, number>>;
+
 /** What a {@linkcode ScatterRelay} needs from its scheduler. */
 export interface ScatterHost {
   /** Connections to workers. */
@@ -86,30 +89,32 @@ export class ScatterRelay {
       throw new TimeoutError(`No valid workers found${which}`);
     }
     this.#checkClient(client);
+    const holders: Holders = new Map(keys.map((key) => [key, new Map()]));
     const frees: Record<Address, number> = Object.create(null);
     let failure: unknown;
     const give = async (worker: Address, values: Values) => {
       if (signal.aborted || (failure !== undefined && !typescript)) return false;
+      const onTaken = (number: number) => {
+        frees[worker] = number;
+        for (const key in values) holders.get(key as Key)?.set(worker, number);
+      };
       try {
-        return await this.#give(worker, values, frees, typescript === true);
+        return await this.#give(worker, values, onTaken, typescript === true);
       } catch (error) {
         failure ??= error;
         return false;
       }
     };
-    const store = () => scatterToWorkers(data, running, copiesOf(broadcast, running.length), turn, give);
-    const holders = await store();
     // While one worker took its values, another may have been told to free one: an equal value was released.
     // `#give` can't see that. Its own tries come first, so that a worker that fails in them is passed over.
-    for (let tries = 1; tries < TRIES && failure === undefined && this.#dropFreed(holders, frees); tries++) {
-      for (const [key, more] of await store()) {
-        holders.set(key, [...new Set(more.concat(holders.get(key) ?? []))]);
-      }
+    for (let tries = 1; tries <= TRIES; tries++) {
+      await scatterToWorkers(data, running, copiesOf(broadcast, running.length), turn, give);
+      if (!this.#dropFreed(holders) || failure !== undefined) break;
     }
-    const whoHas: Record<Key, Address[]> = Object.fromEntries(holders);
+    const whoHas = Object.fromEntries(Array.from(holders, ([key, taken]) => [key, [...taken.keys()]]));
     const nbytes = Object.fromEntries(Object.entries(data).map(([key, value]) => [key, value.nbytes]));
     const stored = { who_has: whoHas, nbytes, frees };
-    const isEnough = typescript === true && holders.values().every(({ length }) => length > 0);
+    const isEnough = typescript === true && holders.values().every(({ size }) => size > 0);
     try {
       signal.throwIfAborted();
       this.#checkClient(client);
@@ -123,12 +128,13 @@ export class ScatterRelay {
   }
 
   /** Takes out the workers that were told to free a value since. Returns whether one has no holder left. */
-  #dropFreed(holders: Map<Key, Address[]>, frees: Record<Address, number>): boolean {
+  #dropFreed(holders: Holders): boolean {
+    const { state } = this.#host;
     let isAnyLost = false;
-    for (const [key, workers] of holders) {
-      const left = workers.filter((worker) => !this.#host.state.willFree(worker, key, frees[worker] ?? 0));
-      isAnyLost ||= workers.length > 0 && left.length === 0;
-      holders.set(key, left);
+    for (const [key, taken] of holders) {
+      if (taken.size === 0) continue;
+      for (const [worker, frees] of taken) if (state.willFree(worker, key, frees)) taken.delete(worker);
+      isAnyLost ||= taken.size === 0;
     }
     return isAnyLost;
   }
@@ -142,12 +148,12 @@ export class ScatterRelay {
    * Stores values on a worker. Returns false if it has left, or frees them at once. It goes on when the
    * client has given up: else nobody would know whether the worker has the values.
    *
-   * @param frees See {@linkcode UpdateData}.
+   * @param onTaken Called after each try, with the number of orders that the worker had carried out.
    */
   async #give(
     worker: Address,
     values: Values,
-    frees: Record<Address, number>,
+    onTaken: (frees: number) => void,
     isImpatient: boolean,
   ): Promise<boolean> {
     const { pool, state, clock, closing } = this.#host;
@@ -158,7 +164,8 @@ export class ScatterRelay {
       if (!state.hasWorker(worker)) return false; // a dial would be tried until its time is over
       const before = state.freesOf(worker);
       const taken = await pool.call(worker, WORKER_OPERATIONS.update_data, { data: values }, signal, dial);
-      const number = frees[worker] = taken.frees ?? before;
+      const number = taken.frees ?? before;
+      onTaken(number);
       if (!Object.keys(values).some((key) => state.willFree(worker, key as Key, number))) return true;
     }
     return false;

@@ -1,5 +1,6 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { UpdateData } from "../messages/client_scheduler.ts";
 import type { Address, ClientId, Key } from "../messages/common.ts";
 import { serializeValue } from "../protocol/values.ts";
 import { type ScatterHost, ScatterRelay } from "./scatter.ts";
@@ -99,4 +100,63 @@ Deno.test("ScatterRelay gives a value again that was freed while another worker 
   const request = { op: "scatter", client: "c" as ClientId, data, workers: null, broadcast: false } as const;
   await new ScatterRelay(host).scatter({ ...request, timeout: 1 }, new AbortController().signal);
   assertEquals(said, [{ [WORKER]: 1, [slow]: 0 }]);
+});
+
+const OTHER = "tcp://127.0.0.1:2" as Address;
+
+/** Two workers. Something may happen to them while they take values. */
+class TwoWorkers {
+  readonly gone = new Set<Address>();
+  /** Keys that the first one was told to free, in order. */
+  readonly freed: string[] = [];
+  readonly relay: ScatterRelay;
+  #said: UpdateData | undefined;
+
+  constructor(whileTaking: (worker: Address) => Promise<void> | void) {
+    this.relay = new ScatterRelay({
+      pool: {
+        call: async (worker: Address) => {
+          await whileTaking(worker);
+          return { frees: this.freed.length };
+        },
+      },
+      state: {
+        hasClient: () => true,
+        hasWorker: (worker: Address) => !this.gone.has(worker),
+        takesValues: (worker: Address) => !this.gone.has(worker),
+        freesOf: () => this.freed.length,
+        wasToldToFree: () => false,
+        willFree: (worker: Address, key: Key, frees: number) =>
+          worker === WORKER && this.freed.includes(key, frees),
+      },
+      performer: {
+        waitForWorkers: () => Promise.resolve([WORKER, OTHER]),
+        clientSays: (_client: ClientId, [message]: UpdateData[]) => this.#said = message,
+        handle: () => {},
+      },
+    } as unknown as ScatterHost);
+  }
+
+  /** Returns the holders that are announced, and have not left. */
+  async scatter(...keys: string[]): Promise<Address[][]> {
+    const data = Object.fromEntries(keys.map((key) => [key, serializeValue(key)]));
+    const request = {
+      op: "scatter",
+      client: "c" as ClientId,
+      data,
+      workers: null,
+      broadcast: false,
+    } as const;
+    await this.relay.scatter({ ...request, timeout: 1 }, new AbortController().signal);
+    return Object.values(this.#said?.who_has ?? {}).map((all) => all.filter((one) => !this.gone.has(one)));
+  }
+}
+
+Deno.test("ScatterRelay does not count a value for kept because its worker took another one later", async () => {
+  let given = 0;
+  const workers: TwoWorkers = new TwoWorkers((worker) => {
+    if (worker === WORKER && ++given === 2) workers.freed.push("x"); // it gets "y" in place of the other
+  });
+  workers.gone.add(OTHER);
+  assertEquals([await workers.scatter("x", "y"), given], [[[WORKER], [WORKER]], 4]);
 });
