@@ -55,9 +55,16 @@ export class ScatterRelay {
   readonly #host: ScatterHost;
   /** Number of requests so far: each begins with the next worker. */
   #turn = 0;
+  /** For each worker that is being given values, whether it was retired meanwhile. */
+  readonly #giving = new Set<{ readonly worker: Address; isRetired: boolean }>();
 
   constructor(host: ScatterHost) {
     this.#host = host;
+  }
+
+  /** A worker has left in good order. Its values go to others; if it died, they may be what killed it. */
+  workerRetired(worker: Address): void {
+    for (const giving of this.#giving) giving.isRetired ||= giving.worker === worker;
   }
 
   /**
@@ -98,14 +105,18 @@ export class ScatterRelay {
         frees[worker] = number;
         for (const key in values) holders.get(key as Key)?.set(worker, number);
       };
+      const giving = { worker, isRetired: false };
+      this.#giving.add(giving);
       try {
         return await this.#give(worker, values, onTaken, typescript === true);
       } catch (error) {
-        failure ??= error;
+        if (!giving.isRetired) failure ??= error;
         return false;
+      } finally {
+        this.#giving.delete(giving);
       }
     };
-    // While one worker took its values, another may have been told to free one: an equal value was released.
+    // While one worker took its values, another may have left, or been told to free an equal value.
     // `#give` can't see that. Its own tries come first, so that a worker that fails in them is passed over.
     for (let tries = 1; tries <= TRIES; tries++) {
       await scatterToWorkers(data, running, copiesOf(broadcast, running.length), turn, give);
@@ -127,14 +138,14 @@ export class ScatterRelay {
     return keys;
   }
 
-  /** Takes out the workers that were told to free a value since. Returns whether one has no holder left. */
+  /** Takes out the workers that were told to free a value since. Returns whether one has no keeper left. */
   #dropFreed(holders: Holders): boolean {
     const { state } = this.#host;
     let isAnyLost = false;
     for (const [key, taken] of holders) {
       if (taken.size === 0) continue;
       for (const [worker, frees] of taken) if (state.willFree(worker, key, frees)) taken.delete(worker);
-      isAnyLost ||= taken.size === 0;
+      isAnyLost ||= !taken.keys().some((worker) => state.takesValues(worker));
     }
     return isAnyLost;
   }
@@ -161,7 +172,7 @@ export class ScatterRelay {
     const [signal, dial] = limit === undefined ? [closing] : [limit.signal ?? closing, SCATTER_DIAL];
     for (let tries = 1; tries <= TRIES; tries++) {
       await this.#settle(worker, values, tries > 1, signal);
-      if (!state.hasWorker(worker)) return false; // a dial would be tried until its time is over
+      if (!state.takesValues(worker)) return false; // if it has left, a dial would be tried for a long time
       const before = state.freesOf(worker);
       const taken = await pool.call(worker, WORKER_OPERATIONS.update_data, { data: values }, signal, dial);
       const number = taken.frees ?? before;
@@ -192,7 +203,7 @@ export class ScatterRelay {
   async #catchUp(worker: Address, signal: AbortSignal): Promise<void> {
     const { pool, state, clock } = this.#host;
     const orders = state.freesOf(worker);
-    for (let pause = PAUSE_MS.first; pause <= PAUSE_MS.last && state.hasWorker(worker); pause *= 2) {
+    for (let pause = PAUSE_MS.first; pause <= PAUSE_MS.last && state.takesValues(worker); pause *= 2) {
       const { frees = orders } = await pool.call(worker, WORKER_OPERATIONS.update_data, { data: {} }, signal);
       if (frees >= orders) return;
       await clock.sleep(pause, signal);

@@ -26,7 +26,7 @@ async function asked(
     },
     state: {
       hasClient: () => true,
-      hasWorker: () => !(leaves && operations.includes("wait")),
+      takesValues: () => !(leaves && operations.includes("wait")),
       freesOf: () => 3,
       wasToldToFree: () => wasFreed,
       willFree: (_worker: Address, _key: Key, frees: number) => wasFreed && frees < 3,
@@ -84,7 +84,7 @@ Deno.test("ScatterRelay gives a value again that was freed while another worker 
     },
     state: {
       hasClient: () => true,
-      hasWorker: () => true,
+      takesValues: () => true,
       freesOf: () => 0,
       wasToldToFree: (worker: Address) => worker === WORKER && orders > 0,
       willFree: (worker: Address, _key: Key, frees: number) => worker === WORKER && orders > frees,
@@ -122,7 +122,6 @@ class TwoWorkers {
       },
       state: {
         hasClient: () => true,
-        hasWorker: (worker: Address) => !this.gone.has(worker),
         takesValues: (worker: Address) => !this.gone.has(worker),
         freesOf: () => this.freed.length,
         wasToldToFree: () => false,
@@ -159,4 +158,27 @@ Deno.test("ScatterRelay does not count a value for kept because its worker took 
   });
   workers.gone.add(OTHER);
   assertEquals([await workers.scatter("x", "y"), given], [[[WORKER], [WORKER]], 4]);
+});
+
+Deno.test("ScatterRelay passes over a worker that is retired while it takes a value, but not one that dies", async () => {
+  const scatter = (isRetired: boolean) => {
+    const workers: TwoWorkers = new TwoWorkers((worker) => {
+      if (worker !== WORKER) return;
+      workers.gone.add(WORKER);
+      if (isRetired) workers.relay.workerRetired(WORKER);
+      throw new Error("it is gone");
+    });
+    return workers.scatter("x");
+  };
+  assertEquals(await scatter(true), [[OTHER]]);
+  await assertRejects(() => scatter(false), Error, "it is gone");
+});
+
+Deno.test("ScatterRelay gives a value to another worker if its own has left while others took theirs", async () => {
+  const workers: TwoWorkers = new TwoWorkers(async (worker) => {
+    if (worker === WORKER) return;
+    await nextTurn();
+    workers.gone.add(WORKER);
+  });
+  assertEquals(await workers.scatter("x", "y"), [[OTHER], [OTHER]]);
 });

@@ -105,6 +105,7 @@ export class SchedulerShell {
   /** Aborted when it begins to close. */
   readonly #ending = new AbortController();
   readonly #gatherer: Gatherer;
+  readonly #scatterRelay: ScatterRelay;
   readonly #graphs: GraphQueue;
   readonly #observers: Observers;
   readonly #credentials: Credentials;
@@ -188,13 +189,21 @@ export class SchedulerShell {
       address: () => this.#listener?.contactAddress ?? "" as Address,
       workerPlugins: (runtime) => errands.plugins.forWorker(runtime),
     });
+    this.#scatterRelay = new ScatterRelay({
+      pool,
+      state,
+      performer,
+      peers,
+      clock,
+      closing: this.#ending.signal,
+    });
     const operations = schedulerOperations({
       ...shared,
       pool,
       clock,
       streams,
       gatherer: this.#gatherer,
-      scatterRelay: new ScatterRelay({ pool, state, performer, peers, clock, closing: this.#ending.signal }),
+      scatterRelay: this.#scatterRelay,
       observers: this.#observers,
       errands,
       retire: (options, signal) => this.retireWorkers(options, signal),
@@ -399,7 +408,10 @@ export class SchedulerShell {
     this.#observers.onEvent(event);
     this.#plugins.onEvent(event);
     if (event.event === "worker-removed") {
-      if (event.expected) this.#graphs.workerRetired(event.worker);
+      if (event.expected) {
+        this.#graphs.workerRetired(event.worker);
+        this.#scatterRelay.workerRetired(event.worker);
+      }
       this.#pool.remove(event.worker);
       this.#gatherer.forget(event.worker);
     } else if (event.event === "worker-silent") {

@@ -17,6 +17,7 @@ import { noteTime } from "./clock.ts";
 import { dump } from "./dump.ts";
 import { checkIdle, idleDeadline } from "./idle.ts";
 import type { Effects } from "./effects.ts";
+import { isEmptied } from "./emptied.ts";
 import type { Extension } from "./extension.ts";
 import { type Afterwards, SchedulerMachine, type SchedulerStateOptions } from "./machine.ts";
 import { heartbeatInterval } from "./membership.ts";
@@ -233,6 +234,12 @@ export class SchedulerState {
   /** Whether a client with this name is registered. */
   hasClient(client: ClientId): boolean {
     return this.#machine.clients.has(client);
+  }
+
+  /** Whether a worker is registered, and was not emptied: values that it is given count. */
+  takesValues(worker: Address): boolean {
+    const ws = this.#machine.workers.get(worker);
+    return ws !== undefined && !isEmptied(this.#machine, ws);
   }
 
   /** Whether a worker frees a value that it took after `frees` orders to free a key. */
