@@ -66,7 +66,7 @@ export interface PerformerParts {
   /** Owns the transfers. */
   readonly scope: Scope;
   /** Sends messages to the scheduler. */
-  readonly send: (message: SchedulerMessage | CheckData, mayWait: boolean) => void;
+  readonly stream: { send(message: SchedulerMessage | CheckData, mayWait: boolean): void; hurry(): void };
   /** Returns the seconds that the scheduler's clock is ahead; they are added to times for it. Default: 0. */
   readonly schedulerDelay?: () => number;
   /** Runs tasks. Its outcomes go to {@linkcode Performer.onOutcomes}. */
@@ -122,7 +122,8 @@ export class Performer {
     this.#given = new GivenValues({
       clock: parts.clock,
       store: parts.store,
-      check: (keys) => parts.send({ op: "check-data", keys, stimulus_id: this.stimulusId("check") }, false),
+      check: (keys) =>
+        parts.stream.send({ op: "check-data", keys, stimulus_id: this.stimulusId("check") }, false),
     });
     this.#epoch = parts.clock.time() - parts.clock.now() / 1000;
   }
@@ -234,7 +235,7 @@ export class Performer {
           break;
         default:
           // The scheduler need not hear at once of a task whose worker goes on with the next one.
-          this.#parts.send(
+          this.#parts.stream.send(
             instruction,
             instruction.op === "task-finished" && state.goesOnAfter(instruction.key),
           );
@@ -317,7 +318,8 @@ export class Performer {
     data: ReadonlyMap<Key, Serialized>,
     giver?: Giver,
   ): { nbytes: Record<string, number>; frees: number } {
-    const { store } = this.#parts;
+    const { store, stream } = this.#parts;
+    stream.hurry(); // word that an equal value was freed must not come after the news of this one
     const sizes = new TextMap<Key, number>();
     for (const [key, value] of data) {
       sizes.set(key, value.nbytes);
@@ -339,9 +341,9 @@ export class Performer {
     const keys: Key[] = [];
     for (const [key] of results) {
       if (key in nbytes) keys.push(key);
-      else this.#parts.send({ op: "release-worker-data", key, stimulus_id }, false);
+      else this.#parts.stream.send({ op: "release-worker-data", key, stimulus_id }, false);
     }
-    if (keys.length > 0) this.#parts.send({ op: "add-keys", keys, stimulus_id }, false);
+    if (keys.length > 0) this.#parts.stream.send({ op: "add-keys", keys, stimulus_id }, false);
   }
 
   /** Drops a result that is no longer good. The scheduler is told. */

@@ -59,6 +59,7 @@ function performerOf(
   sent: SchedulerMessage[],
   clock: Clock = systemClock,
   hasProfile = true,
+  hurry = () => {},
 ): Performer {
   return new Performer({
     hasProfile,
@@ -68,7 +69,7 @@ function performerOf(
     store,
     peers: { getData: () => Promise.reject(new Error("No peer is asked")) },
     scope,
-    send: (message) => message.op !== "check-data" && sent.push(message),
+    stream: { send: (message) => message.op !== "check-data" && sent.push(message), hurry },
     executor,
     actors: {
       make: () => {},
@@ -205,4 +206,23 @@ Deno.test("Performer does not count a lost result as an order to free it", async
   assertEquals(sent.map(({ op }) => op), ["release-worker-data"]);
   assertEquals(performer.takeData(new Map([[Y, VALUE]])).frees, 0, "the scheduler has given none");
   performer.close();
+});
+
+Deno.test("Performer lets its word that it freed a value go out before it answers that it took the value again", async () => {
+  await using scope = new Scope();
+  const waiting: SchedulerMessage[] = [];
+  const performer = performerOf(
+    new MemoryStore(),
+    UNUSED,
+    scope,
+    waiting,
+    systemClock,
+    true,
+    () => waiting.length = 0,
+  );
+  performer.takeData(new Map([[X, VALUE]]));
+  performer.free([X]);
+  assertEquals(waiting.map(({ op }) => op), ["release-worker-data"]);
+  performer.takeData(new Map([[X, VALUE]]));
+  assertEquals(waiting, []);
 });

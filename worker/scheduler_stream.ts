@@ -46,12 +46,13 @@ export class SchedulerStream {
   /** Takes over a new comm. `beatMs`: maximum milliseconds between signs of life. */
   constructor(comm: Comm, clock: Clock, beatMs: number) {
     this.#comm = comm;
+    this.#isPython = isPython(comm.peerInfo);
     this.#stream = new BatchedSend(comm, {
       replace: splitting(WORKER_STREAM, logLost),
-      patience: patienceWith(WORKER_STREAM, clock),
+      // Dask's scheduler takes late word that a value was freed for the loss of an equal one, given since.
+      patience: this.#isPython ? { clock, isPatient: () => false } : patienceWith(WORKER_STREAM, clock),
     });
     this.#clock = clock;
-    this.#isPython = isPython(comm.peerInfo);
     this.#keepAliveMs = Math.min(KEEP_ALIVE_MS, beatMs);
   }
 
@@ -101,6 +102,11 @@ export class SchedulerStream {
     if (this.#stream.closed) return;
     const said = this.#isPython ? messageForDask(message) as WorkerStreamMessage | undefined : message;
     if (said !== undefined) this.#stream.send(said, mayWait);
+  }
+
+  /** Sends at once what waits for other messages. */
+  hurry(): void {
+    if (!this.#stream.closed) this.#stream.hurry();
   }
 
   /**

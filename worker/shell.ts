@@ -170,7 +170,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
             return this.#pool.call(worker, WORKER_OPERATIONS.get_data, request, signal);
           }),
       },
-      send: (message, mayWait) => this.#stream.send(message, mayWait),
+      stream: this.#stream,
       schedulerDelay: () => this.#heartbeats.delay,
       readTask: this.#stream.readerOfTasks(executor),
       spans: TaskSpans.open(platform.clock, this.address),
