@@ -257,3 +257,26 @@ Deno.test("updateData: results are linked to a value that is given again, withou
   s.client(ALICE, chain);
   assertEquals([looks, tasks.get("x" as Key)?.dependents.size], [3 * byChecks, 2]);
 });
+
+/** Two workers of Python; the first holds the value "x". */
+function heldByPython(): SchedulerFixture {
+  const s = new SchedulerFixture();
+  for (const address of [A, B]) {
+    const worker = { address, name: address, status: "running", nthreads: 1, memory_limit: null } as const;
+    s.state.addWorker({ ...worker, runtime: "python" }, s.now++);
+  }
+  s.client(ALICE, given("x", [A]));
+  return s;
+}
+
+Deno.test("An order that a worker of Python has carried out is not waited for, though it found nothing to free", () => {
+  const s = heldByPython();
+  const release = { op: "client-releases-keys", keys: keys("x") } as const;
+  const { toWorker } = s.state.handle([{ op: "client-messages", client: ALICE, messages: [release] }], s.now);
+  const asked = toWorker[0]?.[1].at(-1);
+  assert(asked?.op === "steal-request");
+  s.client(ALICE, given("x", [A]));
+  assertEquals(s.stateOf("x"), "unknown");
+  s.worker(A, { ...asked, op: "steal-response", state: null });
+  assertEquals(s.client(ALICE, given("x", [A])), ["alice key-in-memory x"]);
+});

@@ -15,6 +15,12 @@ import type { WorkerState } from "./worker_state.ts";
 /** No messages, and nobody who has any. */
 const NOTHING: never[] = [];
 
+/**
+ * Key of a `steal-request` that is about no task. A worker of Python never confirms an order that finds
+ * nothing to free, but it answers this in turn, with its id: the number of orders before it.
+ */
+export const COUNT_OF_FREES = "(count of orders to free)" as Key;
+
 /** Returns a list with one more at its end. The first makes a new list: `push` would take room for many. */
 function added<Item>(list: Item[], item: Item): Item[] { // hot: per task
   if (list.length === 0) return [item];
@@ -103,6 +109,10 @@ export class OutboxBuilder {
 function takeCommands(ws: WorkerState): [Address, SchedulerCommand[]] {
   assert(ws.outbox.length > 0, "A worker is said to have messages, and has none");
   const commands = ws.outbox;
+  if (ws.isToCountFrees) {
+    commands.push({ op: "steal-request", key: COUNT_OF_FREES, stimulus_id: `${ws.frees}` });
+  }
+  ws.isToCountFrees = false;
   ws.outbox = NOTHING;
   return [ws.address, commands];
 }

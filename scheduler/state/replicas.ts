@@ -89,6 +89,7 @@ export function dropReplicas(m: SchedulerMachine, ws: WorkerState, keys: Key[]):
 /** Remembers the last order that a worker was given. */
 function noteOrder(m: SchedulerMachine, key: Key, ws: WorkerState, isUnannounced: boolean): void {
   forgetOldOrders(m, ws);
+  ws.isToCountFrees = ws.pool.runtime === "python";
   const before = ws.freeing.get(key);
   ws.freeing.delete(key);
   ws.freeing.set(key, {
@@ -125,7 +126,8 @@ export function mayHaveFreed(ws: WorkerState, frees: number): boolean {
 /** Whether a worker was told to free a value, and has not confirmed that yet. */
 export function isFreeing(m: SchedulerMachine, ws: WorkerState, key: Key): boolean {
   const order = ws.freeing.get(key);
-  return order !== undefined && order.unconfirmed.length > 0 && m.now - order.time <= FREED_SECONDS;
+  if (order === undefined || order.number <= ws.freesDone) return false;
+  return order.unconfirmed.length > 0 && m.now - order.time <= FREED_SECONDS;
 }
 
 /**

@@ -30,6 +30,7 @@ import { addTasks, startTasks, wantTask } from "./graph.ts";
 import { keySplit } from "../../messages/key_split.ts";
 import { type Afterwards, SchedulerMachine } from "./machine.ts";
 import { addWorker, removeWorker } from "./membership.ts";
+import { COUNT_OF_FREES } from "./outbox.ts";
 import { occupancy, totalOccupancy } from "./placement.ts";
 import { updatePythonGraph } from "./python_graph.ts";
 import { isToFetch } from "./replicas.ts";
@@ -348,6 +349,7 @@ function expectedMessages(step: Step, runtime: Runtime): unknown[] {
 function comparable(to: string, message: Json, runtime: Runtime): string[] {
   const line = (value: Json) => JSON.stringify({ to, op: message["op"], ...value });
   const each = (value: (key: string) => Json) => (message["keys"] as string[]).map((key) => line(value(key)));
+  if (message["key"] === COUNT_OF_FREES) return []; // ours
   switch (message["op"]) {
     case "stream-start": // the shell's
     case "register-functions": // ours

@@ -134,6 +134,10 @@ export class WorkerState {
   readonly actors: Set<TaskState> = new Set();
   /** Number of keys that it was told to free. */
   frees = 0;
+  /** Of a worker of Python: the number of those that it is known to have dealt with. */
+  freesDone = 0;
+  /** Whether it is to be asked for that, after the messages in its outbox. */
+  isToCountFrees = false;
   /** Scattered values that it was told to free, the latest last. */
   readonly freeing: Map<Key, FreeOrder> = new TextMap();
   /** Number of the last forgotten order for an unannounced value. What it took before that may be gone. */

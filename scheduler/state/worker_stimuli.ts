@@ -27,6 +27,7 @@ import { canComputeAgain, computeAgain } from "./detour.ts";
 import { isEmptied, mustRunElsewhere } from "./emptied.ts";
 import { TaskTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
+import { COUNT_OF_FREES } from "./outbox.ts";
 import { checkIdleSaturated } from "./placement.ts";
 import { decideOtherWorker } from "./thieves.ts";
 import {
@@ -276,6 +277,7 @@ function stealResponse(
   ws: WorkerState,
   { key, state, stimulus_id }: StealResponse,
 ): void {
+  if (key === COUNT_OF_FREES) ws.freesDone = Math.min(Number(stimulus_id) || 0, ws.frees);
   const ts = m.tasks.get(key);
   if (ts === undefined || !ws.recalled.has(ts)) return;
   assert(ts.processingOn === ws, "A worker was asked for a task that it does not have");
