@@ -2,7 +2,7 @@ import { assert, assertEquals } from "@std/assert";
 import type { ClientStreamMessage } from "../../messages/client_scheduler.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import { A, ALICE, B, BOB, keys, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
-import { updateGraph } from "../../testing/scheduler_simulation.ts";
+import { pythonGraph, updateGraph } from "../../testing/scheduler_simulation.ts";
 import { FREED_SECONDS } from "./replicas.ts";
 import { machineOf } from "./scheduler_state.ts";
 
@@ -279,4 +279,40 @@ Deno.test("An order that a worker of Python has carried out is not waited for, t
   assertEquals(s.stateOf("x"), "unknown");
   s.worker(A, { ...asked, op: "steal-response", state: null });
   assertEquals(s.client(ALICE, given("x", [A])), ["alice key-in-memory x"]);
+});
+
+Deno.test("A worker of Python does not count as a holder of a value until it has dropped its earlier copy", () => {
+  const s = heldByPython();
+  const holders = () => s.state.whoHas(keys("x")).get("x" as Key);
+  const [order] = s.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: "late" });
+  assertEquals(order, `${B} remove-replicas x`);
+  s.client(ALICE, given("x", [B]));
+  assertEquals([holders(), s.state.wasToldToFree(B, "x" as Key)], [[A], true]);
+  s.worker(B, { op: "release-worker-data", key: "x" as Key, stimulus_id: "late" });
+  s.client(ALICE, given("x", [B]));
+  assertEquals(holders(), [A, B]);
+});
+
+Deno.test("A worker of Python that fetched a value before an order to free it is not believed, nor told again", () => {
+  for (const tasks of [[], ["y"]]) {
+    const s = heldByPython();
+    const holders = () => s.state.whoHas(keys("x")).get("x" as Key);
+    s.client(ALICE, given("x", [B]));
+    s.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
+    const [order = ""] = s.state.workers.get(B)?.freeing.get("x" as Key)?.unconfirmed ?? [];
+    s.client(ALICE, { ...given("x", [A]), frees: { [A]: 1 } } as ClientStreamMessage);
+    for (const key of tasks) s.client(ALICE, pythonGraph([[key, ["x"], { workers: [B] }]], [key]));
+    assertEquals(s.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: "before the order" }), []);
+    s.worker(B, { op: "release-worker-data", key: "x" as Key, stimulus_id: order });
+    assertEquals(holders(), [A]);
+    s.client(ALICE, given("x", [B]));
+    assertEquals(holders(), [A, B]);
+  }
+});
+
+Deno.test("A worker of Python is waited for that was told to free a key which it looked for in vain", () => {
+  const s = heldByPython();
+  s.worker(B, { op: "request-refresh-who-has", keys: keys("y"), stimulus_id: "r" });
+  s.client(ALICE, given("y", [B]));
+  assertEquals(s.stateOf("y"), "unknown");
 });

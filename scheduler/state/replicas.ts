@@ -79,7 +79,6 @@ export function freeValue(m: SchedulerMachine, key: Key, ws: WorkerState, isUnan
  */
 export function dropReplicas(m: SchedulerMachine, ws: WorkerState, keys: Key[]): void {
   m.outbox.tellWorker(ws, { op: "remove-replicas", keys, stimulus_id: m.stimulusId });
-  if (ws.pool.runtime !== "deno") return; // Python's may keep a copy, and never confirm
   for (const key of keys) {
     ws.frees++;
     if (m.tasks.get(key)?.isData !== false) noteOrder(m, key, ws, false);

@@ -197,7 +197,9 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
     const isHeld = ts !== undefined && ts.state === State.MEMORY;
     if (isHeld && ts.whoHas.has(ws)) continue;
     // It may have said so before an order to free the value came, whose confirmation takes no copy away.
-    const mayBeGone = isHeld && ts.isData && ws.pool.runtime === "deno" && isFreeing(m, ws, key);
+    const mayBeGone = ts?.isData !== false && isFreeing(m, ws, key);
+    // Python's was asked right after the order, and has not answered: the order is still to drop this copy.
+    if (mayBeGone && ws.pool.runtime !== "deno") continue;
     if (isHeld && !mayBeGone && isToFetch(m, ts, ws)) {
       addReplica(m, ts, ws);
       ws.fetchedBytes += ts.size;
@@ -351,9 +353,7 @@ function refreshWhoHas(
   for (const key of keys) {
     const ts = m.tasks.get(key);
     if (ts === undefined) {
-      // It may be a value that a client brings again. Python's would be waited for to confirm, in vain.
-      if (ws.pool.runtime === "deno") freeValue(m, key, ws);
-      else m.outbox.freeKey(ws, key, m.stimulusId);
+      freeValue(m, key, ws); // it may be a value that a client brings again
       continue;
     }
     const isCutOff = !isWhole && ts.whoHas.size > 0 && !m.reach.canHave(ws, ts);
