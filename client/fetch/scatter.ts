@@ -324,7 +324,9 @@ export class Scatterer {
     const { broadcast = false, workers: names = null } = options;
     const [candidates, payload, isDirect] = await this.#place(value, names, signal);
     this.#isForPython = !isDirect;
-    if (!isDirect) return await this.#throughScheduler(key, payload, candidates, broadcast, signal);
+    // Dask's own scheduler fails if a worker that is named has left since.
+    const among = this.#host.isPython && names === null ? null : candidates;
+    if (!isDirect) return await this.#throughScheduler(key, payload, among, broadcast, signal);
     const copies = copiesOf(broadcast, candidates.length);
     const { routes } = this.#host;
     if (this.#shouldRelay(payload, candidates, copies)) {
@@ -387,7 +389,7 @@ export class Scatterer {
   async #throughScheduler(
     key: Key,
     payload: Serialized,
-    candidates: readonly Address[],
+    candidates: readonly Address[] | null,
     broadcast: boolean | number,
     signal: AbortSignal | undefined,
   ): Promise<Future<unknown>> {
