@@ -224,7 +224,7 @@ export class ClientLinks implements AsyncDisposable {
   /** Stops checking files. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed = true;
-    await lastRead(this.#loading);
+    if (this.#own.context !== undefined) await lastRead(this.#loading);
     await this.#credentials?.close();
   }
 }

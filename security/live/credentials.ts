@@ -186,7 +186,7 @@ export class Credentials {
   async close(): Promise<void> {
     this.#closed = true;
     clearInterval(this.#timer);
-    await lastRead(this.#reloading);
+    if (this.#context !== undefined) await lastRead(this.#reloading);
   }
 
   /** As {@linkcode close}. */
