@@ -1,7 +1,20 @@
 import { assertEquals } from "@std/assert";
-import { registerHooks } from "node:module";
-import { pathToFileURL } from "node:url";
-import { importModule } from "./import_module.ts";
+
+/** A program of its own: hooks, once registered, leave a call of Deno waiting for ever. */
+const PROGRAM = `
+  import { registerHooks } from "node:module";
+  import { importModule } from "${import.meta.resolve("./import_module.ts")}";
+  let looks = 0;
+  registerHooks({
+    load: (url, context, next) => {
+      if (url.endsWith("/outer.js")) looks++;
+      return next(url, context);
+    },
+  });
+  const url = new URL("./outer.js", import.meta.url).href;
+  const modules = await Promise.all(Array.from({ length: 20 }, () => importModule(url)));
+  console.log(JSON.stringify({ values: [...new Set(modules.map(({ value }) => value))], looks }));
+`;
 
 Deno.test("importModule goes through what a module imports once, however many ask for it at once", async () => {
   const folder = await Deno.makeTempDir();
@@ -9,15 +22,8 @@ Deno.test("importModule goes through what a module imports once, however many as
   stack.defer(() => Deno.remove(folder, { recursive: true }));
   await Deno.writeTextFile(`${folder}/outer.js`, `export { value } from "./inner.js";`);
   await Deno.writeTextFile(`${folder}/inner.js`, `export const value = 1;`);
-  let looks = 0;
-  const hooks = registerHooks({
-    load: (url, context, next) => {
-      if (url.endsWith("/outer.js")) looks++;
-      return next(url, context);
-    },
-  });
-  stack.defer(() => hooks.deregister());
-  const url = pathToFileURL(`${folder}/outer.js`).href;
-  const modules = await Promise.all(Array.from({ length: 20 }, () => importModule(url)));
-  assertEquals([new Set(modules.map(({ value }) => value)), looks], [new Set([1]), 1]);
+  await Deno.writeTextFile(`${folder}/main.js`, PROGRAM);
+  const args = ["run", "--no-config", "--allow-read", `${folder}/main.js`];
+  const { stdout } = await new Deno.Command(Deno.execPath(), { args, stderr: "inherit" }).output();
+  assertEquals(JSON.parse(new TextDecoder().decode(stdout)), { values: [1], looks: 1 });
 });

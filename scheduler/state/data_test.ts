@@ -301,7 +301,9 @@ Deno.test("A worker of Python that fetched a value before an order to free it is
     s.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
     const [order = ""] = s.state.workers.get(B)?.freeing.get("x" as Key)?.unconfirmed ?? [];
     s.client(ALICE, { ...given("x", [A]), frees: { [A]: 1 } } as ClientStreamMessage);
-    for (const key of tasks) s.client(ALICE, pythonGraph([[key, ["x"], { workers: [B] }]], [key]));
+    const messages = tasks.map((key) => pythonGraph([[key, ["x"], { workers: [B] }]], [key]));
+    s.state.handle([{ op: "client-messages", client: ALICE, messages }], s.now++);
+    s.flush();
     assertEquals(s.worker(B, { op: "add-keys", keys: keys("x"), stimulus_id: "before the order" }), []);
     s.worker(B, { op: "release-worker-data", key: "x" as Key, stimulus_id: order });
     assertEquals(holders(), [A]);
