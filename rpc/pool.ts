@@ -22,6 +22,7 @@ import { LivenessMonitor } from "./liveness.ts";
 import { Pace, UnansweredError } from "./pace.ts";
 import { RpcError } from "./errors.ts";
 import { callWith, type OnPart } from "./call.ts";
+import { Dials } from "./dials.ts";
 import type { Distance } from "./distance.ts";
 import { withRequestRetries } from "./retries.ts";
 
@@ -77,8 +78,8 @@ export class ConnectionPool implements AsyncDisposable {
   #waits = 0;
   /** Dials that are under way. */
   readonly #dials = new Set<Promise<void>>();
-  /** Aborts the dials to each peer. */
-  readonly #dialling = new Map<Address, Set<AbortController>>();
+  /** The same by peer. */
+  readonly #dialling: Dials;
   /** Requests at the limit, in their order. One that is woken in vain keeps its place. */
   readonly #waiting = new Set<Waiter>();
   /** Watches the peers of requests; the role has it watch the peers of its streams, too. */
@@ -93,12 +94,13 @@ export class ConnectionPool implements AsyncDisposable {
     this.#options = options;
     this.#platform = options.platform ?? systemPlatform;
     this.#limit = options.limit ?? LINKS_MAX;
+    this.#dialling = new Dials(this.#platform.clock);
     this.#throttles = new Throttles({
       clock: this.#platform.clock,
       limit: this.#limit,
       opensFreely: options.opensFreely === true,
       distance: options.distance,
-      dials: () => this.#dials.size,
+      dials: this.#dialling,
     });
     this.liveness = new LivenessMonitor({
       silenceTimeout: options.silenceTimeout,
@@ -298,7 +300,7 @@ export class ConnectionPool implements AsyncDisposable {
     reason: CommClosed = new CommClosed(address, `Links to "${address}" were dropped: it is gone`),
   ): void {
     for (const throttle of this.#throttles.to(address)) throttle.turnAway(reason);
-    for (const controller of this.#dialling.get(address) ?? []) controller.abort(reason);
+    this.#dialling.abort(address, reason);
     for (const link of this.#links) if (link.comm.peerAddress === address) this.#drop(link, reason);
   }
 
@@ -348,10 +350,11 @@ export class ConnectionPool implements AsyncDisposable {
     const done = Promise.withResolvers<void>();
     this.#dials.add(done.promise);
     const { signal: ended } = this.#ended;
-    using dial = this.#beginDial(address);
+    using dial = this.#dialling.begin(address);
     try {
       const given = AbortSignal.any([ended, dial.signal, ...signal === undefined ? [] : [signal]]);
       const comm = await this.#connect(address, given, limits);
+      dial.succeeded();
       if (ended.aborted) {
         comm.abort();
         throw closedError(address);
@@ -380,22 +383,6 @@ export class ConnectionPool implements AsyncDisposable {
     const { network, clock, ids } = this.#platform;
     const options = { clock, random: () => ids.random(), ...this.#options, expect, signal, ...more };
     return network.connect(address, options);
-  }
-
-  /** Returns a signal that {@linkcode remove} aborts. */
-  #beginDial(address: Address): Disposable & { readonly signal: AbortSignal } {
-    const controller = new AbortController();
-    const dials = this.#dialling.get(address);
-    if (dials === undefined) this.#dialling.set(address, new Set([controller]));
-    else dials.add(controller);
-    return {
-      signal: controller.signal,
-      [Symbol.dispose]: () => {
-        const left = this.#dialling.get(address);
-        left?.delete(controller);
-        if (left?.size === 0) this.#dialling.delete(address);
-      },
-    };
   }
 
   #takeIdle(address: Address): Link | undefined {

@@ -7,6 +7,8 @@ import type { Comm } from "../comm/comm.ts";
 import { CommClosed, CommTimeoutError } from "../comm/errors.ts";
 import { systemPlatform } from "../comm/platform.ts";
 import { type Clock, systemClock } from "../internal/clock.ts";
+import { orAborted } from "../internal/deadline.ts";
+import { HANGS_MS } from "./dials.ts";
 import { RpcError } from "./errors.ts";
 import { DIAL_LOOKS, DIALS_MAX, LOOK_MS } from "./throttle.ts";
 import { ConnectionPool } from "./pool.ts";
@@ -309,6 +311,7 @@ Deno.test("ConnectionPool gives requests time after slow dials, before it opens 
   look(500); // this process was busy with the handshakes
   await peer.holding(8);
   assertEquals([await openAfter(LOOK_MS), await openAfter(1500), await openAfter(LOOK_MS)], [8, 8, 24]);
+  await peer.holding(24);
   await pool.close();
   await replies;
 });
@@ -393,6 +396,29 @@ Deno.test("ConnectionPool waits only a while for dials, and fails all requests w
     new Set(["CommTimeoutError: no answer"]),
     24,
   ]);
+});
+
+Deno.test("ConnectionPool does not hold up requests to one peer for dials that hang at another", async () => {
+  await using peer = await Peer.start();
+  const { network } = systemPlatform;
+  const connect: typeof network.connect = (address, options) =>
+    address === peer.address
+      ? network.connect(address, options)
+      : orAborted(new Promise<Comm>(() => {}), options?.signal);
+  const { pool, look } = poolWithLooks({ ...network, connect });
+  await using _ = pool;
+  const toDead = numbersTo(DIALS_MAX).map((x) => pool.call(`tcp://10.0.0.${x % 3}:1` as Address, ...echo(x)));
+  look(HANGS_MS);
+  const replies = Promise.allSettled([
+    ...toDead,
+    ...numbersTo(30).map(() => pool.call(peer.address, ...hold)),
+  ]);
+  assertEquals(pool.open, DIALS_MAX + 8);
+  await peer.holding(8);
+  look();
+  await peer.holding(24);
+  await pool.close();
+  await replies;
 });
 
 Deno.test("ConnectionPool wakes one request for each link that is free, and the next if that gives up", async () => {

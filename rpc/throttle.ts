@@ -11,6 +11,7 @@
 import type { Clock } from "../internal/clock.ts";
 import { Gate } from "../internal/gate.ts";
 import type { Address } from "../messages/common.ts";
+import type { Dials } from "./dials.ts";
 import type { Distance } from "./distance.ts";
 
 /** Requests that a new throttle carries at a time. */
@@ -46,8 +47,8 @@ export interface ThrottleParts {
   readonly opensFreely: boolean;
   /** How far peers are; undefined if they are near. */
   readonly distance: Distance | undefined;
-  /** Number of links that are being opened, to any peer. */
-  readonly dials: () => number;
+  /** The links that are being opened. */
+  readonly dials: Pick<Dials, "beside">;
 }
 
 /** The throttles that are in use. */
@@ -118,7 +119,7 @@ export class Throttle {
 
   /** Number of further links that may be opened now. Dials to distant peers mostly wait. */
   get #freeDials(): number {
-    return this.#roundTripMs > 0 ? Infinity : DIALS_MAX - this.#parts.dials();
+    return this.#roundTripMs > 0 ? Infinity : DIALS_MAX - this.#parts.dials.beside(this.#address, DIALS_MAX);
   }
 
   /** As {@linkcode Gate.enter}. A link that is idle costs nothing, so the throttle gets wider for it. */
@@ -170,7 +171,7 @@ export class Throttle {
     const now = this.#parts.clock.now();
     const ms = now - this.#lookedAt;
     this.#lookedAt = now;
-    if (this.#parts.dials() > 0) {
+    if (this.#parts.dials.beside(this.#address, 1) > 0) {
       const isLate = ms > 2 * (LOOK_MS + this.#roundTripMs);
       const needsCalm = !this.#isWait && this.#roundTripMs === 0 && (isLate || this.#passed > 0);
       if (needsCalm) this.#calmMs = Math.min(this.#calmMs + CALM * ms, CALM_MAX_MS);
