@@ -219,7 +219,8 @@ export function isOfTasks(topic: string): boolean {
 
 /**
  * Scheduler → worker: gives a task back, if it has not begun. This package's scheduler sends it to Python's
- * workers alone; ours get `recall-tasks`.
+ * workers alone; ours get `recall-tasks`. With a key of no task, it asks whether the orders to free values
+ * before it were carried out (`docs/wire.md`).
  */
 export interface StealRequest {
   /** Operation. */

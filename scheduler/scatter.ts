@@ -138,7 +138,7 @@ export class ScatterRelay {
     return keys;
   }
 
-  /** Takes out the workers that were told to free a value since. Returns whether one has no keeper left. */
+  /** Takes out the workers that were told to free a value since. Returns whether a value is now lost. */
   #dropFreed(holders: Holders): boolean {
     const { state } = this.#host;
     let isAnyLost = false;
