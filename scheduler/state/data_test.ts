@@ -318,3 +318,12 @@ Deno.test("A worker of Python is waited for that was told to free a key which it
   s.client(ALICE, given("y", [B]));
   assertEquals(s.stateOf("y"), "unknown");
 });
+
+Deno.test("A worker of Python that is given a value while it fetches it is not told to drop it", () => {
+  for (const key of ["x", "unknown"]) {
+    const s = heldByPython();
+    assertEquals(s.worker(B, { op: "add-keys", keys: keys(key), stimulus_id: "update-data-1.5" }), []);
+    s.client(ALICE, given(key, [B]));
+    assertEquals(s.state.whoHas(keys(key)).get(key as Key)?.includes(B), true);
+  }
+});

@@ -204,10 +204,18 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
       addReplica(m, ts, ws);
       ws.fetchedBytes += ts.size;
       m.extensions.fetched(m, ts, ws);
-    } else redundant.push(key);
+    } else if (!isGivenInFlight(ws, stimulus_id)) redundant.push(key);
   }
   if (redundant.length > 0) dropReplicas(m, ws, redundant);
   checkIdleSaturated(m, ws);
+}
+
+/**
+ * Whether an `add-keys` is of a value that a worker of Python was given while it fetched it. The giver will
+ * tell of it. If that worker drops it before the transfer has ended, it dies.
+ */
+function isGivenInFlight(ws: WorkerState, stimulusId: string): boolean {
+  return ws.pool.runtime === "python" && stimulusId.startsWith("update-data-");
 }
 
 /** A worker has dropped a result. */
