@@ -76,10 +76,7 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #throttles: Throttles;
   /** Number of requests under way for which the peer may wait. */
   #waits = 0;
-  /** Dials that are under way. */
-  readonly #dials = new Set<Promise<void>>();
-  /** The same by peer. */
-  readonly #dialling: Dials;
+  readonly #dials: Dials;
   /** Requests at the limit, in their order. One that is woken in vain keeps its place. */
   readonly #waiting = new Set<Waiter>();
   /** Watches the peers of requests; the role has it watch the peers of its streams, too. */
@@ -94,13 +91,13 @@ export class ConnectionPool implements AsyncDisposable {
     this.#options = options;
     this.#platform = options.platform ?? systemPlatform;
     this.#limit = options.limit ?? LINKS_MAX;
-    this.#dialling = new Dials(this.#platform.clock);
+    this.#dials = new Dials(this.#platform.clock);
     this.#throttles = new Throttles({
       clock: this.#platform.clock,
       limit: this.#limit,
       opensFreely: options.opensFreely === true,
       distance: options.distance,
-      dials: this.#dialling,
+      dials: this.#dials,
     });
     this.liveness = new LivenessMonitor({
       silenceTimeout: options.silenceTimeout,
@@ -300,7 +297,7 @@ export class ConnectionPool implements AsyncDisposable {
     reason: CommClosed = new CommClosed(address, `Links to "${address}" were dropped: it is gone`),
   ): void {
     for (const throttle of this.#throttles.to(address)) throttle.turnAway(reason);
-    this.#dialling.abort(address, reason);
+    this.#dials.abort(address, reason);
     for (const link of this.#links) if (link.comm.peerAddress === address) this.#drop(link, reason);
   }
 
@@ -347,10 +344,8 @@ export class ConnectionPool implements AsyncDisposable {
     signal: AbortSignal | undefined,
     limits: DialLimits | undefined,
   ): Promise<Link> {
-    const done = Promise.withResolvers<void>();
-    this.#dials.add(done.promise);
     const { signal: ended } = this.#ended;
-    using dial = this.#dialling.begin(address);
+    const dial = this.#dials.begin(address);
     try {
       const given = AbortSignal.any([ended, dial.signal, ...signal === undefined ? [] : [signal]]);
       const comm = await this.#connect(address, given, limits);
@@ -372,8 +367,7 @@ export class ConnectionPool implements AsyncDisposable {
     } catch (error) {
       throw ended.aborted ? closedError(address) : error;
     } finally {
-      this.#dials.delete(done.promise);
-      done.resolve();
+      dial.end();
       this.#changed();
     }
   }
@@ -443,7 +437,7 @@ export class ConnectionPool implements AsyncDisposable {
     for (const link of this.#links) this.#drop(link);
     for (const { wake } of this.#waiting) wake?.();
     await this.liveness.close();
-    await Promise.all(this.#dials);
+    await this.#dials.ended();
   }
 
   /** Same as {@linkcode close}. */
