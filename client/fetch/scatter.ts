@@ -324,9 +324,7 @@ export class Scatterer {
     const { broadcast = false, workers: names = null } = options;
     const [candidates, payload, isDirect] = await this.#place(value, names, signal);
     this.#isForPython = !isDirect;
-    // Dask's own scheduler fails if a worker that is named has left since.
-    const among = this.#host.isPython && names === null ? null : candidates;
-    if (!isDirect) return await this.#throughScheduler(key, payload, among, broadcast, signal);
+    if (!isDirect) return await this.#throughScheduler(key, payload, candidates, options, signal);
     const copies = copiesOf(broadcast, candidates.length);
     const { routes } = this.#host;
     if (this.#shouldRelay(payload, candidates, copies)) {
@@ -356,7 +354,7 @@ export class Scatterer {
     }
     if (failure !== undefined) throw failure;
     try {
-      return await this.#throughScheduler(key, payload, candidates, broadcast, signal);
+      return await this.#throughScheduler(key, payload, candidates, options, signal);
     } catch (error) {
       if (!mayChooseAgain || !(error instanceof RpcError)) throw error;
       const running = await this.#ofTypescript(names, signal);
@@ -369,11 +367,11 @@ export class Scatterer {
   async #giveLast(
     key: Key,
     value: Serialized,
-    { broadcast = false, workers }: ScatterOptions,
+    options: ScatterOptions,
     signal: AbortSignal | undefined,
   ): Promise<Future<unknown>> {
-    const [candidates, payload] = await this.#place(value, workers ?? null, signal);
-    return await this.#throughScheduler(key, payload, candidates, broadcast, signal);
+    const [candidates, payload] = await this.#place(value, options.workers ?? null, signal);
+    return await this.#throughScheduler(key, payload, candidates, options, signal);
   }
 
   /** Whether a large value takes the way through the scheduler. A small one has tried that before. */
@@ -389,15 +387,16 @@ export class Scatterer {
   async #throughScheduler(
     key: Key,
     payload: Serialized,
-    candidates: readonly Address[] | null,
-    broadcast: boolean | number,
+    candidates: readonly Address[],
+    { broadcast = false, workers: names }: ScatterOptions,
     signal: AbortSignal | undefined,
   ): Promise<Future<unknown>> {
-    const { id: client, schedulerAddress } = this.#host;
+    const { id: client, schedulerAddress, isPython } = this.#host;
     try {
       await this.#host.pool.call(schedulerAddress, SCHEDULER_OPERATIONS.scatter, {
         data: { [key]: payload },
-        workers: candidates,
+        // Dask's own scheduler fails if a worker that is named has left since.
+        workers: isPython && names === undefined ? null : candidates,
         client,
         broadcast,
         timeout: 2,
