@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Operation, untyped } from "../messages/operations.ts";
 import { served } from "../testing/served.ts";
 import type { Address, RawMessage } from "../messages/common.ts";
@@ -305,7 +306,7 @@ Deno.test("ConnectionPool gives requests time after slow dials, before it opens 
   const replies = Promise.allSettled(numbersTo(30).map(() => pool.call(peer.address, ...hold)));
   const openAfter = async (ms: number) => {
     look(ms);
-    await new Promise((resolve) => setTimeout(resolve));
+    await nextTurn(); // a request that is let in begins its dial by promises alone
     return pool.open;
   };
   look(500); // this process was busy with the handshakes
@@ -387,7 +388,7 @@ Deno.test("ConnectionPool waits only a while for dials, and fails all requests w
   const calls = numbersTo(100).map((x) => pool.call(address, ...echo(x)).catch(String));
   const afterLooks = async (count: number) => {
     for (let i = 0; i < count; i++) look();
-    await new Promise((resolve) => setTimeout(resolve));
+    await nextTurn(); // a request that is let in begins its dial by promises alone
     return dials.length;
   };
   assertEquals([await afterLooks(DIAL_LOOKS), await afterLooks(1)], [8, 24]);

@@ -3,6 +3,7 @@ import type { LinkOptions } from "../comm/link_options.ts";
 import { linkOptions } from "../comm/secure.ts";
 import { Config } from "../config/config.ts";
 import { SecurityError } from "../security/material/errors.ts";
+import { HangingFile } from "../testing/hanging_file.ts";
 import { tlsSides } from "../testing/links.ts";
 import { TestCa } from "../testing/pki/pki.ts";
 import { RuledPki } from "../testing/pki/rules.ts";
@@ -151,23 +152,13 @@ Deno.test({
   name: "ClientLinks closes although the first read of its certificate hangs",
   ignore: Deno.build.os === "windows",
 }, async () => {
-  await using stack = new AsyncDisposableStack();
-  const folder = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
   const ca = await TestCa.make();
   const { cert, key } = await ca.issue("one");
+  await using file = new HangingFile(cert + key);
   const own = { tlsCaFile: ca.pem, tlsWorkerCert: cert + key };
-  const path = `${folder}/pair.pem`;
-  await new Deno.Command("mkfifo", { args: [path] }).output();
   const config = new Config();
   const ownLinks = await linkOptions(own, "worker", config);
-  const links = new ClientLinks({ ...own, tlsClientCert: path }, config, ownLinks);
-  const asked = links.options();
-  {
-    using slow = await Deno.open(path, { write: true }); // opens when the reader has
-    await links[Symbol.asyncDispose]();
-    await Deno.writeTextFile(`${path}.new`, cert + key); // for further reads
-    await Deno.rename(`${path}.new`, path);
-    await slow.write(new TextEncoder().encode(cert + key));
-  }
-  await asked; // no timer may be left that looks after the file
+  const links = new ClientLinks({ ...own, tlsClientCert: file.path }, config, ownLinks);
+  // No timer may be left that looks after the file.
+  await file.hang(() => links.options(), () => links[Symbol.asyncDispose]());
 });

@@ -1,4 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
+import { HangingFile } from "../../testing/hanging_file.ts";
 import { captureLog, LogWatch } from "../../testing/logs.ts";
 import { TestCa } from "../../testing/pki/pki.ts";
 import { loadTlsContext } from "./context.ts";
@@ -132,22 +133,11 @@ Deno.test({
   name: "Credentials.close ends although the read of a certificate hangs",
   ignore: Deno.build.os === "windows",
 }, async () => {
-  await using stack = new AsyncDisposableStack();
-  const folder = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
   const ca = await TestCa.make();
   const { cert, key } = await ca.issue("one");
-  const path = `${folder}/pair.pem`;
-  await Deno.writeTextFile(path, cert + key);
+  await using file = new HangingFile(cert + key);
   const credentials = new Credentials(
-    await loadTlsContext({ tlsCaFile: ca.pem, tlsClientCert: path }, "client"),
+    await loadTlsContext({ tlsCaFile: ca.pem, tlsClientCert: file.path }, "client"),
   );
-  await Deno.rename(path, `${path}.kept`);
-  await new Deno.Command("mkfifo", { args: [path] }).output();
-  const reloading = credentials.reload();
-  {
-    using _silent = await Deno.open(path, { write: true }); // opens when the reader has
-    await credentials.close();
-    await Deno.rename(`${path}.kept`, path);
-  }
-  await reloading;
+  await file.hang(() => credentials.reload(), () => credentials.close());
 });
