@@ -28,7 +28,7 @@ import { RpcError } from "../rpc/errors.ts";
 import { isFailedDial, SHORT_DIAL } from "./fetch/worker_routes.ts";
 import { CancelledError } from "./futures/errors.ts";
 import { taskError } from "./futures/task_error.ts";
-import { type Future, isReleased, keyOfFuture, stateOf } from "./futures/future.ts";
+import { type Future, isReleased, keyOfFuture, noteWaitedFor, stateOf } from "./futures/future.ts";
 import type { Session } from "./session.ts";
 import { extractFutures } from "./submit/arguments.ts";
 import { argumentsToSend } from "./submit/isolate.ts";
@@ -344,6 +344,7 @@ export class RemoteActor {
     const isClosing = this.#session.status === "closed" && this.#future.status === "cancelled";
     if (isClosing) return this.#session.errorOf(stateOf(this.#future));
     this.#isLost = true;
+    noteWaitedFor([this.#future]); // the scheduler's report of the loss is no news
     return new ActorLostError(this.key, worker, method, cause && { cause });
   }
 

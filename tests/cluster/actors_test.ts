@@ -2,6 +2,7 @@ import { assert, assertEquals, assertInstanceOf, assertRejects, assertThrows } f
 import { ActorLostError, CancelledError, Client, remoteModule, TaskError, TimeoutError } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
+import { captureLog } from "../../testing/logs.ts";
 
 class Counter {
   #count: number;
@@ -177,6 +178,14 @@ Deno.test("An actor whose thread ended says why, also to later calls", async () 
     const error = await assertRejects(call, ActorLostError, "must not call Deno.exit");
     assertInstanceOf(error.cause, Error);
   }
+});
+
+Deno.test("The loss of an actor that a call has told is not logged as one that nobody saw", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const counter = await cluster.client.actor(Counter);
+  await assertRejects(() => counter.exit(), ActorLostError);
+  await cluster.client.submit(() => 1).result(); // the scheduler has reported the loss before
+  assertEquals(captureLog(counter[Symbol.dispose]), []);
 });
 
 Deno.test("An actor's calls end by signal, and those that would be sent later never run", async () => {
