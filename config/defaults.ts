@@ -54,6 +54,7 @@ export const DEFAULTS: ConfigSection = {
       "worker-ttl": "5 minutes",
     },
     worker: {
+      "actor-threads": null, // not Dask's
       "blocked-handlers": [],
       "cancel-grace": "1s", // not Dask's
       "loop-checks": true, // not Dask's

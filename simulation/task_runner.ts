@@ -4,6 +4,7 @@
  * @module
  */
 
+import { isPromiseLike } from "../internal/promise_like.ts";
 import type { FunctionHash, Key } from "../messages/common.ts";
 import { isolated } from "../client/submit/isolate.ts";
 import { encodeError, exceptionText, tracebackText } from "../protocol/remote_error.ts";
@@ -30,7 +31,7 @@ interface Loaded {
   fn: TaskFunction | undefined;
 }
 
-/** The threads of one worker, or of one actor. */
+/** The threads of one worker, or one of its actors. */
 export class TaskRunner implements Executor {
   readonly nthreads: number;
   readonly #options: ExecutorOptions;
@@ -219,11 +220,6 @@ export class TaskRunner implements Executor {
   #facts({ key, request, start }: TaskRun) {
     return { key, runId: request.runId, start, stop: this.#role.platform.clock.time(), thread: 1 };
   }
-}
-
-function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
-  return typeof value === "object" && value !== null &&
-    typeof (value as { then?: unknown }).then === "function";
 }
 
 /** The arguments of a task. Each has its own copy of what it is given, as on a worker. */

@@ -1,11 +1,10 @@
 /**
- * Objects with a state that live on this worker, and whose methods clients call. Each has an executor of one
- * thread for itself, so neither its work nor its end affects tasks and other actors.
+ * Objects with a state that live on this worker, and whose methods clients call. Their threads
+ * (`actor_threads.ts`) run no tasks, so neither their work nor their end affects those.
  *
  * @module
  */
 
-import type { Clock } from "../internal/clock.ts";
 import { orAborted } from "../internal/deadline.ts";
 import { TextMap } from "../internal/text_map.ts";
 import type { FunctionHash, Key } from "../messages/common.ts";
@@ -14,20 +13,14 @@ import type { TaskArguments } from "../messages/run_spec.ts";
 import { encodeMsgpack } from "../protocol/msgpack.ts";
 import { toInline } from "../protocol/payload_kinds.ts";
 import { deserializeFrame, serializeArguments } from "../protocol/values.ts";
-import type {
-  ExecutionOutcome,
-  ExecutionRequest,
-  Executor,
-  ExecutorOptions,
-  StopReason,
-} from "./executor/executor.ts";
+import { type ActorThread, ActorThreads, type ActorThreadsParts } from "./actor_threads.ts";
+import type { ExecutionOutcome, ExecutionRequest, Executor, StopReason } from "./executor/executor.ts";
 import { failureOf } from "./executor/reports.ts";
 import { timeoutError } from "./executor/stop_errors.ts";
 
-/** Names of the two functions in an actor's thread. */
-const MAKE = "make-actor" as FunctionHash;
-const CALL = "call-actor" as FunctionHash;
-const CALL_BODY = encodeMsgpack({ kind: "actor-call" });
+/** The function that removes an actor from a shared thread. */
+const DROP = "drop-actor" as FunctionHash;
+const DROP_BODY = encodeMsgpack({ kind: "actor-drop" });
 
 const LOST: ActorReply = { status: "lost" };
 const UNKNOWN = { kind: "unknown" } as const;
@@ -44,13 +37,7 @@ const SERIES_FIRST = 32;
 const SERIES_MAX = 256;
 
 /** Parts of {@linkcode Actors}. */
-export interface ActorsParts {
-  /** Time. */
-  readonly clock: Clock;
-  /** Starts the executor of one actor. */
-  readonly start: (
-    options: Pick<ExecutorOptions, "nthreads" | "keepsState" | "onOutcomes">,
-  ) => Promise<Executor>;
+export interface ActorsParts extends ActorThreadsParts {
   /** Called when an actor was made, or could not be made. */
   readonly onOutcome: (outcome: ExecutionOutcome) => void;
   /** Called when the thread of an actor has ended, and its state with it. */
@@ -61,22 +48,25 @@ export interface ActorsParts {
 export class Actors implements AsyncDisposable {
   readonly #parts: ActorsParts;
   readonly #actors = new TextMap<Key, Actor>();
-  readonly #ending = new Set<Promise<void>>();
+  readonly #threads: ActorThreads;
+  /** Number of actors so far. */
+  #count = 0;
 
   constructor(parts: ActorsParts) {
     this.#parts = parts;
+    this.#threads = new ActorThreads(parts);
   }
 
   /** Makes the actor of a task; `body` has the function that returns it. */
   make(request: ExecutionRequest, body: Uint8Array | undefined): void {
     const { key, runId } = request;
-    const actor = new Actor(this.#parts.start, (outcome) => {
+    const actor = new Actor(++this.#count, request, this.#threads.join(request), (outcome) => {
       if (this.#actors.get(key) !== actor) return;
       if (outcome.kind !== "success") this.#end(key);
       this.#parts.onOutcome(outcome);
     });
     this.#actors.set(key, actor);
-    actor.make(request, body).catch((error) => {
+    actor.make(body).catch((error) => {
       if (this.#actors.get(key) !== actor) return;
       this.#end(key);
       this.#parts.onOutcome(failureOf({ key, runId }, error, 1, 0));
@@ -86,7 +76,7 @@ export class Actors implements AsyncDisposable {
   /** Seconds since an actor began to be made; `undefined` if none is. */
   runningFor(key: Key): number | undefined {
     const actor = this.#actors.get(key);
-    return actor?.making === undefined ? undefined : actor.started?.runningFor(key);
+    return actor?.making === undefined ? undefined : actor.thread.executor?.runningFor(key);
   }
 
   /** Asks the making of an actor to end. */
@@ -94,7 +84,7 @@ export class Actors implements AsyncDisposable {
     const actor = this.#actors.get(key);
     if (actor?.making === undefined) return;
     actor.stopReason = reason;
-    actor.started?.interrupt(key, reason);
+    actor.thread.executor?.interrupt(key, reason);
   }
 
   /** Gives up on an actor that is being made. Returns whether there is one. */
@@ -135,7 +125,7 @@ export class Actors implements AsyncDisposable {
         // Calls that a series does not reach are packed in vain, so its length follows that of the last one.
         const count = answered === 0 ? SERIES_FIRST : Math.min(2 * (answered - first), SERIES_MAX);
         first = answered;
-        series = actor.call(key, calls.slice(first, first + Math.max(count, 1)));
+        series = actor.call(calls.slice(first, first + Math.max(count, 1)));
       }
       const next = orAborted(this.#takeReplies(key, actor, series), signal);
       if (replies.length > 0 && (bytes >= PART_BYTES || !await this.#isSoon(next))) {
@@ -186,7 +176,7 @@ export class Actors implements AsyncDisposable {
     if (begun.length === 0) return [];
     const outcome = begun[0]?.outcome;
     const exception = outcome?.kind === "failure" ? outcome.error : undefined;
-    if (exception !== undefined && await actor.isAlive(key)) return [{ status: "error", exception }];
+    if (exception !== undefined && await actor.isAlive()) return [{ status: "error", exception }];
     if (this.#actors.get(key) !== actor) return begun.map(() => LOST);
     this.#end(key);
     this.#parts.onLost(key);
@@ -197,14 +187,14 @@ export class Actors implements AsyncDisposable {
     const actor = this.#actors.get(key);
     this.#actors.delete(key);
     if (actor === undefined) return;
-    const end = actor.close().finally(() => this.#ending.delete(end));
-    this.#ending.add(end);
+    actor.close();
+    this.#threads.leave(actor.thread);
   }
 
   /** Ends all actors. Idempotent. */
   async close(): Promise<void> {
     for (const key of this.#actors.keys()) this.#end(key);
-    await Promise.all(this.#ending);
+    await this.#threads.close();
   }
 
   /** Same as {@linkcode Actors.close}. */
@@ -232,82 +222,109 @@ class Call {
 
 /** One actor, and the calls that it has not answered. */
 class Actor {
+  /** Where its object is. */
+  readonly thread: ActorThread;
   /** Request that makes it, as long as it is not made. */
   making: ExecutionRequest | undefined;
   /** Why that is to end, if it is. */
   stopReason: StopReason | undefined;
-  /** Its executor, once that has started. */
-  started: Executor | undefined;
+  /** Its number in the thread. Its key may be that of an earlier actor. */
+  readonly #id: number;
+  readonly #key: Key;
+  /** Names of its two functions in the thread. */
+  readonly #maker: FunctionHash;
+  readonly #caller: FunctionHash;
   readonly #calls = new TextMap<Key, Call>();
   readonly #onMade: (outcome: ExecutionOutcome) => void;
-  readonly #executor: Promise<Executor>;
-  #count = 0;
   #isClosed = false;
 
-  constructor(start: ActorsParts["start"], onMade: (outcome: ExecutionOutcome) => void) {
+  constructor(
+    id: number,
+    making: ExecutionRequest,
+    thread: ActorThread,
+    onMade: (outcome: ExecutionOutcome) => void,
+  ) {
+    this.#id = id;
+    this.#key = making.key;
+    this.#maker = `make-actor-${id}` as FunctionHash;
+    this.#caller = `call-actor-${id}` as FunctionHash;
+    this.making = { ...making, functionHash: this.#maker };
+    this.thread = thread;
     this.#onMade = onMade;
-    this.#executor = start({
-      nthreads: 1,
-      keepsState: true,
-      onOutcomes: (outcomes) => outcomes.forEach((one) => this.#take(one)),
+  }
+
+  async make(body: Uint8Array = new Uint8Array(0)): Promise<void> {
+    const executor = this.thread.executor ?? await this.thread.starting;
+    if (this.#isClosed || this.making === undefined) return;
+    executor.addFunction(this.#maker, encodeMsgpack({ kind: "actor", id: this.#id, body }));
+    executor.addFunction(this.#caller, encodeMsgpack({ kind: "actor-call", id: this.#id }));
+    this.thread.execute([this.making], (outcome) => {
+      this.making = undefined;
+      this.#onMade(outcome);
     });
   }
 
-  async make(request: ExecutionRequest, body: Uint8Array | undefined): Promise<void> {
-    this.making = request;
-    const executor = this.started = await this.#executor;
-    if (this.#isClosed) return;
-    executor.addFunction(MAKE, encodeMsgpack({ kind: "actor", body: body ?? new Uint8Array(0) }));
-    executor.addFunction(CALL, CALL_BODY);
-    executor.execute([{ ...request, functionHash: MAKE }]);
-  }
-
-  #take(outcome: ExecutionOutcome): void {
-    const call = this.#calls.get(outcome.key);
-    if (call !== undefined) {
-      this.#calls.delete(outcome.key);
-      return call.end(outcome);
-    }
-    this.making = undefined;
-    this.#onMade(outcome);
-  }
-
   /** Hands over calls as a series, or only the first one if its executor runs no series. */
-  call(actor: Key, calls: readonly TaskArguments[]): Call[] {
+  call(calls: readonly TaskArguments[]): Call[] {
     if (this.#isClosed) {
       const call = new Call();
       call.end(UNKNOWN);
       return [call];
     }
     const requests: ExecutionRequest[] = [];
-    const handed = this.started?.runsSeries ? calls : calls.slice(0, 1);
+    const handed = this.thread.executor?.runsSeries ? calls : calls.slice(0, 1);
     const series = handed.map((args) => { // hot: per call
-      const key = `${actor}#${++this.#count}` as Key; // is seen in the log beside what the method writes
-      const after = requests.at(-1)?.key;
-      requests.push({ key, runId: 1, functionHash: CALL, args, references: [], dependencies: [], after });
+      const request = this.#request(this.#caller, args, requests.at(-1)?.key);
+      requests.push(request);
       const call = new Call();
-      this.#calls.set(key, call);
+      this.#calls.set(request.key, call);
       return call;
     });
-    this.started?.execute(requests);
+    this.thread.execute(requests, this.#take);
     return series;
   }
 
+  #request(functionHash: FunctionHash, args: TaskArguments, after?: Key): ExecutionRequest { // hot: per call
+    const key = this.thread.keyOfCall(this.#key);
+    return { key, runId: 1, functionHash, args, references: [], dependencies: [], after };
+  }
+
+  readonly #take = (outcome: ExecutionOutcome): void => {
+    this.#calls.get(outcome.key)?.end(outcome);
+    this.#calls.delete(outcome.key);
+  };
+
   /** Whether its thread still has it. A thread that ended was replaced by one without it. */
-  async isAlive(key: Key): Promise<boolean> {
-    const [call] = this.call(key, [serializeArguments([null])]);
+  async isAlive(): Promise<boolean> {
+    const [call] = this.call([serializeArguments([null])]);
     await call?.ended();
     const outcome = call?.outcome;
     return outcome?.kind === "success" && deserializeFrame(outcome.result.frames[0] as Uint8Array) === true;
   }
 
-  async close(): Promise<void> {
+  /** Ends its calls, and takes no more. */
+  close(): void {
     this.#isClosed = true;
+    const { executor, isShared } = this.thread;
+    if (executor === undefined) return;
     // Clients may send again what did not begin. The executor tells that in the next microtask.
-    if (this.started?.runsSeries) this.started.withdraw([...this.#calls.keys()]);
-    const executor = await this.#executor.catch(() => undefined);
-    for (const call of this.#calls.values()) call.end(UNKNOWN);
-    this.#calls.clear();
-    await executor?.close();
+    if (executor.runsSeries) executor.withdraw([...this.#calls.keys()]);
+    if (isShared) this.#drop(executor);
+    queueMicrotask(() => {
+      for (const call of this.#calls.values()) call.end(UNKNOWN);
+      this.#calls.clear();
+    });
+  }
+
+  /** Stops what it does in a thread that goes on, and has its object forgotten. */
+  #drop(executor: Executor): void {
+    const busy = this.making === undefined ? [...this.#calls.keys()] : [this.#key];
+    for (const key of busy) executor.interrupt(key, "cancelled");
+    this.thread.doubts += busy.length;
+    executor.addFunction(DROP, DROP_BODY);
+    this.thread.execute([this.#request(DROP, serializeArguments([this.#id]))], () => {
+      this.thread.doubts -= busy.length;
+      executor.removeFunctions([this.#maker, this.#caller]);
+    });
   }
 }

@@ -34,7 +34,7 @@ function counter() {
 }
 
 /** Makes an actor, and calls it until its thread takes its calls for short. */
-async function startActor(start: StartExecutor = ThreadExecutor.start) {
+async function startActor(start: StartExecutor = ThreadExecutor.start, ownThreads = 1) {
   const file = await Deno.makeTempFile();
   const made = Promise.withResolvers<unknown>();
   const counts = { handovers: 0 };
@@ -42,6 +42,7 @@ async function startActor(start: StartExecutor = ThreadExecutor.start) {
     clock: systemClock,
     onOutcome: made.resolve,
     onLost: () => {},
+    ownThreads,
     start: async (options) => {
       const executor = await start(options);
       const execute = executor.execute.bind(executor);
@@ -99,16 +100,23 @@ Deno.test("Actors answers each call that ran, also if its report can't be read",
   assert(replies.length >= (await Deno.stat(actor.file)).size);
 });
 
-for (const { name, start } of [ThreadExecutor, ProcessExecutor]) {
+const PLACES = [
+  ["own thread", ThreadExecutor.start, 1],
+  ["shared thread", ThreadExecutor.start, 0],
+  ["own process", ProcessExecutor.start, 1],
+  ["shared process", ProcessExecutor.start, 0],
+] as const;
+
+for (const [name, start, ownThreads] of PLACES) {
   Deno.test(`Actors runs each call once and in order, and none after a loss (${name})`, async () => {
-    await using actor = await startActor(start);
+    await using actor = await startActor(start, ownThreads);
     const methods = ["add", "later", "fail", "add", "slow", "later", "add", "exit", "note", "note"];
     assertEquals(await read(actor.call(methods)), [1, 2, "error", 3, 4, 5, 6, "lost"]);
     assertEquals(await Deno.readTextFile(actor.file), "");
   });
 
   Deno.test(`Actors answers calls while the next one blocks the thread (${name})`, async () => {
-    await using actor = await startActor(start);
+    await using actor = await startActor(start, ownThreads);
     const parts = actor.call(["add", "add", "blockUntilNoted", "add"]);
     assertEquals(await read(parts, 2), [1, 2]);
     await Deno.writeTextFile(actor.file, "x");
@@ -116,7 +124,7 @@ for (const { name, start } of [ThreadExecutor, ProcessExecutor]) {
   });
 
   Deno.test(`Actors answers an asynchronous call before what it left behind runs (${name})`, async () => {
-    await using actor = await startActor(start);
+    await using actor = await startActor(start, ownThreads);
     const parts = actor.call(["blockAfterwards", "add"]);
     assertEquals(await read(parts, 1), [1]);
     await Deno.writeTextFile(actor.file, "x");
@@ -124,20 +132,20 @@ for (const { name, start } of [ThreadExecutor, ProcessExecutor]) {
   });
 
   Deno.test(`Actors lets clients take turns (${name})`, async () => {
-    await using actor = await startActor(start);
+    await using actor = await startActor(start, ownThreads);
     const both = [actor.call(["slow", "slow"]), actor.call(["slow", "slow"])];
     assertEquals(await Promise.all(both.map((parts) => read(parts))), [[1, 3], [2, 4]]);
   });
 
   Deno.test(`Actors makes at most one large result ahead of its reader (${name})`, async () => {
-    await using actor = await startActor(start);
+    await using actor = await startActor(start, ownThreads);
     await read(actor.call(Array(20).fill("large")), 1);
     const [count] = await read(actor.call(["add"]));
     assert(Number(count) <= 3);
   });
 
   Deno.test(`Actors tells which calls did not begin when it closes (${name})`, async () => {
-    await using actor = await startActor(start);
+    await using actor = await startActor(start, ownThreads);
     const parts = actor.call(["add", "hang", "add", "add"]);
     assertEquals(await read(parts, 1), [1]);
     await actor.actors.close();

@@ -30,6 +30,7 @@ import { PLUGIN } from "../plugins/plugin_set.ts";
 import type { WorkerPlugin } from "../plugins/plugins.ts";
 import { ARGV, MODULES } from "../plugins/preload.ts";
 import type { Security } from "../security/security.ts";
+import type { ExecutorOptions } from "./executor/executor.ts";
 import { EXECUTOR_OPTIONS, type ExecutorChoice, hasProfile, pluginRefusal } from "./executors.ts";
 import type { MemorySettings } from "./memory/worker_memory.ts";
 import type { WorkerStateOptions } from "./state/worker_state.ts";
@@ -224,6 +225,8 @@ export interface WorkerSettings {
   readonly threadHeap: number;
   /** Asynchronous tasks that overlap in a thread. */
   readonly tasksPerThread: number;
+  /** Number of actors that get a thread of their own; undefined if it is not set. */
+  readonly actorThreads: number | undefined;
   /** Whether loops of functions get checks. */
   readonly loopChecks: boolean;
   /** Seconds that a task has to end by itself after it was told to. */
@@ -257,6 +260,7 @@ export function workerSettings(options: WorkerOptions, config: Config): WorkerSe
   return {
     tasksPerThread,
     cancelGrace,
+    actorThreads: config.wholeNumber(`${WORKER}.actor-threads`, 0),
     loopChecks: options.loopChecks ?? config.boolean(`${WORKER}.loop-checks`) ?? true,
     transfersMax: config.wholeNumber(`${WORKER}.connections.incoming`, 1) ?? 10,
     pluginRefusal: pluginRefusal(options, config),
@@ -302,6 +306,16 @@ function memorySettings({ memoryLimit, localDirectory }: WorkerOptions, config: 
     maxSpill: off("max-spill") ? Infinity : config.bytes(`${WORKER}.memory.max-spill`) ?? Infinity,
     spillCompression: compressionFrom(config, `${WORKER}.memory.spill-compression`),
     intervalMs: config.milliseconds(`${WORKER}.memory.monitor-interval`) ?? 100,
+  };
+}
+
+/** Returns the options that all executors of a worker have, whether of tasks, actors or `Client.run`. */
+export function executorSettings(settings: WorkerSettings): Partial<ExecutorOptions> {
+  return {
+    loopChecks: settings.loopChecks,
+    grace: settings.cancelGrace * 1000,
+    validate: settings.state.validate ?? false,
+    heapBytes: settings.threadHeap,
   };
 }
 

@@ -8,6 +8,7 @@ Deno.test("workerSettings takes Dask's numbers, and those of configuration", () 
   assertEquals(workerSettings({}, new Config()), {
     pluginRefusal: undefined,
     tasksPerThread: 1,
+    actorThreads: undefined,
     loopChecks: true,
     cancelGrace: 1,
     showsArguments: true,
@@ -50,6 +51,7 @@ Deno.test("workerSettings takes Dask's numbers, and those of configuration", () 
     "distributed.worker.cancel-grace": "1m",
     "distributed.worker.loop-checks": false,
     "distributed.worker.tasks-per-thread": 8,
+    "distributed.worker.actor-threads": 0,
     "distributed.worker.thread-heap": "64MiB",
     "distributed.worker.blocked-handlers": ["terminate"],
     "distributed.admin.low-level-log-length": 7,
@@ -59,6 +61,7 @@ Deno.test("workerSettings takes Dask's numbers, and those of configuration", () 
   assertEquals(workerSettings({}, config), {
     pluginRefusal: undefined,
     tasksPerThread: 8,
+    actorThreads: 0,
     loopChecks: false,
     cancelGrace: 60,
     showsArguments: true,

@@ -14,6 +14,7 @@ import { type FunctionHash, isRecord, type Key, MessageError } from "../messages
 import type { Run, RunReply } from "../messages/worker_operations.ts";
 import { decodeMsgpack } from "../protocol/msgpack.ts";
 import type { ExecutionOutcome, Executor, StartExecutor } from "./executor/executor.ts";
+import { threadsThatFit } from "./memory/thread_room.ts";
 
 /** Name under which its `console` writes to the worker's log. */
 const KEY = "run" as Key;
@@ -21,10 +22,6 @@ const KEY = "run" as Key;
 /** Milliseconds from its start for which a thread takes calls. What they leave in it must not pile up. */
 const LIFE_MS = 30_000;
 
-/** A worker may start one thread for so many bytes of its memory limit. A thread takes about 20 MiB. */
-const BYTES_PER_THREAD = 200 * 2 ** 20;
-/** Bounds for the number of threads, whatever the memory limit is. */
-const [THREADS_MIN, THREADS_MAX] = [4, 64];
 /** Milliseconds for which calls wait while all threads are taken and no call ends. */
 const PATIENCE_MS = 30_000;
 
@@ -35,12 +32,6 @@ const [TIMED_MIN, TIMED_MAX] = [3, 32];
 /** Milliseconds for which a start is put off, and how often in a row while no call ends. */
 const [PAUSE_MS, PAUSES] = [40, 5];
 const UNTIMED = { calls: 0, meanMs: 0, pauses: 0 };
-
-/** Returns how many threads a worker may have for `Client.run`. `memoryLimit` is in bytes; 0 is none. */
-export function maxRunThreads(memoryLimit: number): number {
-  const fitting = Math.floor((memoryLimit || Infinity) / BYTES_PER_THREAD);
-  return Math.min(Math.max(fitting, THREADS_MIN), THREADS_MAX);
-}
 
 /** Which of the calls that wait gets a thread. */
 type Turn = "oldest" | "latest";
@@ -75,7 +66,7 @@ export class RunThreads {
   constructor(startExecutor: StartExecutor, clock: Pick<Clock, "now" | "timer">, memoryLimit = 0) {
     this.#startExecutor = startExecutor;
     this.#clock = clock;
-    this.#maxThreads = maxRunThreads(memoryLimit);
+    this.#maxThreads = threadsThatFit(memoryLimit);
   }
 
   /**

@@ -4,7 +4,7 @@ import { deserializeValue, serializeArguments, serializeValue } from "../protoco
 import { ManualClock } from "../testing/manual_clock.ts";
 import type { Executor, StartExecutor } from "./executor/executor.ts";
 import { ThreadExecutor } from "./executor/threads/thread_executor.ts";
-import { maxRunThreads, RunThreads } from "./run_threads.ts";
+import { RunThreads } from "./run_threads.ts";
 
 /** Real threads, which wait for a call until a test ends that. */
 class Fixture implements AsyncDisposable {
@@ -219,11 +219,6 @@ Deno.test("Threads for run that grew old, or were not needed, leave room for oth
     fixture.clock.expire();
     await fixture.untilEnded(2 * round + 2);
   }
-});
-
-Deno.test("The number of threads for run follows the memory limit", () => {
-  const limits = [100, 999, 1000, 4000, 100_000, 0];
-  assertEquals(limits.map((mib) => maxRunThreads(mib * 2 ** 20)), [4, 4, 5, 20, 64, 64]);
 });
 
 Deno.test("A thread that does not start fails one call of run", async () => {

@@ -45,9 +45,10 @@ import { checkAddresses, contactOf, listenForPeers } from "./listening.ts";
 import { WorkerMemory } from "./memory/worker_memory.ts";
 import type { Store } from "./memory/store.ts";
 import { processUsage, usageWith } from "./metrics.ts";
+import { ownThreadsBeside } from "./actor_threads.ts";
 import { Actors } from "./actors.ts";
 import { type ServedWorker, workerOperations } from "./operations.ts";
-import { MOVING_MS, type WorkerOptions, workerSettings } from "./options.ts";
+import { executorSettings, MOVING_MS, type WorkerOptions, workerSettings } from "./options.ts";
 import type { Made, WorkerParts } from "./parts.ts";
 import { Performer } from "./performer.ts";
 import type { WorkerNumbers } from "./prometheus.ts";
@@ -153,6 +154,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#actors = new Actors({
       clock: platform.clock,
       start: made.startThreads,
+      ownThreads: made.settings.actorThreads ?? ownThreadsBeside(executor, made.memory?.limit),
       onOutcome: (outcome) => this.#performer.onOutcomes([outcome]),
       onLost: (key) => this.#performer.lose(key),
     });
@@ -281,10 +283,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     const startThreads: StartExecutor = (given) =>
       startExecutor({
         address: contact,
-        loopChecks: settings.loopChecks,
-        grace: settings.cancelGrace * 1000,
-        validate: settings.state.validate ?? false,
-        heapBytes: settings.threadHeap,
+        ...executorSettings(settings),
         memoryBytes: memory?.limit ?? 0,
         scheduler: comm.peerAddress,
         serveLinks: (answer, permissions) =>

@@ -113,6 +113,12 @@ async def actors(client, count, start):
     return all(await asyncio.gather(*[answer() for _ in range(count)]))
 
 
+async def crowd(client, count, start):
+    made = [client.submit(Counter, actor=True, pure=False) for _ in range(count)]
+    counters = await client.gather(made)
+    return all(answer == 1 for answer in await asyncio.gather(*[counter.add() for counter in counters]))
+
+
 async def actor(client, count, start):
     counter = await client.submit(Counter, actor=True)
     start()

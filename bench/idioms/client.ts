@@ -98,6 +98,12 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     });
     return (await Promise.all(answers)).every(Boolean);
   },
+  async crowd(client, count) {
+    using kept = new DisposableStack();
+    const make = (x: number) => ({ get: () => x });
+    const crowd = await Promise.all(indices(count).map(async (i) => kept.use(await client.actor(make, i))));
+    return (await Promise.all(crowd.map((actor) => actor.get()))).every((x, i) => x === i);
+  },
   async actor(client, count, start) {
     using counter = await client.actor(
       class {

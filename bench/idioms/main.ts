@@ -2,7 +2,7 @@
  * Compares with Dask what programs do besides running graphs: many calls at once, locks, tables, errors,
  * results on disk. Prints a table, and writes it to `docs/performance.md`.
  *
- * `deno task bench:idioms [--rounds N] [--no-write]`
+ * `deno task bench:idioms [--rounds N] [--only NAME] [--no-write]`
  *
  * @module
  */
@@ -27,6 +27,7 @@ const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] 
   ["records", 250_000, "records in one result"],
   ["nested", 200, "tasks that each submit a task, and wait for it"],
   ["actors", 10, "actors, made at once"],
+  ["crowd", 1000, "actors, made at once and kept"],
   ["actor", 500, "calls of an actor, one after the other"],
   ["run", 100, "calls of `client.run`, one after the other, after the first"],
   ["spill", 1200, "results of 1 MiB, most of them written to disk and read again"],
@@ -34,6 +35,7 @@ const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] 
 
 const { text, on } = toolFlags(Deno.args, {
   rounds: { type: "string", value: "N", help: "Rounds of each idiom [3]" },
+  only: { type: "string", value: "NAME", help: "Only this idiom; writes nothing" },
   write: { type: "boolean", help: "Write the table to docs/performance.md [on]" },
 });
 const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
@@ -48,6 +50,7 @@ await using ours = await startCluster({ kind: "deno", ...common });
 
 const lines = ["| what | Python Dask | here | better by |", "|---|--:|--:|--:|"];
 for (const [name, count, what] of IDIOMS) {
+  if (text["only"] !== undefined && text["only"] !== name) continue;
   const seconds = (cluster: Cluster, program: string) =>
     printedBy<number>({ command: [...cluster.clientCommand(`idioms/${program}`), name, String(count)] });
   const [dask, here]: [number[], number[]] = [[], []];
@@ -61,7 +64,7 @@ for (const [name, count, what] of IDIOMS) {
   lines.push(`| ${cells.join(" | ")} |`);
   say(lines.at(-1) ?? "");
 }
-if (on["write"] !== false) {
+if (text["only"] === undefined && on["write"] !== false) {
   const head = `${await machine()}; ${today()}. Medians of ${rounds}, in turn; load before: ${
     loadBefore.toFixed(2)
   }.`;

@@ -21,6 +21,7 @@ const OURS = [
     `distributed.worker.${name}`
   ),
   ...["executor", "task-permissions", "tasks-per-process"].map((name) => `distributed.worker.${name}`),
+  "distributed.worker.actor-threads",
   "distributed.client.reconnect",
   "distributed.nanny.hang-timeout",
   ...["GLIBC_TUNABLES", "MALLOC_TOP_PAD_"].map((name) => `distributed.nanny.pre-spawn-environ.${name}`),

@@ -1,7 +1,7 @@
 /** Actors in virtual time, while workers die, freeze and are cut off. */
 
 import { assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
-import { ActorLostError } from "../../mod.ts";
+import { ActorLostError, Config } from "../../mod.ts";
 import { PLANTED_ACTOR_BUGS } from "../../testing/simulation/planted_actor_bugs.ts";
 import { simulateActors } from "../../testing/simulation/actors.ts";
 import { SimulationError, TestCluster } from "../../testing.ts";
@@ -10,6 +10,11 @@ const SEEDS = 60;
 
 Deno.test("Actors answer calls in order, or fail them by name, whatever happens to their workers", async () => {
   await simulateActors({ runs: SEEDS });
+});
+
+Deno.test("Actors that share threads do so, too", async () => {
+  const config = new Config().with({ "distributed.worker.actor-threads": 0 });
+  await simulateActors({ runs: SEEDS, nWorkers: 2, config });
 });
 
 Deno.test("An actor that a program could not reach for a while answers again, and has kept its state", async () => {

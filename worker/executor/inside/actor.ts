@@ -1,39 +1,91 @@
 /**
- * The object of an actor, which stays where it was made.
+ * The objects of actors, which stay where they were made.
  *
  * @module
  */
 
+import { isPromiseLike } from "../../../internal/promise_like.ts";
 import type { TaskFunction } from "./load_function.ts";
 
-/** Has the object, once it was made. */
-export class ActorPlace {
-  #actor: object | undefined = undefined;
+/** An actor from the begin of its making. */
+interface Kept {
+  /** Its object, once that is made. */
+  object: object | undefined;
+  /** Settles when its last asynchronous call has ended; undefined if none is under way. */
+  last: Promise<unknown> | undefined;
+  /** Ends the call that is awaited, whatever its method does. */
+  giveUp: ((reason: Error) => void) | undefined;
+}
 
-  /** Returns a function that makes the actor by `make`, and keeps it. */
-  makerOf(make: TaskFunction): TaskFunction {
+/** Has the objects of one thread, by the numbers that their worker gave them. */
+export class ActorPlace {
+  readonly #actors = new Map<number, Kept>();
+
+  /** Returns a function that makes an actor by `make`, and keeps it. */
+  makerOf(id: number, make: TaskFunction): TaskFunction {
     return async (...args) => {
-      const made = await make(...args);
+      const kept: Kept = { object: undefined, last: undefined, giveUp: undefined };
+      this.#actors.set(id, kept);
+      const made = await untilDropped(kept, make(...args));
       if ((typeof made !== "object" && typeof made !== "function") || made === null) {
         throw new TypeError(
           `An actor must be an object, and its function returned ${made === null ? "null" : typeof made}`,
         );
       }
-      this.#actor = made;
+      kept.object = made;
       return null; // the object stays here
     };
   }
 
-  /** Calls a method of the actor. Without a name, returns whether there is one: a new thread has none. */
-  readonly call: TaskFunction = (name, ...args) => {
-    const actor = this.#actor;
-    if (name === null) return actor !== undefined;
-    if (actor === undefined) throw new Error("its thread ended between two calls; the worker's log says why");
-    const method = (actor as Readonly<Record<string, unknown>>)[String(name)];
-    if (typeof method !== "function") throw new TypeError(`The actor has no method "${String(name)}"`);
-    return Reflect.apply(method, actor, args);
-  };
+  /**
+   * Returns a function that calls a method of an actor, when its earlier calls have ended. Without a name,
+   * that returns whether the actor is there: a new thread has none.
+   */
+  callerOf(id: number): TaskFunction {
+    return (name, ...args) => { // hot: per call
+      const kept = this.#actors.get(id);
+      if (name === null) return kept?.object !== undefined;
+      if (kept === undefined) {
+        throw new Error("its thread ended between two calls; the worker's log says why");
+      }
+      const call = () => callMethod(kept, String(name), args);
+      const value = kept.last === undefined ? call() : kept.last.then(call, call);
+      if (!(value instanceof Promise)) return value;
+      const ended = () => void (kept.last === value && (kept.last = undefined));
+      value.then(ended, ended);
+      return kept.last = value;
+    };
+  }
+
+  /** Forgets an actor, and ends its calls. What they have begun goes on. */
+  drop(id: number): void {
+    const kept = this.#actors.get(id);
+    if (kept === undefined) return;
+    this.#actors.delete(id);
+    kept.object = undefined;
+    kept.giveUp?.(droppedError());
+  }
 }
 
-/** That of this thread, which runs nothing else if it has an actor. */
+function callMethod(kept: Kept, name: string, args: readonly unknown[]): unknown { // hot: per call
+  if (kept.object === undefined) throw droppedError();
+  const method = (kept.object as Readonly<Record<string, unknown>>)[name];
+  if (typeof method !== "function") throw new TypeError(`The actor has no method "${name}"`);
+  return untilDropped(kept, Reflect.apply(method, kept.object, args));
+}
+
+/** A promise that never settles would keep a place of the thread for ever. */
+function untilDropped(kept: Kept, value: unknown): unknown {
+  if (!isPromiseLike(value)) return value;
+  return new Promise((resolve, reject) => {
+    kept.giveUp = reject;
+    value.then(resolve, reject);
+  }).finally(() => kept.giveUp = undefined); // it would keep the result
+}
+
+function droppedError(): Error {
+  return new Error("The actor has ended");
+}
+
+/** That of this thread, which runs no tasks if it has actors. */
 export const THREAD: ActorPlace = new ActorPlace();

@@ -86,12 +86,13 @@ export function loadFunction(
   hash?: string,
 ): TaskFunction {
   const fields = decodeBody(body);
-  const { kind, name, source, stops, reads } = fields as Readonly<Record<string, unknown>>;
+  const { kind, name, source, stops, reads, id } = fields as Readonly<Record<string, unknown>>;
   if (kind === "module") return moduleFunction(fields);
   if (kind === "actor" && fields["body"] instanceof Uint8Array) {
-    return place.makerOf(loadFunction(fields["body"], checks));
+    return place.makerOf(Number(id), loadFunction(fields["body"], checks));
   }
-  if (kind === "actor-call") return place.call;
+  if (kind === "actor-call") return place.callerOf(Number(id));
+  if (kind === "actor-drop") return (dropped) => place.drop(Number(dropped));
   if (kind !== "source") {
     throw new FunctionLoadError(
       `Cannot load a function of kind "${

@@ -8,6 +8,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { DistributedError } from "../../../internal/errors.ts";
+import { isPromiseLike } from "../../../internal/promise_like.ts";
 import { sum } from "../../../internal/sum.ts";
 import type { TaskEnd } from "../../../internal/task_place.ts";
 import type { FunctionHash } from "../../../messages/common.ts";
@@ -589,9 +590,4 @@ export class TaskLoop<Large> {
       }
     });
   }
-}
-
-function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
-  return typeof value === "object" && value !== null &&
-    typeof (value as { then?: unknown }).then === "function";
 }

@@ -1,0 +1,123 @@
+/** Actors that share a thread, or a process. */
+
+import { assertEquals, assertNotEquals, assertRejects } from "@std/assert";
+import { ActorLostError, CancelledError, Config, TaskTimeoutError } from "../../mod.ts";
+import { startCluster, type TestCluster } from "../../testing/clusters/cluster.ts";
+
+/** What the actors of one thread have in common. */
+interface Room {
+  readonly name: string;
+  readonly door: PromiseWithResolvers<void>;
+  readonly entered: PromiseWithResolvers<void>;
+}
+
+class Guest {
+  readonly #room: Room = (globalThis as { room?: Room }).room ??= {
+    name: crypto.randomUUID(),
+    door: Promise.withResolvers(),
+    entered: Promise.withResolvers(),
+  };
+  #count = 0;
+  room(): string {
+    return this.#room.name;
+  }
+  add(): number {
+    return ++this.#count;
+  }
+  async addWhenOpen(): Promise<number> {
+    const before = this.#count;
+    this.#room.entered.resolve();
+    await this.#room.door.promise;
+    return this.#count = before + 1;
+  }
+  entered(): Promise<void> {
+    return this.#room.entered.promise;
+  }
+  open(): void {
+    this.#room.door.resolve();
+  }
+  async spin(): Promise<void> {
+    this.#room.entered.resolve();
+    await this.#room.door.promise;
+    await new Promise((resolve) => setTimeout(resolve)); // after the answer to `open`
+    for (;;) this.#count++;
+  }
+  exit(): void {
+    Deno.exit(1);
+  }
+}
+
+async function startSharing(executor: "threads" | "processes", ownThreads = 0): Promise<TestCluster> {
+  const cluster = await startCluster({ nWorkers: 0 });
+  const config = new Config().with({ "distributed.worker.actor-threads": ownThreads });
+  await cluster.addWorker({ config, executor });
+  return cluster;
+}
+
+Deno.test("Actors beyond the number of own threads share one, and each has its state", async () => {
+  await using cluster = await startSharing("threads", 1);
+  const guests = await Promise.all(Array.from({ length: 200 }, () => cluster.client.actor(Guest)));
+  assertEquals(new Set(await Promise.all(guests.map((guest) => guest.room()))).size, 2);
+  assertEquals(new Set(await Promise.all(guests.map((guest) => guest.add()))), new Set([1]));
+});
+
+Deno.test("An actor with permissions shares no process", async () => {
+  await using cluster = await startSharing("processes");
+  using plain = await cluster.client.actor(Guest);
+  using strict = await cluster.client.with({ permissions: {} }).actor(Guest);
+  using later = await cluster.client.actor(Guest);
+  assertNotEquals(await strict.room(), await plain.room());
+  assertEquals(await later.room(), await plain.room());
+});
+
+for (const executor of ["threads", "processes"] as const) {
+  Deno.test(`While an actor awaits, its neighbours answer, and its own calls wait (${executor})`, async () => {
+    await using cluster = await startSharing(executor);
+    using waiter = await cluster.client.with({ key: "waiter" }).actor(Guest);
+    using same = await (await cluster.connect()).with({ key: "waiter" }).actor(Guest);
+    using neighbour = await cluster.client.actor(Guest);
+    const first = [waiter.addWhenOpen(), waiter.add()];
+    await neighbour.entered();
+    const second = same.add();
+    for (let i = 1; i <= 20; i++) assertEquals(await neighbour.add(), i);
+    await neighbour.open();
+    const [one, ...later] = await Promise.all([...first, second]);
+    assertEquals([one, later.sort()], [1, [2, 3]]);
+  });
+
+  Deno.test(`An actor that is disposed of in a loop leaves its neighbours alive (${executor})`, async () => {
+    await using cluster = await startSharing(executor);
+    const spinner = await cluster.client.actor(Guest);
+    using neighbour = await cluster.client.actor(Guest);
+    assertEquals(await neighbour.add(), 1);
+    const spinning = assertRejects(() => spinner.spin(), CancelledError);
+    await neighbour.entered();
+    await neighbour.open();
+    spinner[Symbol.dispose]();
+    await spinning;
+    assertEquals(await neighbour.add(), 2);
+  });
+
+  Deno.test(`An actor whose making takes too long leaves its neighbours alive (${executor})`, async () => {
+    await using cluster = await startSharing(executor);
+    using neighbour = await cluster.client.actor(Guest);
+    assertEquals(await neighbour.add(), 1);
+    const hasty = cluster.client.with({ timeout: "50ms" });
+    await assertRejects(() => hasty.actor(() => new Promise<object>(() => {})), TaskTimeoutError);
+    await assertRejects(() =>
+      hasty.actor((): object => {
+        for (;;);
+      }), TaskTimeoutError);
+    assertEquals(await neighbour.add(), 2);
+  });
+
+  Deno.test(`Actors are lost with the one that ends their thread, and made anew (${executor})`, async () => {
+    await using cluster = await startSharing(executor);
+    using culprit = await cluster.client.actor(Guest);
+    using neighbour = await cluster.client.with({ retries: 1 }).actor(Guest);
+    assertEquals(await neighbour.add(), 1);
+    await assertRejects(() => culprit.exit(), ActorLostError, "Deno.exit");
+    await assertRejects(() => neighbour.add(), ActorLostError, "ended between two calls");
+    assertEquals(await neighbour.add(), 1);
+  });
+}

@@ -1,0 +1,165 @@
+/**
+ * The threads of a worker's actors. The first actors have one each. A thread costs 10 to 20 MB and 0.1 s, so
+ * further ones share threads (`docs/decisions/0126-many-actors-share-threads.md`).
+ *
+ * @module
+ */
+
+import { getLogger } from "../config/logging.ts";
+import type { Clock } from "../internal/clock.ts";
+import { TextMap } from "../internal/text_map.ts";
+import type { Key } from "../messages/common.ts";
+import type { ExecutionOutcome, ExecutionRequest, Executor, ExecutorOptions } from "./executor/executor.ts";
+import { threadsThatFit } from "./memory/thread_room.ts";
+
+const logger = getLogger("distributed.worker");
+
+/** To start more threads than these would take seconds. */
+const OWN_THREADS_MAX = 16;
+/** Actors that share a thread. They are lost together, and have one heap. */
+export const ACTORS_PER_THREAD = 500;
+/** Calls that a shared thread may await at once. */
+const AWAITED_MAX = 4096;
+/** Milliseconds for which a shared thread without actors waits for new ones. */
+export const IDLE_MS = 1000;
+
+/**
+ * Returns how many actors get a thread of their own by default, on a worker with this executor of tasks.
+ * `memoryLimit` is in bytes; 0 is none.
+ */
+export function ownThreadsBeside({ nthreads, isSandbox }: Executor, memoryLimit = 0): number {
+  if (isSandbox === true) return Infinity; // processes are chosen to keep things apart
+  return Math.max(nthreads, Math.min(threadsThatFit(memoryLimit), OWN_THREADS_MAX));
+}
+
+/** Parts of {@linkcode ActorThreads}. */
+export interface ActorThreadsParts {
+  /** Time. */
+  readonly clock: Clock;
+  /** Starts the executor of one thread. */
+  readonly start: (
+    options: Pick<ExecutorOptions, "nthreads" | "tasksPerThread" | "keepsState" | "onOutcomes">,
+  ) => Promise<Executor>;
+  /** Number of actors that may have a thread of their own at a time. */
+  readonly ownThreads: number;
+}
+
+/** Takes the outcome of a request. */
+type Taker = (outcome: ExecutionOutcome) => void;
+
+/** One executor for actors, with the requests that it has. */
+export class ActorThread {
+  /** Whether it takes several actors. Then the calls of one run while those of another are awaited. */
+  readonly isShared: boolean;
+  /** Rejects if it can't be started. */
+  readonly starting: Promise<Executor>;
+  /** The executor, once it has started. */
+  executor: Executor | undefined;
+  /** Number of its actors. */
+  actors = 0;
+  /** Number of calls whose actors have ended, and that may still block it. */
+  doubts = 0;
+  /** Ends the timer that closes it. */
+  cancelClose: (() => void) | undefined;
+  readonly #takers = new TextMap<Key, Taker>();
+  #count = 0;
+
+  constructor(start: ActorThreadsParts["start"], isShared: boolean) {
+    this.isShared = isShared;
+    this.starting = start({
+      nthreads: 1,
+      tasksPerThread: isShared ? AWAITED_MAX : 1,
+      keepsState: true,
+      onOutcomes: (outcomes) => outcomes.forEach((outcome) => this.#take(outcome)),
+    }).then((executor) => this.executor = executor);
+  }
+
+  /** Whether it has a request with this key. */
+  has(key: Key): boolean {
+    return this.#takers.has(key);
+  }
+
+  /** Returns a key for a call of an actor. It is seen in the log beside what the method writes. */
+  keyOfCall(actor: Key): Key { // hot: per call
+    const key = `${actor}#${++this.#count}` as Key;
+    return this.has(key) ? this.keyOfCall(actor) : key; // another actor may have any name
+  }
+
+  /** Hands requests to the executor, which must have started. `take` gets their outcomes. */
+  execute(requests: readonly ExecutionRequest[], take: Taker): void {
+    for (const { key } of requests) this.#takers.set(key, take);
+    this.executor?.execute(requests);
+  }
+
+  #take(outcome: ExecutionOutcome): void {
+    const take = this.#takers.get(outcome.key);
+    this.#takers.delete(outcome.key);
+    take?.(outcome);
+  }
+}
+
+/** Starts and ends the threads of actors. */
+export class ActorThreads {
+  readonly #parts: ActorThreadsParts;
+  readonly #own = new Set<ActorThread>();
+  readonly #shared = new Set<ActorThread>();
+  readonly #ending = new Set<Promise<void>>();
+  #hasWarned = false;
+
+  constructor(parts: ActorThreadsParts) {
+    this.#parts = parts;
+  }
+
+  /** Returns the thread for the actor that a request makes. */
+  join({ key, permissions }: ExecutionRequest): ActorThread {
+    const { ownThreads } = this.#parts;
+    // Permissions are those of a whole process.
+    const isAlone = this.#own.size < ownThreads || permissions !== undefined;
+    const thread = isAlone ? this.#start(this.#own) : this.#toShare(key);
+    thread.cancelClose?.();
+    thread.actors++;
+    return thread;
+  }
+
+  #toShare(key: Key): ActorThread {
+    const { ownThreads } = this.#parts;
+    if (!this.#hasWarned && ownThreads > 0) {
+      this.#hasWarned = true;
+      logger.warning(
+        `This worker has ${ownThreads} actors with a thread each. "${key}" and further ones share threads, so ` +
+          'one that computes holds up others. "distributed.worker.actor-threads" sets the number',
+      );
+    }
+    const takes = (thread: ActorThread) =>
+      thread.actors < ACTORS_PER_THREAD && thread.doubts === 0 && !thread.has(key);
+    return this.#shared.values().find(takes) ?? this.#start(this.#shared);
+  }
+
+  #start(among: Set<ActorThread>): ActorThread {
+    const thread = new ActorThread(this.#parts.start, among === this.#shared);
+    among.add(thread);
+    thread.starting.catch(() => this.#end(thread)); // its actors tell the error
+    return thread;
+  }
+
+  /** An actor has ended. */
+  leave(thread: ActorThread): void {
+    if (--thread.actors > 0) return;
+    if (!this.#shared.has(thread)) return this.#end(thread);
+    thread.cancelClose = this.#parts.clock.timer(IDLE_MS, () => this.#end(thread));
+  }
+
+  #end(thread: ActorThread): void {
+    if (!this.#own.delete(thread) && !this.#shared.delete(thread)) return;
+    thread.cancelClose?.();
+    const closed = thread.starting.then((executor) => executor.close(), () => {});
+    const end = closed.finally(() => this.#ending.delete(end));
+    this.#ending.add(end);
+  }
+
+  /** Ends all threads. Idempotent. */
+  async close(): Promise<void> {
+    for (const thread of [...this.#own, ...this.#shared]) this.#end(thread);
+    await Promise.all(this.#ending);
+  }
+}
