@@ -128,6 +128,12 @@ export class Peers {
     return isPython(peer.comm.peerInfo);
   }
 
+  /** Whether a client is registered, and one of Python's. */
+  isPythonClient(client: ClientId): boolean {
+    const peer = this.clients.get(client);
+    return peer !== undefined && isPython(peer.comm.peerInfo);
+  }
+
   /**
    * Sends messages to a client; ignored if it is not registered. A client that reads slowly gets no results
    * in reports; it can fetch them later.

@@ -28,6 +28,9 @@ const TRIES = 5;
 /** Pauses between questions whether a worker has carried out orders, each twice as long as the one before. */
 const PAUSE_MS = { first: 2, last: 2 ** 14 };
 
+/** Milliseconds within which a client of Python has sent its releases. It sends its stream every 10 ms. */
+const RELEASES_MS = 30;
+
 /** Maximum seconds for which a request waits for workers. */
 const WAIT_MAX = 3600;
 
@@ -46,8 +49,8 @@ export interface ScatterHost {
   readonly state: SchedulerState;
   /** Runs the state machine. */
   readonly performer: Performer;
-  /** Registered workers. */
-  readonly peers: Pick<Peers, "hurry">;
+  /** Registered workers and clients. */
+  readonly peers: Pick<Peers, "hurry" | "isPythonClient">;
 }
 
 /** Stores values on workers. */
@@ -76,8 +79,12 @@ export class ScatterRelay {
    */
   async scatter(request: Scatter, signal: AbortSignal): Promise<Key[]> {
     const { client, data, broadcast, workers, timeout, typescript } = request;
-    const { performer, state } = this.#host;
+    const { performer, state, peers, clock } = this.#host;
     const keys = Object.keys(data) as Key[];
+    // The request may have overtaken a release of the same key, which would then free the new value.
+    if (peers.isPythonClient(client) && keys.some((key) => state.isWanted(key, client))) {
+      await clock.sleep(RELEASES_MS, signal);
+    }
     const isAnywhere = typescript && workers === null && broadcast === false;
     if (isAnywhere && keys.every((key) => state.holdersOf(key).length > 0)) {
       this.#checkClient(client);

@@ -13,7 +13,7 @@ const WORKER = "tcp://127.0.0.1:1" as Address;
  * @param frees What it answers each time: the number of orders to free that it has had, of three.
  */
 async function asked(
-  { isPython, wasFreed, leaves = false }: { isPython: boolean; wasFreed: boolean; leaves?: boolean },
+  { isPython = false, wasFreed = false, leaves = false, isOfPython = false, isWanted = false },
   frees: number[] = [],
 ): Promise<string[]> {
   const operations: string[] = [];
@@ -28,6 +28,7 @@ async function asked(
       hasClient: () => true,
       takesValues: () => !(leaves && operations.includes("wait")),
       freesOf: () => 3,
+      isWanted: () => isWanted,
       wasToldToFree: () => wasFreed,
       willFree: (_worker: Address, _key: Key, frees: number) => wasFreed && frees < 3,
     },
@@ -39,8 +40,8 @@ async function asked(
       },
       clientSays: () => {},
     },
-    clock: { sleep: () => Promise.resolve() },
-    peers: { hurry: () => isPython },
+    clock: { sleep: () => Promise.resolve(void operations.push("sleep")) },
+    peers: { hurry: () => isPython, isPythonClient: () => isOfPython },
   } as unknown as ScatterHost;
   await new ScatterRelay(host).scatter({
     op: "scatter",
@@ -59,13 +60,19 @@ Deno.test("ScatterRelay waits until workers of Python have freed a value before 
   assertEquals(await asked({ isPython: false, wasFreed: true }), ["update_data"]);
 });
 
+Deno.test("ScatterRelay waits for releases that the request of a Python client may have overtaken", async () => {
+  assertEquals(await asked({ isOfPython: true, isWanted: true }), ["sleep", "update_data"]);
+  assertEquals(await asked({ isOfPython: true }), ["update_data"]);
+  assertEquals(await asked({ isWanted: true }), ["update_data"]);
+});
+
 Deno.test("ScatterRelay does not dial a worker that has left meanwhile", async () => {
   assertEquals(await asked({ isPython: true, wasFreed: true, leaves: true }), ["wait"]);
 });
 
 Deno.test("ScatterRelay gives a value again when the worker has carried out the order that freed it", async () => {
   const operations = await asked({ isPython: false, wasFreed: true }, [2, 2, 3, 3]);
-  assertEquals(operations, ["update_data", "count", "count", "update_data"]);
+  assertEquals(operations, ["update_data", "count", "sleep", "count", "update_data"]);
 });
 
 Deno.test("ScatterRelay gives a value again that was freed while another worker took its own", async () => {
@@ -94,7 +101,7 @@ Deno.test("ScatterRelay gives a value again that was freed while another worker 
       waitUntilFreed: () => Promise.resolve(),
       clientSays: (_client: ClientId, [message]: { frees: object }[]) => said.push({ ...message?.frees }),
     },
-    peers: { hurry: () => false },
+    peers: { hurry: () => false, isPythonClient: () => false },
   } as unknown as ScatterHost;
   const data = { x: serializeValue(1), y: serializeValue(2) };
   const request = { op: "scatter", client: "c" as ClientId, data, workers: null, broadcast: false } as const;
@@ -133,6 +140,7 @@ class TwoWorkers {
         clientSays: (_client: ClientId, [message]: UpdateData[]) => this.#said = message,
         handle: () => {},
       },
+      peers: { isPythonClient: () => false },
     } as unknown as ScatterHost);
   }
 

@@ -236,6 +236,12 @@ export class SchedulerState {
     return this.#machine.clients.has(client);
   }
 
+  /** Whether a client wants the result or value of a key. */
+  isWanted(key: Key, client: ClientId): boolean {
+    const cs = this.#machine.clients.get(client);
+    return cs !== undefined && this.#machine.tasks.get(key)?.whoWants.has(cs) === true;
+  }
+
   /** Whether a worker is registered, and was not emptied: values that it is given count. */
   takesValues(worker: Address): boolean {
     const ws = this.#machine.workers.get(worker);
