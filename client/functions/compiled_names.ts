@@ -68,6 +68,9 @@ export function adviceForCompiled(use: string): string | undefined {
     return "by which Istanbul counts coverage; let V8 count it, or write /* istanbul ignore next */ before " +
       "the function";
   }
+  if (use.startsWith("__webpack_require__")) {
+    return 'by which webpack imports; write import(/* webpackIgnore: true */ "…") in the function';
+  }
   return /^__[a-z][A-Za-z]*\(/.test(use)
     ? "which looks like a helper of a compiler; compile for a newer target, such as ESNext, and to ES modules"
     : undefined;

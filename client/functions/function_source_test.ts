@@ -318,6 +318,7 @@ Deno.test("functionBody puts back imports that a compiler has replaced", async (
 
 Deno.test("functionBody says which tool has put a name into a function", () => {
   assertStringIncludes(refusal(of("(x) => { cov_1ldxtivvu4().f[0]++; return x }")).message, "let V8 count");
+  assertStringIncludes(refusal(of('() => __webpack_require__.t("node:path", 19)')).message, "webpackIgnore");
   const awaits = refusal(of("(x) => __awaiter(this, void 0, void 0, function* () { return x })"));
   assertStringIncludes(awaits.message, '"__awaiter", which looks like a helper of a compiler');
   for (const own of ["__dirname", "cov_matrix[0]", "cov_between(1, 2)", "2 * __factor"]) {
