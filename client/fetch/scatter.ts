@@ -59,8 +59,9 @@ const PAUSE_MS = 10;
 export interface ScatterOptions extends WaitOptions {
   /**
    * `true`: store the value on every worker. A number: on that many workers. Default: on one. Workers of
-   * Python count only if there are no others. A worker that is not reached within two seconds is left out;
-   * it fetches the value when a task needs it.
+   * Python count only if there are no others. A worker that is not reached within two seconds is left out,
+   * and so is one that joined after an equal call began that is still under way; it fetches the value when a
+   * task needs it.
    */
   broadcast?: boolean | number;
   /** Addresses, names or hosts of the workers to choose from. Default: all. */
