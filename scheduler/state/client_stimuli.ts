@@ -13,7 +13,7 @@ import { wantTask } from "./graph.ts";
 import type { Afterwards, SchedulerMachine } from "./machine.ts";
 import { reportTask } from "./reports.ts";
 import { State, type TaskState } from "./task_state.ts";
-import type { AddClient, Retry } from "./stimulus.ts";
+import type { AddClient, ClientMessage, Retry } from "./stimulus.ts";
 
 const UNKNOWN_KEY = "unknown key";
 
@@ -101,6 +101,37 @@ export function reportKey(m: SchedulerMachine, cs: ClientState, key: Key): void 
   const ts = m.tasks.get(key);
   if (ts !== undefined) reportTask(m, ts, cs);
   else m.outbox.cancelKey(cs, key, UNKNOWN_KEY);
+}
+
+/**
+ * Returns the messages with one for each run of cancellations that are alike. Each walks all dependents, so
+ * for the tasks of a chain that another client keeps, single ones would take quadratic time.
+ */
+export function joinCancellations(messages: readonly ClientMessage[]): readonly ClientMessage[] {
+  if (!messages.some(isCancellation)) return messages; // hot: per batch
+  const joined: ClientMessage[] = [];
+  let keys: Key[] = [];
+  for (const message of messages) {
+    const last = joined.at(-1);
+    if (!isCancellation(message)) {
+      joined.push(message);
+    } else if (last?.op === "cancel-keys" && areAlike(last, message)) {
+      for (const key of message.keys) keys.push(key);
+      joined[joined.length - 1] = { ...last, ...message, keys }; // the last number confirms those before it
+    } else {
+      keys = [...message.keys];
+      joined.push(message);
+    }
+  }
+  return joined;
+}
+
+function isCancellation(message: ClientMessage): message is CancelKeys {
+  return message.op === "cancel-keys";
+}
+
+function areAlike(left: CancelKeys, right: CancelKeys): boolean {
+  return left.force === right.force && left.reason === right.reason && left.msg === right.msg;
 }
 
 /**

@@ -197,3 +197,43 @@ Deno.test("A cancellation is confirmed when its client was told all that came of
   fixture.state.handleClientMessage(ALICE, { ...cancel(["x"]), number: 7 }, fixture.now++);
   assertEquals(told(fixture, ALICE).map(({ op }) => op), ["cancelled-keys", "cancelled-keys", "heard"]);
 });
+
+Deno.test("Cancellations in a row walk the dependents once, though another client keeps them", () => {
+  const fixture = new SchedulerFixture({ validate: false });
+  const names = Array.from({ length: 50 }, (_, i) => `x${i}`);
+  const chain = updateGraph(names.map((name, i) => [name, names.slice(Math.max(i - 1, 0), i)]));
+  for (const client of [ALICE, BOB]) fixture.client(client, chain);
+  const last = fixture.state.tasks.get("x49" as Key);
+  const dependents = last?.dependents;
+  let looks = 0;
+  Object.defineProperty(last, "dependents", { get: () => (looks++, dependents) });
+  const messages = names.map((name, i) => ({ ...cancel([name]), number: i + 1 }));
+  fixture.state.handle([{ op: "client-messages", client: ALICE, messages }], fixture.now);
+  assertEquals(looks, 1);
+  assertEquals(told(fixture, ALICE), [
+    { op: "cancelled-keys", keys: keys(...names), reason: "enough", msg: "no more" },
+    { op: "heard", number: 50 },
+  ]);
+  assertEquals(fixture.state.wantedBy(BOB, Infinity), keys(...names));
+});
+
+Deno.test("Cancellations of one batch keep their own reasons, force, and place among other messages", () => {
+  const fixture = new SchedulerFixture();
+  const graph = updateGraph([["a"], ["b"], ["c"], ["d"], ["e"]]);
+  for (const client of [ALICE, BOB]) fixture.client(client, graph);
+  const messages = [
+    { ...cancel(["a"]), reason: "first", msg: null },
+    { ...cancel(["b"]), msg: null },
+    cancel(["c"]),
+    cancel(["d"], true),
+    desire("a"),
+    cancel(["a"], true),
+  ];
+  fixture.state.handle([{ op: "client-messages", client: ALICE, messages }], fixture.now);
+  assertEquals(fixture.flush(), [
+    "alice cancelled-keys a: first",
+    ...["b", "c", "d", "a"].map((name) => `alice cancelled-keys ${name}: enough`),
+    ...["d", "a"].map((name) => `bob cancelled-keys ${name}: enough`),
+  ]);
+  assertEquals(fixture.state.wantedBy(ALICE, Infinity), keys("e"));
+});

@@ -13,6 +13,7 @@ import type { Versions } from "../../messages/facts.ts";
 import type { WaitingFacts } from "../../messages/facts.ts";
 import type { Runtime } from "../../messages/run_spec.ts";
 import { awayDeadline, clientsGone, letGo } from "./away.ts";
+import { joinCancellations } from "./client_stimuli.ts";
 import { noteTime } from "./clock.ts";
 import { dump } from "./dump.ts";
 import { checkIdle, idleDeadline } from "./idle.ts";
@@ -143,7 +144,7 @@ export class SchedulerState {
       }
     } else if (stimulus.op === "client-messages") {
       m.heard++;
-      for (const message of stimulus.messages) {
+      for (const message of joinCancellations(stimulus.messages)) {
         const cs = m.clients.get(stimulus.client);
         if (cs === undefined) return;
         cs.lastSeen = now;
