@@ -50,8 +50,18 @@ export function removeReplica(ts: TaskState, ws: WorkerState): void {
 export function isToFetch(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   if (ws.needsWhat.has(ts)) return true;
   for (const { dependencies } of ws.fetchingFollowers) if (dependencies.has(ts)) return true;
-  for (const { asked } of m.retirements.values()) if (asked.get(ts) === ws) return true;
+  if (m.retirements.size > 0) {
+    for (const holder of ts.whoHas) if (m.retirements.get(holder)?.asked.receiverOf(ts) === ws) return true;
+  }
   return m.extensions.isToFetch(ts, ws);
+}
+
+/** A worker has fetched a copy, so that is no longer on its way from workers that leave. */
+export function noteTakenOver(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
+  for (const holder of ts.whoHas) {
+    const asked = m.retirements.get(holder)?.asked;
+    if (asked?.receiverOf(ts) === ws) asked.delete(ts);
+  }
 }
 
 /** Tells all holders to free a result. They count as having done so at once. */

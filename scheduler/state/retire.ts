@@ -14,6 +14,7 @@ import { sum } from "../../internal/sum.ts";
 import { TextSet } from "../../internal/text_map.ts";
 import type { Address, WorkerStatus } from "../../messages/common.ts";
 import { CLOSES_ANYWAY } from "../../messages/membership.ts";
+import { AskedCopies } from "./asked_copies.ts";
 import { CopyRequests } from "./copy_requests.ts";
 import type { Afterwards, SchedulerMachine } from "./machine.ts";
 import { isActorOf, removeWorker } from "./membership.ts";
@@ -64,7 +65,7 @@ export function emptyWorker(m: SchedulerMachine, ws: WorkerState, stimulusId: st
     worker: ws,
     previous: ws.status === "paused" ? "paused" : "running",
     stimulusId,
-    asked: new Map(),
+    asked: new AskedCopies(),
     isThorough,
     pausedLooks: 0,
     isTold: false,
@@ -95,12 +96,12 @@ export function retirementDeadline(m: SchedulerMachine): number { // hot: per ba
 /** Requests missing copies. Yields workers that are empty, and workers that can't be emptied. */
 export function* emptiedWorkers(m: SchedulerMachine, now: number): IterableIterator<Outcome> {
   let isLate = false;
-  const plans = new Map<Pool, Plan>(); // made when a result needs a receiver, which most looks don't find
+  const receivers = new Map<Pool, Receivers>(); // made when a result needs one, which most looks don't find
   for (const retirement of [...m.retirements.values()]) {
     if (retirement.worker.hasLeft) {
       yield { retirement, stuck: 0 };
     } else if (now >= retirement.renewal.at || (m.hasReplicaNews && now >= retirement.lookAt)) {
-      const stuck = look(m, retirement, plans, now);
+      const stuck = look(m, retirement, receivers, now);
       if (stuck !== null) yield { retirement, stuck };
     } else {
       isLate = true;
@@ -113,7 +114,7 @@ export function* emptiedWorkers(m: SchedulerMachine, now: number): IterableItera
 function look(
   m: SchedulerMachine,
   retirement: Retirement,
-  plans: Map<Pool, Plan>,
+  receivers: Map<Pool, Receivers>,
   now: number,
 ): number | null {
   const { worker, asked, renewal, stimulusId } = retirement;
@@ -122,7 +123,7 @@ function look(
   assert(!worker.pool.running.has(worker), "A worker takes tasks again while it is being emptied");
   const isRenewal = now >= renewal.at;
   // Results that were released meanwhile would count as missing, and put off the next request.
-  if (isRenewal) { for (const ts of asked.keys()) if (!ts.whoHas.has(worker)) asked.delete(ts); }
+  if (isRenewal) { for (const [ts] of asked) if (!ts.whoHas.has(worker)) asked.delete(ts); }
   const asksAgain = isRenewal && renewal.renew(now, asked.size);
   m.reach.isWhole(now); // forgets what has ended
   const requests = new CopyRequests();
@@ -141,15 +142,14 @@ function look(
       continue;
     }
     unsafe++;
-    const before = asked.get(ts);
+    const before = asked.receiverOf(ts);
     const isAsked = before !== undefined && canTake(m, before, ts);
-    const receiver = isAsked ? before : planOf(m, worker.pool, plans).receiverOf(ts);
-    if (receiver === null) {
+    const receiver = isAsked ? before : chooseReceiver(m, retirement, ts, receivers);
+    if (receiver === undefined) {
       isHomeless = true;
       stuck++;
       continue;
     }
-    asked.set(ts, receiver);
     if (!isAsked || asksAgain) requests.add(receiver, ts);
   }
   assert(stuck <= unsafe, "A result has no place to go, and needs none");
@@ -176,6 +176,7 @@ function look(
 export function finishRetirement(m: SchedulerMachine, { retirement, stuck }: Outcome): Afterwards {
   const { worker, stimulusId, previous } = retirement;
   assert(m.retirements.delete(worker), () => `Worker ${worker.address} is empty, and was not to be emptied`);
+  retirement.asked.clear();
   m.begin(stimulusId, m.now);
   if (stuck > 0) {
     assert(!worker.hasLeft, () => `Worker ${worker.address} can't be emptied, for it has left`);
@@ -243,46 +244,32 @@ function canTake(m: SchedulerMachine, ws: WorkerState, ts: TaskState): boolean {
 }
 
 /**
- * Where the results of a pool's leaving workers go. If each planned for itself, all would choose the same
- * receivers, which have none of it yet.
+ * Notes and returns the worker that gets a result anyway, or the one that uses least memory
+ * (`_find_recipient`). What is on its way counts: else all workers that leave would choose the same.
  */
-class Plan {
-  readonly #m: SchedulerMachine;
-  readonly #chosen = new Map<TaskState, WorkerState>();
-  readonly #receivers: Receivers;
-
-  constructor(m: SchedulerMachine, pool: Pool) {
-    this.#m = m;
-    const coming = new Map<WorkerState, number>();
-    for (const { worker, asked } of m.retirements.values()) {
-      if (worker.pool !== pool) continue;
-      for (const [ts, ws] of asked) {
-        if (!ts.whoHas.has(worker) || ts.whoHas.has(ws) || this.#chosen.get(ts) === ws) continue;
-        this.#chosen.set(ts, ws);
-        coming.set(ws, (coming.get(ws) ?? 0) + ts.size);
-      }
-    }
-    const bytesOf = (ws: WorkerState) => memoryUsed(ws, m.memoryMeasure) + (coming.get(ws) ?? 0);
-    this.#receivers = new Receivers(pool.running, bytesOf);
+function chooseReceiver(
+  m: SchedulerMachine,
+  { worker: { pool }, asked }: Retirement,
+  ts: TaskState,
+  byPool: Map<Pool, Receivers>,
+): WorkerState | undefined {
+  const fits = (ws: WorkerState) => ws.pool === pool && !ts.whoHas.has(ws) && canTake(m, ws, ts);
+  for (const holder of ts.whoHas) {
+    const chosen = m.retirements.get(holder)?.asked.receiverOf(ts);
+    if (chosen === undefined || !fits(chosen)) continue;
+    asked.set(ts, chosen, 0);
+    return chosen;
   }
-
-  /** Returns the worker that gets a result anyway, or the one that uses least memory (`_find_recipient`). */
-  receiverOf(ts: TaskState): WorkerState | null {
-    const fits = (ws: WorkerState) => !ts.whoHas.has(ws) && canTake(this.#m, ws, ts);
-    const before = this.#chosen.get(ts);
-    if (before !== undefined && fits(before)) return before;
-    const [found] = this.#receivers.choose(1, ts.size, fits);
-    if (found === undefined) return null;
-    assert(!found.hasLeft, "A worker is to take results after it has left");
-    this.#chosen.set(ts, found);
-    return found;
+  let receivers = byPool.get(pool);
+  if (receivers === undefined) {
+    receivers = new Receivers(pool.running, (ws) => memoryUsed(ws, m.memoryMeasure) + ws.comingBytes);
+    byPool.set(pool, receivers);
   }
-}
-
-function planOf(m: SchedulerMachine, pool: Pool, plans: Map<Pool, Plan>): Plan {
-  let plan = plans.get(pool);
-  if (plan === undefined) plans.set(pool, plan = new Plan(m, pool));
-  return plan;
+  const [found] = receivers.choose(1, ts.size, fits);
+  if (found === undefined) return undefined;
+  assert(!found.hasLeft, "A worker is to take results after it has left");
+  asked.set(ts, found, ts.size);
+  return found;
 }
 
 /**

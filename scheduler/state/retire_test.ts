@@ -507,3 +507,34 @@ Deno.test("An actor that is made on an emptied worker is made again on one that 
   fixture.finish("actor", 0);
   assertEquals(fixture.state.tasks.get("actor" as Key)?.processingOn?.address, B);
 });
+
+Deno.test("retire does not look at the results of workers that began to leave before", () => {
+  const [fixture, leaving] = withLeaving(10, (i) => `x${i}`);
+  fixture.state.retire({ workers: leaving.slice(0, 1) }, fixture.now);
+  const first = fixture.state.tasks.get("x0" as Key);
+  const whoHas = first?.whoHas;
+  let looks = 0;
+  Object.defineProperty(first, "whoHas", { get: () => (looks++, whoHas) });
+  fixture.state.takeOutbox();
+  for (const address of leaving.slice(1)) fixture.state.retire({ workers: [address] }, fixture.now);
+  assertEquals([looks, Object.values(orders(fixture)).flat().length], [0, 9]);
+});
+
+Deno.test("retire counts a result for its receiver once, from the request until it is there or needless", () => {
+  const [fixture, workers] = withLeaving(2, () => "x");
+  const coming = () => Array.from(fixture.state.workers.values(), (ws) => ws.comingBytes).filter(Boolean);
+  fixture.state.retire({ workers }, fixture.now);
+  const [receiver] = Object.keys(orders(fixture)) as [Address];
+  assertEquals(coming(), [100]);
+  fixture.state.handleWorkerMessage(
+    receiver,
+    { op: "add-keys", keys: keys("x"), stimulus_id: "s" },
+    fixture.now,
+  );
+  assertEquals([coming(), fixture.state.machine.retirements.size], [[], 2]);
+  fixture.state.retire({ workers: [receiver] }, fixture.now);
+  assertEquals(coming(), [100]);
+  fixture.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
+  fixture.state.tick(fixture.now + 2);
+  assertEquals([coming(), fixture.state.machine.retirements.size], [[], 0]);
+});

@@ -6,8 +6,8 @@
  */
 
 import type { Address, WorkerStatus } from "../../messages/common.ts";
+import type { AskedCopies } from "./asked_copies.ts";
 import type { Renewal } from "./renewal.ts";
-import type { TaskState } from "./task_state.ts";
 import type { WorkerFacts, WorkerState } from "./worker_state.ts";
 
 /**
@@ -50,7 +50,7 @@ export interface Retirement {
   /** What caused it. */
   readonly stimulusId: string;
   /** The worker that was asked to fetch each result. */
-  readonly asked: Map<TaskState, WorkerState>;
+  readonly asked: AskedCopies;
   /** Whether all is moved that can be, and paused workers are waited for: this one closes in any case. */
   isThorough: boolean;
   /** Number of renewals in a row at which some result had no receiver. */

@@ -112,6 +112,7 @@ export function validateMachine(m: SchedulerMachine): void {
   for (const ws of m.workers.values()) checkWorker(check, ws);
   for (const pool of m.pools) checkPool(check, m, pool);
   checkGroups(check, m);
+  checkComingBytes(check, m);
   for (const [ts, ws] of m.followers) checkFollower(check, m, ts, ws);
   m.extensions.validate(m, check);
   for (const cs of m.away) check(m.clients.get(cs.id) === cs, `client ${cs.id} is away, and unknown`);
@@ -168,6 +169,17 @@ function checkWorker(check: Check, ws: WorkerState): void {
   check(counted === ws.busy, `${name} is busy with ${counted} tasks, not ${ws.busy}`);
   const byUrgency = sum([...ws.urgencyCounts], ([, count]) => count);
   check(byUrgency === ws.busy, `${name} is busy with ${byUrgency} tasks by urgency, not ${ws.busy}`);
+}
+
+function checkComingBytes(check: Check, m: SchedulerMachine): void {
+  const coming = new Map<WorkerState, number>();
+  for (const { asked } of m.retirements.values()) {
+    for (const [, { receiver, bytes }] of asked) coming.set(receiver, (coming.get(receiver) ?? 0) + bytes);
+  }
+  for (const ws of m.workers.values()) {
+    const bytes = coming.get(ws) ?? 0;
+    check(bytes === ws.comingBytes, `${ws.address} takes over ${bytes} bytes, not ${ws.comingBytes}`);
+  }
 }
 
 function checkPool(check: Check, m: SchedulerMachine, pool: Pool): void {

@@ -155,6 +155,8 @@ export class WorkerState {
   readonly fetchingFollowers: Set<TaskState> = new Set();
   /** Bytes that it must fetch. */
   networkBytes = 0;
+  /** Bytes that it is to take over from workers that leave. Owned by `AskedCopies`. */
+  comingBytes = 0;
   /** Marks of the sets of its pool that it is in. Owned by `WorkerSet`. */
   marks = 0;
   /** Time at which it last began or ended a task, as far as known, in seconds since the epoch. */

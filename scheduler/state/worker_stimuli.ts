@@ -39,6 +39,7 @@ import {
   isConfirmed,
   isFreeing,
   isToFetch,
+  noteTakenOver,
   removeReplica,
 } from "./replicas.ts";
 import { takeBack, takeBackFollowers } from "./followers.ts";
@@ -203,6 +204,7 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
     if (isHeld && !mayBeGone && isToFetch(m, ts, ws)) {
       addReplica(m, ts, ws);
       ws.fetchedBytes += ts.size;
+      if (m.retirements.size > 0) noteTakenOver(m, ts, ws);
       m.extensions.fetched(m, ts, ws);
     } else if (!isGivenInFlight(ws, stimulus_id)) redundant.push(key);
   }

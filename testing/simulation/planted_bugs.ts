@@ -165,7 +165,7 @@ class HastyScheduler extends SchedulerState {
   override handle(stimuli: readonly SchedulerStimulus[], now: number): Effects {
     const m = machineOf(this);
     for (const { asked } of m.retirements.values()) {
-      for (const [ts, ws] of asked) {
+      for (const [ts, { receiver: ws }] of asked) {
         const isThere = m.workers.get(ws.address) === ws && ts.stateName === "memory" && !ts.whoHas.has(ws);
         if (isThere) addReplica(m, ts, ws);
       }
