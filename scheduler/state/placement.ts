@@ -195,11 +195,8 @@ function decideWorkerOvertaking(m: SchedulerMachine, ts: TaskState): WorkerState
   let load = m.workerSaturation;
   pool.leastUrgent = urgency;
   for (const ws of pool.running) {
-    let count = 0;
-    for (const [other, number] of ws.urgencyCounts) {
-      if (other <= urgency) count += number;
-      else pool.leastUrgent = Math.max(pool.leastUrgent, other);
-    }
+    pool.leastUrgent = Math.max(pool.leastUrgent, ws.urgencyCounts.least);
+    const count = ws.urgencyCounts.countUpTo(urgency, Math.ceil(load) * ws.nthreads);
     const hasWaiting = ws.busy > ws.nthreads && ws.nthreads > 0;
     if (!hasWaiting || count / ws.nthreads >= load) continue;
     best = ws;

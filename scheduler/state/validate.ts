@@ -167,7 +167,7 @@ function checkWorker(check: Check, ws: WorkerState): void {
     counted += count;
   }
   check(counted === ws.busy, `${name} is busy with ${counted} tasks, not ${ws.busy}`);
-  const byUrgency = sum([...ws.urgencyCounts], ([, count]) => count);
+  const byUrgency = ws.urgencyCounts.countUpTo(Infinity);
   check(byUrgency === ws.busy, `${name} is busy with ${byUrgency} tasks by urgency, not ${ws.busy}`);
 }
 

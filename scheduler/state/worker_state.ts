@@ -22,6 +22,7 @@ import { Members } from "../../internal/members.ts";
 import { TaskLine } from "./task_line.ts";
 import type { TaskState } from "./task_state.ts";
 import { HeldTasks } from "./task_set.ts";
+import { Urgencies } from "./urgencies.ts";
 
 /** The part of a worker's registration that the machine uses. */
 export type WorkerInfo =
@@ -166,7 +167,7 @@ export class WorkerState {
   /** Number of tasks in `processing` by prefix, without long-running tasks. */
   readonly prefixCounts: Counts<TaskPrefix> = new Counts();
   /** The same by the first number of their priority: smaller is more urgent. */
-  readonly urgencyCounts: Counts<number> = new Counts();
+  readonly urgencyCounts: Urgencies = new Urgencies();
   /** Bytes of results that it has fetched from other workers. */
   fetchedBytes = 0;
   /** Number of tasks that it gave back because threads of others were idle. */
