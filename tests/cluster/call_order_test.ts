@@ -58,7 +58,9 @@ const CASES: Readonly<Record<string, (client: Client, other: Client) => Promise<
   },
 
   async "explain and story know a task that was just submitted"(client) {
-    const last = () => fillStream(client).at(-1) as Future<number>;
+    // Futures that are collected as garbage are released, and that pushes the story out of the log.
+    using kept = new DisposableStack();
+    const last = () => fillStream(client).map((future) => kept.use(future)).at(-1) as Future<number>;
     assertEquals((await client.explain(last())).state, "no-worker");
     assertEquals((await client.story(last())).at(-1)?.finish, "no-worker");
   },
