@@ -228,11 +228,10 @@ class Actor {
   making: ExecutionRequest | undefined;
   /** Why that is to end, if it is. */
   stopReason: StopReason | undefined;
-  /** Its number in the thread. Its key may be that of an earlier actor. */
-  readonly #id: number;
   readonly #key: Key;
-  /** Names of its two functions in the thread. */
+  /** Name of the function that makes it. */
   readonly #maker: FunctionHash;
+  /** Name of that which calls it. The thread knows it by this, as its key may be that of an earlier actor. */
   readonly #caller: FunctionHash;
   readonly #calls = new TextMap<Key, Call>();
   readonly #onMade: (outcome: ExecutionOutcome) => void;
@@ -244,7 +243,6 @@ class Actor {
     thread: ActorThread,
     onMade: (outcome: ExecutionOutcome) => void,
   ) {
-    this.#id = id;
     this.#key = making.key;
     this.#maker = `make-actor-${id}` as FunctionHash;
     this.#caller = `call-actor-${id}` as FunctionHash;
@@ -256,8 +254,8 @@ class Actor {
   async make(body: Uint8Array = new Uint8Array(0)): Promise<void> {
     const executor = this.thread.executor ?? await this.thread.starting;
     if (this.#isClosed || this.making === undefined) return;
-    executor.addFunction(this.#maker, encodeMsgpack({ kind: "actor", id: this.#id, body }));
-    executor.addFunction(this.#caller, encodeMsgpack({ kind: "actor-call", id: this.#id }));
+    executor.addFunction(this.#maker, encodeMsgpack({ kind: "actor", id: this.#caller, body }));
+    executor.addFunction(this.#caller, encodeMsgpack({ kind: "actor-call", id: this.#caller }));
     this.thread.execute([this.making], (outcome) => {
       this.making = undefined;
       this.#onMade(outcome);
@@ -322,7 +320,7 @@ class Actor {
     for (const key of busy) executor.interrupt(key, "cancelled");
     this.thread.doubts += busy.length;
     executor.addFunction(DROP, DROP_BODY);
-    this.thread.execute([this.#request(DROP, serializeArguments([this.#id]))], () => {
+    this.thread.execute([this.#request(DROP, serializeArguments([this.#caller]))], () => {
       this.thread.doubts -= busy.length;
       executor.removeFunctions([this.#maker, this.#caller]);
     });

@@ -21,6 +21,7 @@ function counter() {
     fail: () => JSON.parse(""),
     exit: () => Deno.exit(1),
     hang: () => new Promise(() => {}),
+    failInTimer: () => new Promise(() => setTimeout(() => JSON.parse(""))),
     garble: () => void (JSON.stringify = () => "?"),
     note: (file: string) => Deno.writeTextFileSync(file, "x", { append: true }),
     blockUntilNoted: (file: string) => {
@@ -113,6 +114,11 @@ for (const [name, start, ownThreads] of PLACES) {
     const methods = ["add", "later", "fail", "add", "slow", "later", "add", "exit", "note", "note"];
     assertEquals(await read(actor.call(methods)), [1, 2, "error", 3, 4, 5, 6, "lost"]);
     assertEquals(await Deno.readTextFile(actor.file), "");
+  });
+
+  Deno.test(`Actors goes on after a call that failed, though its promise never settles (${name})`, async () => {
+    await using actor = await startActor(start, ownThreads);
+    assertEquals(await read(actor.call(["add", "failInTimer", "add"])), [1, "error", 2]);
   });
 
   Deno.test(`Actors answers calls while the next one blocks the thread (${name})`, async () => {

@@ -14,15 +14,15 @@ interface Kept {
   /** Settles when its last asynchronous call has ended; undefined if none is under way. */
   last: Promise<unknown> | undefined;
   /** Ends the call that is awaited, whatever its method does. */
-  giveUp: ((reason: Error) => void) | undefined;
+  giveUp: ((reason: unknown) => void) | undefined;
 }
 
-/** Has the objects of one thread, by the numbers that their worker gave them. */
+/** Has the objects of one thread, by the names of the functions that call them. */
 export class ActorPlace {
-  readonly #actors = new Map<number, Kept>();
+  readonly #actors = new Map<string, Kept>();
 
   /** Returns a function that makes an actor by `make`, and keeps it. */
-  makerOf(id: number, make: TaskFunction): TaskFunction {
+  makerOf(id: string, make: TaskFunction): TaskFunction {
     return async (...args) => {
       const kept: Kept = { object: undefined, last: undefined, giveUp: undefined };
       this.#actors.set(id, kept);
@@ -41,7 +41,7 @@ export class ActorPlace {
    * Returns a function that calls a method of an actor, when its earlier calls have ended. Without a name,
    * that returns whether the actor is there: a new thread has none.
    */
-  callerOf(id: number): TaskFunction {
+  callerOf(id: string): TaskFunction {
     return (name, ...args) => { // hot: per call
       const kept = this.#actors.get(id);
       if (name === null) return kept?.object !== undefined;
@@ -57,8 +57,13 @@ export class ActorPlace {
     };
   }
 
+  /** Lets the next call of an actor begin, if there is such an actor: the one under way has failed. */
+  giveUp(id: string, reason: unknown): void {
+    this.#actors.get(id)?.giveUp?.(reason);
+  }
+
   /** Forgets an actor, and ends its calls. What they have begun goes on. */
-  drop(id: number): void {
+  drop(id: string): void {
     const kept = this.#actors.get(id);
     if (kept === undefined) return;
     this.#actors.delete(id);

@@ -11,6 +11,7 @@ import { setErrorLength } from "../../../protocol/error_length.ts";
 import { keyText } from "../../../protocol/keys.ts";
 import { cleanMessagesBy, tracebackText } from "../../../protocol/remote_error.ts";
 import { cleanStacksBy } from "../../../protocol/structured_clone.ts";
+import { THREAD } from "./actor.ts";
 import { Builtins } from "./builtins.ts";
 import { noteThrowers } from "./callbacks.ts";
 import { captureConsole } from "./console.ts";
@@ -95,7 +96,7 @@ export function beginTasks<Large>(
   // another task. But a task that runs fails: what it waits for may never come, and a program of its own
   // would end here. Listeners for that don't count: they may be what an earlier task left behind.
   const onStray = (error: unknown, thrower: ReturnType<typeof throwerOf>): void => {
-    if (thrower !== undefined && loop.failAwaited(thrower, error)) return;
+    if (thrower !== undefined && loop.failAwaited(thrower, error)) return THREAD.giveUp(thrower.hash, error);
     const who = thrower === undefined ? "a task" : `task "${keyText(thrower.key)}"`;
     let text = "an error without a text";
     try {

@@ -89,10 +89,10 @@ export function loadFunction(
   const { kind, name, source, stops, reads, id } = fields as Readonly<Record<string, unknown>>;
   if (kind === "module") return moduleFunction(fields);
   if (kind === "actor" && fields["body"] instanceof Uint8Array) {
-    return place.makerOf(Number(id), loadFunction(fields["body"], checks));
+    return place.makerOf(String(id), loadFunction(fields["body"], checks));
   }
-  if (kind === "actor-call") return place.callerOf(Number(id));
-  if (kind === "actor-drop") return (dropped) => place.drop(Number(dropped));
+  if (kind === "actor-call") return place.callerOf(String(id));
+  if (kind === "actor-drop") return (dropped) => place.drop(String(dropped));
   if (kind !== "source") {
     throw new FunctionLoadError(
       `Cannot load a function of kind "${
