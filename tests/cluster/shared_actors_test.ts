@@ -42,6 +42,11 @@ class Guest {
     await new Promise((resolve) => setTimeout(resolve)); // after the answer to `open`
     for (;;) this.#count++;
   }
+  blockAfterwards(untilWritten: string): void {
+    setTimeout(() => {
+      while (Deno.statSync(untilWritten).size === 0);
+    });
+  }
   exit(): void {
     Deno.exit(1);
   }
@@ -83,6 +88,20 @@ for (const executor of ["threads", "processes"] as const) {
     await neighbour.open();
     const [one, ...later] = await Promise.all([...first, second]);
     assertEquals([one, later.sort()], [1, [2, 3]]);
+  });
+
+  Deno.test(`While an actor awaits, the answers of its neighbours leave at once (${executor})`, async () => {
+    await using stack = new AsyncDisposableStack();
+    const file = stack.adopt(await Deno.makeTempFile(), (path) => Deno.remove(path));
+    await using cluster = await startSharing(executor);
+    using waiter = await cluster.client.actor(Guest);
+    using neighbour = await cluster.client.actor(Guest);
+    const waiting = waiter.addWhenOpen();
+    await neighbour.entered();
+    for (let i = 0; i < 5; i++) await neighbour.add(); // slow calls are reported at once anyway
+    await neighbour.blockAfterwards(file);
+    await Deno.writeTextFile(file, "x");
+    await Promise.all([neighbour.open(), waiting]);
   });
 
   Deno.test(`An actor that is disposed of in a loop leaves its neighbours alive (${executor})`, async () => {

@@ -418,6 +418,7 @@ export class TaskLoop<Large> {
   /** Reports outcomes while promises are waited for. */
   #flushLater(): void {
     if (this.#outcomes.size === 0) return;
+    if (this.#rules.keepsState) return this.flush(); // they can't run again, and a timer may block first
     const { builtins } = this.#parts;
     // What a task has changed for the time being is left to it; then outcomes wait for its end.
     this.#flushTimer ??= setTimeout(() => builtins.isIntact() && this.flush(), BATCH_MS);
