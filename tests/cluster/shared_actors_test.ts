@@ -1,7 +1,14 @@
 /** Actors that share a thread, or a process. */
 
 import { assertEquals, assertNotEquals, assertRejects } from "@std/assert";
-import { ActorLostError, CancelledError, Config, TaskTimeoutError } from "../../mod.ts";
+import {
+  ActorLostError,
+  CancelledError,
+  Config,
+  currentTask,
+  TaskTimeoutError,
+  workerClient,
+} from "../../mod.ts";
 import { startCluster, type TestCluster } from "../../testing/clusters/cluster.ts";
 
 /** What the actors of one thread have in common. */
@@ -9,6 +16,7 @@ interface Room {
   readonly name: string;
   readonly door: PromiseWithResolvers<void>;
   readonly entered: PromiseWithResolvers<void>;
+  readonly left: PromiseWithResolvers<void>;
 }
 
 class Guest {
@@ -16,6 +24,7 @@ class Guest {
     name: crypto.randomUUID(),
     door: Promise.withResolvers(),
     entered: Promise.withResolvers(),
+    left: Promise.withResolvers(),
   };
   #count = 0;
   room(): string {
@@ -36,11 +45,22 @@ class Guest {
   open(): void {
     this.#room.door.resolve();
   }
+  async spinWithSignal(): Promise<void> {
+    void currentTask()?.signal;
+    await this.spin();
+  }
   async spin(): Promise<void> {
     this.#room.entered.resolve();
     await this.#room.door.promise;
     await new Promise((resolve) => setTimeout(resolve)); // after the answer to `open`
-    for (;;) this.#count++;
+    try {
+      for (;;) this.#count++;
+    } finally {
+      this.#room.left.resolve();
+    }
+  }
+  left(): Promise<void> {
+    return this.#room.left.promise;
   }
   blockAfterwards(untilWritten: string): void {
     setTimeout(() => {
@@ -52,9 +72,16 @@ class Guest {
   }
 }
 
-async function startSharing(executor: "threads" | "processes", ownThreads = 0): Promise<TestCluster> {
+async function startSharing(
+  executor: "threads" | "processes",
+  ownThreads = 0,
+  grace = "1s",
+): Promise<TestCluster> {
   const cluster = await startCluster({ nWorkers: 0 });
-  const config = new Config().with({ "distributed.worker.actor-threads": ownThreads });
+  const config = new Config().with({
+    "distributed.worker.actor-threads": ownThreads,
+    "distributed.worker.cancel-grace": grace,
+  });
   await cluster.addWorker({ config, executor });
   return cluster;
 }
@@ -104,18 +131,20 @@ for (const executor of ["threads", "processes"] as const) {
     await Promise.all([neighbour.open(), waiting]);
   });
 
-  Deno.test(`An actor that is disposed of in a loop leaves its neighbours alive (${executor})`, async () => {
-    await using cluster = await startSharing(executor);
-    const spinner = await cluster.client.actor(Guest);
-    using neighbour = await cluster.client.actor(Guest);
-    assertEquals(await neighbour.add(), 1);
-    const spinning = assertRejects(() => spinner.spin(), CancelledError);
-    await neighbour.entered();
-    await neighbour.open();
-    spinner[Symbol.dispose]();
-    await spinning;
-    assertEquals(await neighbour.add(), 2);
-  });
+  for (const method of ["spin", "spinWithSignal"] as const) {
+    Deno.test(`The loop of an actor that is disposed of stops (${method}, ${executor})`, async () => {
+      await using cluster = await startSharing(executor, 0, "1h");
+      const spinner = await cluster.client.actor(Guest);
+      using neighbour = await cluster.client.actor(Guest);
+      assertEquals(await neighbour.add(), 1);
+      const spinning = assertRejects(() => spinner[method](), CancelledError);
+      await neighbour.entered();
+      await neighbour.open();
+      spinner[Symbol.dispose]();
+      await Promise.all([spinning, neighbour.left()]);
+      assertEquals(await neighbour.add(), 2);
+    });
+  }
 
   Deno.test(`An actor whose making takes too long leaves its neighbours alive (${executor})`, async () => {
     await using cluster = await startSharing(executor);

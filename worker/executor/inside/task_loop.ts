@@ -174,7 +174,7 @@ export class TaskLoop<Large> {
   currentTask(): CurrentTask | undefined {
     const job = this.caller();
     if (job === undefined) return undefined;
-    return job.facts ??= new JobFacts(job, this.#slots, this.#rules.worker);
+    return job.facts ??= new JobFacts(job, this.#slots, this.#rules);
   }
 
   /** Aborts the signal of a task that is to end. One that is not waited for finds out by itself. */

@@ -63,6 +63,14 @@ export function rulesOf(options: ExecutorOptions): TaskRules {
   };
 }
 
+/**
+ * Whether a thread has the states of several actors. It is not replaced for a task that does not end, so no
+ * task may put off the stop of its loops.
+ */
+export function isIrreplaceable({ keepsState, tasksPerThread }: TaskRules): boolean {
+  return keepsState && tasksPerThread > 1;
+}
+
 /** Returns the limit of a JavaScript heap in MiB, as V8 takes it. */
 export function heapMibOf({ heapBytes = HEAP_BYTES_DEFAULT }: Pick<ExecutorOptions, "heapBytes">): number {
   return Math.max(1, Math.round(heapBytes / 2 ** 20));
