@@ -49,15 +49,32 @@ class Guest {
     void currentTask()?.signal;
     await this.spin();
   }
-  async spin(): Promise<void> {
+  async spinWithClient(): Promise<void> {
+    const client = await workerClient();
+    const never = client.event("never").wait();
     this.#room.entered.resolve();
-    await this.#room.door.promise;
-    await new Promise((resolve) => setTimeout(resolve)); // after the answer to `open`
     try {
+      await never;
+    } catch {
       for (;;) this.#count++;
     } finally {
       this.#room.left.resolve();
     }
+  }
+  async spin(): Promise<void> {
+    this.#room.entered.resolve();
+    await this.#room.door.promise;
+    try {
+      await new Promise((resolve) => setTimeout(resolve)); // after the answer to `open`
+      for (;;) this.#count++;
+    } finally {
+      this.#room.left.resolve();
+    }
+  }
+  async holdLock(): Promise<void> {
+    await (await workerClient()).lock("held").acquire();
+    this.#room.entered.resolve();
+    await new Promise(() => {});
   }
   left(): Promise<void> {
     return this.#room.left.promise;
@@ -131,7 +148,7 @@ for (const executor of ["threads", "processes"] as const) {
     await Promise.all([neighbour.open(), waiting]);
   });
 
-  for (const method of ["spin", "spinWithSignal"] as const) {
+  for (const method of ["spin", "spinWithSignal", "spinWithClient"] as const) {
     Deno.test(`The loop of an actor that is disposed of stops (${method}, ${executor})`, async () => {
       await using cluster = await startSharing(executor, 0, "1h");
       const spinner = await cluster.client.actor(Guest);
@@ -145,6 +162,30 @@ for (const executor of ["threads", "processes"] as const) {
       assertEquals(await neighbour.add(), 2);
     });
   }
+
+  Deno.test(`A loop that begins after its actor was disposed of stops, too (${executor})`, async () => {
+    await using cluster = await startSharing(executor, 0, "1h");
+    const spinner = await cluster.client.actor(Guest);
+    using neighbour = await cluster.client.actor(Guest);
+    const spinning = assertRejects(() => spinner.spin(), CancelledError);
+    await neighbour.entered();
+    spinner[Symbol.dispose]();
+    await Promise.all([spinning, cluster.client.submit(() => 1).result()]); // the worker has dropped it
+    await neighbour.open();
+    await neighbour.left();
+  });
+
+  Deno.test(`The call of a disposed actor ends after the grace, whatever it awaits (${executor})`, async () => {
+    await using cluster = await startSharing(executor, 0, "10ms");
+    const holder = await cluster.client.actor(Guest);
+    using neighbour = await cluster.client.actor(Guest);
+    const holding = assertRejects(() => holder.holdLock(), CancelledError);
+    await neighbour.entered();
+    holder[Symbol.dispose]();
+    await holding;
+    await using _lease = await cluster.client.lock("held").acquire();
+    assertEquals(await neighbour.add(), 1);
+  });
 
   Deno.test(`An actor whose making takes too long leaves its neighbours alive (${executor})`, async () => {
     await using cluster = await startSharing(executor);

@@ -26,7 +26,7 @@ export class ActorPlace {
     return async (...args) => {
       const kept: Kept = { object: undefined, last: undefined, giveUp: undefined };
       this.#actors.set(id, kept);
-      const made = await untilDropped(kept, make(...args));
+      const made = await make(...args);
       if ((typeof made !== "object" && typeof made !== "function") || made === null) {
         throw new TypeError(
           `An actor must be an object, and its function returned ${made === null ? "null" : typeof made}`,
@@ -62,34 +62,25 @@ export class ActorPlace {
     this.#actors.get(id)?.giveUp?.(reason);
   }
 
-  /** Forgets an actor, and ends its calls. What they have begun goes on. */
+  /** Forgets an actor, so that no more of its calls begin. */
   drop(id: string): void {
     const kept = this.#actors.get(id);
     if (kept === undefined) return;
     this.#actors.delete(id);
     kept.object = undefined;
-    kept.giveUp?.(droppedError());
   }
 }
 
 function callMethod(kept: Kept, name: string, args: readonly unknown[]): unknown { // hot: per call
-  if (kept.object === undefined) throw droppedError();
+  if (kept.object === undefined) throw new Error("The actor has ended");
   const method = (kept.object as Readonly<Record<string, unknown>>)[name];
   if (typeof method !== "function") throw new TypeError(`The actor has no method "${name}"`);
-  return untilDropped(kept, Reflect.apply(method, kept.object, args));
-}
-
-/** A promise that never settles would keep a place of the thread for ever. */
-function untilDropped(kept: Kept, value: unknown): unknown {
+  const value: unknown = Reflect.apply(method, kept.object, args);
   if (!isPromiseLike(value)) return value;
   return new Promise((resolve, reject) => {
     kept.giveUp = reject;
     value.then(resolve, reject);
   }).finally(() => kept.giveUp = undefined); // it would keep the result
-}
-
-function droppedError(): Error {
-  return new Error("The actor has ended");
 }
 
 /** That of this thread, which runs no tasks if it has actors. */

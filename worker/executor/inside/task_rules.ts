@@ -65,7 +65,7 @@ export function rulesOf(options: ExecutorOptions): TaskRules {
 
 /**
  * Whether a thread has the states of several actors. It is not replaced for a task that does not end, so no
- * task may put off the stop of its loops.
+ * task may put off the stop of its loops, and one that only waits is given up after the grace.
  */
 export function isIrreplaceable({ keepsState, tasksPerThread }: TaskRules): boolean {
   return keepsState && tasksPerThread > 1;
