@@ -1,11 +1,13 @@
 import { assert, assertEquals } from "@std/assert";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { systemClock } from "../internal/clock.ts";
 import type { ActorReplies, ActorReply } from "../messages/actors.ts";
 import type { FunctionHash, Key } from "../messages/common.ts";
 import { encodeMsgpack } from "../protocol/msgpack.ts";
 import { deserializeInline, deserializeValue, serializeArguments } from "../protocol/values.ts";
+import { ManualClock } from "../testing/manual_clock.ts";
 import { Actors } from "./actors.ts";
-import type { StartExecutor } from "./executor/executor.ts";
+import type { ExecutionRequest, Executor, StartExecutor } from "./executor/executor.ts";
 import { ProcessExecutor } from "./executor/processes/process_executor.ts";
 import { ThreadExecutor } from "./executor/threads/thread_executor.ts";
 
@@ -99,6 +101,43 @@ Deno.test("Actors answers each call that ran, also if its report can't be read",
   const replies = await read(actor.call(["garble", "note", "note", "note"]));
   assertEquals(replies.at(-1), "lost");
   assert(replies.length >= (await Deno.stat(actor.file)).size);
+});
+
+/** An executor that runs nothing, and answers when a test says so. */
+function silentExecutor({ onOutcomes }: Parameters<StartExecutor>[0]) {
+  const [keys, functions] = [[] as Key[], new Set<FunctionHash>()];
+  return {
+    keys,
+    functions,
+    execute: (batch: readonly ExecutionRequest[]) => void keys.push(...batch.map(({ key }) => key)),
+    answer: () => onOutcomes(keys.splice(0).map((key) => ({ kind: "withdrawn", key, runId: 1 }))),
+    addFunction: (hash: FunctionHash) => void functions.add(hash),
+    removeFunctions: (hashes: readonly FunctionHash[]) => hashes.forEach((hash) => functions.delete(hash)),
+    interrupt: () => {},
+    close: () => Promise.resolve(),
+  };
+}
+
+Deno.test("Actors gives a thread no new actors until it has dropped a busy one, and its functions", async () => {
+  const threads: ReturnType<typeof silentExecutor>[] = [];
+  await using actors = new Actors({
+    clock: new ManualClock(),
+    onOutcome: () => {},
+    onLost: () => {},
+    ownThreads: 0,
+    start: (options) => {
+      threads.push(silentExecutor(options));
+      return Promise.resolve(threads.at(-1) as unknown as Executor);
+    },
+  });
+  const make = (key: string) => (actors.make({ key, runId: 1 } as ExecutionRequest, undefined), nextTurn());
+  await make("busy");
+  actors.abandon("busy" as Key);
+  await make("meanwhile");
+  threads[0]?.answer();
+  assertEquals<unknown>(threads[0]?.functions, new Set(["drop-actor"]));
+  await make("later");
+  assertEquals<unknown>(threads.map(({ keys }) => keys), [["later"], ["meanwhile"]]);
 });
 
 const PLACES = [
