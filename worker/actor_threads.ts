@@ -38,10 +38,12 @@ export interface ActorThreadsParts {
   readonly clock: Clock;
   /** Starts the executor of one thread. */
   readonly start: (
-    options: Pick<ExecutorOptions, "nthreads" | "tasksPerThread" | "keepsState" | "onOutcomes">,
+    options: Pick<ExecutorOptions, "nthreads" | "tasksPerThread" | "keepsState" | "onOutcomes" | "onSecede">,
   ) => Promise<Executor>;
   /** Number of actors that may have a thread of their own at a time. */
   readonly ownThreads: number;
+  /** Called when a request waits for others; `seconds`: how long it ran. */
+  readonly onSecede: (key: Key, seconds: number) => void;
 }
 
 /** Takes the outcome of a request. */
@@ -58,20 +60,26 @@ export class ActorThread {
   /** Number of its actors. */
   actors = 0;
   /** Number of calls whose actors have ended, and that may still block it. */
-  doubts = 0;
+  orphans = 0;
   /** Ends the timer that closes it. */
   cancelClose: (() => void) | undefined;
   readonly #takers = new TextMap<Key, Taker>();
   #count = 0;
 
-  constructor(start: ActorThreadsParts["start"], isShared: boolean) {
+  constructor({ start, onSecede }: ActorThreadsParts, isShared: boolean) {
     this.isShared = isShared;
     this.starting = start({
       nthreads: 1,
       tasksPerThread: isShared ? AWAITED_MAX : 1,
       keepsState: true,
+      onSecede,
       onOutcomes: (outcomes) => outcomes.forEach((outcome) => this.#take(outcome)),
     }).then((executor) => this.executor = executor);
+  }
+
+  /** Whether it has requests without an outcome. */
+  get hasRequests(): boolean {
+    return this.#takers.size > 0;
   }
 
   /** Whether it has a request with this key. */
@@ -131,12 +139,12 @@ export class ActorThreads {
       );
     }
     const takes = (thread: ActorThread) =>
-      thread.actors < ACTORS_PER_THREAD && thread.doubts === 0 && !thread.has(key);
+      thread.actors < ACTORS_PER_THREAD && thread.orphans === 0 && !thread.has(key);
     return this.#shared.values().find(takes) ?? this.#start(this.#shared);
   }
 
   #start(among: Set<ActorThread>): ActorThread {
-    const thread = new ActorThread(this.#parts.start, among === this.#shared);
+    const thread = new ActorThread(this.#parts, among === this.#shared);
     among.add(thread);
     thread.starting.catch(() => this.#end(thread)); // its actors tell the error
     return thread;

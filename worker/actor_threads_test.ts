@@ -16,7 +16,7 @@ function threadsWith(ownThreads: number, failures = 0) {
     counts.open++;
     return Promise.resolve(executor as unknown as Executor);
   };
-  const threads = new ActorThreads({ clock, start, ownThreads });
+  const threads = new ActorThreads({ clock, start, ownThreads, onSecede: () => {} });
   const join = (key: string, more = {}) => threads.join(request(key, more));
   return { threads, join, clock, counts };
 }

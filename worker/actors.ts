@@ -54,13 +54,16 @@ export class Actors implements AsyncDisposable {
 
   constructor(parts: ActorsParts) {
     this.#parts = parts;
-    this.#threads = new ActorThreads(parts);
+    this.#threads = new ActorThreads({ ...parts, onSecede: (key, seconds) => this.#secede(key, seconds) });
   }
 
   /** Makes the actor of a task; `body` has the function that returns it. */
   make(request: ExecutionRequest, body: Uint8Array | undefined): void {
     const { key, runId } = request;
-    const actor = new Actor(++this.#count, request, this.#threads.join(request), (outcome) => {
+    const thread = this.#threads.join(request);
+    // A neighbour may compute for hours, and no task is to wait for that.
+    if (thread.hasRequests) queueMicrotask(() => this.#secede(key, 0));
+    const actor = new Actor(++this.#count, request, thread, (outcome) => {
       if (this.#actors.get(key) !== actor) return;
       if (outcome.kind !== "success") this.#end(key);
       this.#parts.onOutcome(outcome);
@@ -71,6 +74,11 @@ export class Actors implements AsyncDisposable {
       this.#end(key);
       this.#parts.onOutcome(failureOf({ key, runId }, error, 1, 0));
     });
+  }
+
+  /** Gives the place of a task that makes an actor to other tasks. Calls have no such place. */
+  #secede(key: Key, seconds: number): void {
+    if (this.#actors.get(key)?.making !== undefined) this.#parts.onSecede(key, seconds);
   }
 
   /** Seconds since an actor began to be made; `undefined` if none is. */
@@ -318,10 +326,10 @@ class Actor {
   #drop(executor: Executor): void {
     const busy = this.making === undefined ? [...this.#calls.keys()] : [this.#key];
     for (const key of busy) executor.interrupt(key, "cancelled");
-    this.thread.doubts += busy.length;
+    this.thread.orphans += busy.length;
     executor.addFunction(DROP, DROP_BODY);
     this.thread.execute([this.#request(DROP, serializeArguments([this.#caller]))], () => {
-      this.thread.doubts -= busy.length;
+      this.thread.orphans -= busy.length;
       executor.removeFunctions([this.#maker, this.#caller]);
     });
   }

@@ -45,6 +45,7 @@ async function startActor(start: StartExecutor = ThreadExecutor.start, ownThread
     clock: systemClock,
     onOutcome: made.resolve,
     onLost: () => {},
+    onSecede: () => {},
     ownThreads,
     start: async (options) => {
       const executor = await start(options);
@@ -124,6 +125,7 @@ Deno.test("Actors gives a thread no new actors until it has dropped a busy one, 
     clock: new ManualClock(),
     onOutcome: () => {},
     onLost: () => {},
+    onSecede: () => {},
     ownThreads: 0,
     start: (options) => {
       threads.push(silentExecutor(options));

@@ -1,5 +1,13 @@
 import { assert, assertEquals, assertInstanceOf, assertRejects, assertThrows } from "@std/assert";
-import { ActorLostError, CancelledError, Client, remoteModule, TaskError, TimeoutError } from "../../mod.ts";
+import {
+  ActorLostError,
+  CancelledError,
+  Client,
+  remoteModule,
+  TaskError,
+  TimeoutError,
+  workerClient,
+} from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 import { captureLog } from "../../testing/logs.ts";
@@ -145,6 +153,15 @@ Deno.test("An actor's answer does not wait for the next call, nor do many calls 
   assertEquals(await Promise.all(calls), Array.from(calls, (_, i) => i + 1));
   counter[Symbol.dispose]();
   await never;
+});
+
+Deno.test("An actor can wait for tasks while it is made, on a worker with one thread", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  using actor = await cluster.client.actor(async () => {
+    const seven = await (await workerClient()).submit(() => 7).result();
+    return { get: () => seven };
+  });
+  assertEquals(await actor.get(), 7);
 });
 
 Deno.test("An actor that was released takes no calls", async () => {

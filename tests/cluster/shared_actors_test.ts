@@ -110,6 +110,28 @@ Deno.test("Actors beyond the number of own threads share one, and each has its s
   assertEquals(new Set(await Promise.all(guests.map((guest) => guest.add()))), new Set([1]));
 });
 
+Deno.test("Actors that wait to be made behind a neighbour hold up no tasks", async () => {
+  await using cluster = await startSharing("threads");
+  const { client } = cluster;
+  await using stack = new AsyncDisposableStack();
+  const folder = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
+  using neighbour = await client.actor((path: string) => ({
+    blockUntilEmpty() {
+      Deno.writeTextFileSync(`${path}/begun`, "");
+      while (Array.from(Deno.readDirSync(path)).length > 0);
+    },
+  }), folder);
+  const blocking = neighbour.blockUntilEmpty();
+  await client.submit((path: string) => {
+    while (Array.from(Deno.readDirSync(path)).length === 0);
+  }, folder).result();
+  // Several, as a worker hands its executor some tasks ahead.
+  const making = Array.from({ length: 10 }, () => client.with({ priority: 1 }).actor(Guest));
+  await client.submit((path: string) => Deno.removeSync(`${path}/begun`), folder).result();
+  await blocking;
+  for (const guest of await Promise.all(making)) assertEquals(await guest.add(), 1);
+});
+
 Deno.test("An actor with permissions shares no process", async () => {
   await using cluster = await startSharing("processes");
   using plain = await cluster.client.actor(Guest);
