@@ -124,8 +124,8 @@ export interface Run {
   readonly op: "run";
   /** Pickle of the function. */
   readonly function: Uint8Array;
-  /** Pickle of the tuple of its arguments. */
-  readonly args: Uint8Array;
+  /** A payload whose value is the pickle of the tuple of its arguments. */
+  readonly args: Serialized;
   /** Pickle of its keyword arguments, or null. */
   readonly kwargs: Uint8Array | null;
   /** Whether the answer waits for a coroutine. */

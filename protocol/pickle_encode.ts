@@ -57,21 +57,15 @@ class ByteWriter {
   }
 }
 
-/** Pickles a tuple of bytes objects. Large ones are copied once. */
-export function pickleBytesTuple(items: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
-  const size = items.reduce((sum, { byteLength }) => sum + 9 + byteLength, 5);
-  const pickle = new Uint8Array(size);
-  const view = new DataView(pickle.buffer);
-  pickle.set([0x80, 4, 0x28]); // PROTO, MARK
-  let at = 3;
-  for (const item of items) {
-    pickle[at] = 0x8e; // BINBYTES8
-    view.setBigUint64(at + 1, BigInt(item.byteLength), true);
-    pickle.set(item, at + 9);
-    at += 9 + item.byteLength;
-  }
-  pickle.set([0x74, 0x2e], at); // TUPLE, STOP
-  return pickle;
+/** Returns the parts of the pickle of a tuple of bytes objects. The items are among them, not copied. */
+export function pickleBytesTuple(items: readonly Uint8Array[]): Uint8Array[] {
+  const parts = items.flatMap((item) => {
+    const head = new Uint8Array(9);
+    head[0] = 0x8e; // BINBYTES8
+    new DataView(head.buffer).setBigUint64(1, BigInt(item.byteLength), true);
+    return [head, item];
+  });
+  return [Uint8Array.of(0x80, 4, 0x28), ...parts, Uint8Array.of(0x74, 0x2e)]; // PROTO, MARK; TUPLE, STOP
 }
 
 function write(out: ByteWriter, value: unknown, depth: number): void {

@@ -1,6 +1,7 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
+import { joinBytes } from "./payload.ts";
 import { encodePickle, pickleBytesTuple } from "./pickle_encode.ts";
 import { plainFromPython } from "./python_values.ts";
 import { SerializationError } from "./serialized.ts";
@@ -212,7 +213,7 @@ Deno.test("pickleBytesTuple writes a tuple of bytes, of any length", () => {
       Uint8Array.of(3),
     ]]
   ) {
-    assertEquals(decodePickle(pickleBytesTuple(items)), new PyTuple(items));
+    assertEquals(decodePickle(joinBytes(pickleBytesTuple(items))), new PyTuple(items));
   }
 });
 

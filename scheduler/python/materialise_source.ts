@@ -12,12 +12,18 @@ import { createHash } from "node:crypto";
 import { DENO_TASK, KEEPING_DENO_TASKS } from "../../messages/packed_task.ts";
 import { TASK_PICKLER } from "./shared_parts_source.ts";
 
+/** From this size on, bytes travel beside the MessagePack: each layer around them would copy them. */
+export const APART_BYTES = 2 ** 16;
+
 /**
  * The function takes a MessagePack list of graphs, and returns a MessagePack list of an answer for each:
  * rows, annotations and buffers, or the pickle of an exception. A row is `[key, dependencies, order, task,
  * index of its annotations or -1, indexes of its buffers or null]`. A task is a pickle; with the annotation
  * `runtime: "deno"` it is a map with the source of a function, its arguments and the places of results in
  * them.
+ *
+ * Large frames of graphs are further arguments, and large pickles and buffers are further frames of the
+ * result. In their place stands their number among all of these.
  */
 const SOURCE = `
 ${DENO_TASK}
@@ -46,7 +52,28 @@ def key_part(value):
         return value.item()
     raise TypeError(f"{value!r} can't be part of a key")
 
-def rows_of(graph):
+class LargeBytes:
+    def __init__(self, given):
+        self.given, self.made = given, []
+        self.numbers = {self.mark(frame): number for number, frame in enumerate(given)}
+
+    def mark(self, data):
+        return len(data), bytes(data[:: len(data) // 64])
+
+    def take(self, piece):
+        return self.given[piece] if isinstance(piece, int) else piece
+
+    def put(self, data):
+        if len(data) < ${APART_BYTES}:
+            return data
+        # An array in a graph is mostly in a task as it came. The scheduler has that.
+        number = self.numbers.get(self.mark(data))
+        if number is not None and self.given[number].startswith(data):
+            return number
+        self.made.append(data)
+        return len(self.given) + len(self.made) - 1
+
+def rows_of(graph, large):
     import dask.order
     from dask._expr import LLGExpr
     from distributed.protocol import pickle
@@ -54,7 +81,7 @@ def rows_of(graph):
     from distributed.scheduler import _cull, _materialize_graph
     try:
         with IMPORTING:
-            expr = deserialize(dict(graph["header"]), list(graph["frames"]))
+            expr = deserialize(dict(graph["header"]), list(map(large.take, graph["frames"])))
     except Exception as error:
         raise RuntimeError(
             "Error during deserialization of the task graph. This frequently occurs if the Scheduler and "
@@ -83,29 +110,37 @@ def rows_of(graph):
             index = known.setdefault(packed, len(table))
             if index == len(table):
                 table.append(packed)
-        made, buffers = (deno_task(task), None) if found.get("runtime") == "deno" else pickler.dumps(task)
+        if found.get("runtime") == "deno":
+            made, buffers = deno_task(task), None
+        else:
+            pickled, buffers = pickler.dumps(task)
+            made = large.put(pickled)
         rows.append((key, list(task.dependencies), order.get(key, 0), made, index, buffers))
     metadata = None
     if graph["metadata"] and any("span" in msgpack.loads(packed, **READ) for packed in table):
         metadata = msgpack.dumps(pickle.loads(graph["metadata"]), default=plain)
-    return {"rows": rows, "annotations": table, "buffers": pickler.buffers, "metadata": metadata}
+    buffers = list(map(large.put, pickler.buffers))
+    return {"rows": rows, "annotations": table, "buffers": buffers, "metadata": metadata}
 
-def answer(graph):
+def answer(graph, large):
     from distributed.core import error_message
     try:
-        return msgpack.dumps(rows_of(graph), default=key_part)
+        return msgpack.dumps(rows_of(graph, large), default=key_part)
     except Exception as error:
         failure = error_message(error)
         traceback = failure["traceback"]
         return msgpack.dumps({"exception": failure["exception"].data, "traceback": traceback and traceback.data})
 
-def work(graphs):
-    answers = [answer(graph) for graph in msgpack.loads(graphs, **READ)]
-    return b"".join([msgpack.Packer().pack_array_header(len(answers)), *answers])
+def work(graphs, given):
+    from distributed.protocol import Serialized
+    large = LargeBytes(given)
+    answers = [answer(graph, large) for graph in msgpack.loads(graphs, **READ)]
+    packed = b"".join([msgpack.Packer().pack_array_header(len(answers)), *answers])
+    return Serialized({}, [packed, *large.made])
 
-async def make_tasks_of_graphs(graphs):
+async def make_tasks_of_graphs(graphs, *given):
     # Off the worker's event loop, and off Dask's single thread for such work: modules of the graph may use that.
-    return await asyncio.get_running_loop().run_in_executor(None, work, graphs)
+    return await asyncio.get_running_loop().run_in_executor(None, work, graphs, given)
 
 # Dask logs each call of "run", which would be a line for each submit.
 logging.getLogger("distributed.worker").addFilter(

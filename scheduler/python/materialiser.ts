@@ -19,23 +19,29 @@ import { argumentsOf, bodyOfSource, referencesOf } from "../../messages/packed_t
 import type { NativeSpec, TaskArguments } from "../../messages/run_spec.ts";
 import { decodeMsgpack } from "../../protocol/msgpack_decode.ts";
 import { encodeMsgpack } from "../../protocol/msgpack_encode.ts";
-import { joinBytes, joinFrames } from "../../protocol/payload.ts";
+import { joinFrames, ownBytes } from "../../protocol/payload.ts";
 import { Serialized } from "../../protocol/serialized.ts";
 import { PyGlobal, PyObject } from "../../protocol/pickle.ts";
 import { encodePickle, pickleBytesTuple } from "../../protocol/pickle_encode.ts";
 import { rawKey } from "../../protocol/keys.ts";
 import type { ConnectionPool } from "../../rpc/pool.ts";
-import { MATERIALISE } from "./materialise_source.ts";
+import { APART_BYTES, MATERIALISE } from "./materialise_source.ts";
 
 /** The function, as the operation `run` wants it. */
 const FUNCTION = encodePickle(new PyObject(new PyGlobal("builtins", "eval"), MATERIALISE));
+
+/** The pickle of nothing but an out-of-band buffer: PROTO 5, NEXT_BUFFER, STOP. */
+const ONE_BUFFER = Uint8Array.of(0x80, 5, 0x97, 0x2e);
+
+/** Bytes, or their number among the large ones: first those of the request, then those of the answer. */
+type Piece = Uint8Array | number;
 
 /** Answer to one graph, as the worker's function writes it. */
 interface RawAnswer {
   readonly rows?: readonly (readonly unknown[])[];
   readonly annotations?: readonly Uint8Array[];
   /** Out-of-band buffers of the pickles of tasks, which several can share. */
-  readonly buffers?: readonly Uint8Array[];
+  readonly buffers?: readonly Piece[];
   /** What the client says of its collections; null if no task is in a span. */
   readonly metadata?: Uint8Array | null;
   readonly exception?: Uint8Array;
@@ -54,9 +60,11 @@ export async function materialise(
   pool: Pick<ConnectionPool, "call">,
   signal: AbortSignal,
 ): Promise<(PythonGraph | FailedGraph)[]> {
+  const given: Uint8Array[] = [];
+  const questions = encodeMsgpack(graphs.map((graph) => questionOf(graph, given)));
   const request = {
     function: FUNCTION,
-    args: pickleBytesTuple([encodeMsgpack(graphs.map(questionOf))]),
+    args: asOneBuffer(pickleBytesTuple([questions, ...given])),
     kwargs: null,
     wait: true,
   };
@@ -64,15 +72,34 @@ export async function materialise(
   if (reply.status === "error") {
     throw new Error(`Worker ${worker} can't make graphs: ${reply.exception_text}`);
   }
-  const answers = decodeMsgpack(joinBytes(joinFrames(reply.result))) as readonly RawAnswer[];
-  return graphs.map((graph, i) => resultOf(graph, answers[i] ?? {}));
+  const [packed = new Uint8Array(), ...made] = joinFrames(reply.result);
+  const answers = decodeMsgpack(packed) as readonly RawAnswer[];
+  const large = [...given, ...made];
+  // In memory of their own, so that a task does not keep a whole message.
+  const bytesOf = (piece: Piece) => {
+    if (typeof piece !== "number") return piece.slice();
+    const bytes = large[piece];
+    if (bytes === undefined) throw new Error(`Worker ${worker} names a frame ${piece} that is not there`);
+    return large[piece] = ownBytes(bytes);
+  };
+  return graphs.map((graph, i) => resultOf(graph, answers[i] ?? {}, bytesOf));
 }
 
-function questionOf({ expression, keys, order, annotations, metadata }: PickledGraph): unknown {
+/** Returns a payload that Python reads as one buffer with all parts. They are not copied here. */
+function asOneBuffer(parts: readonly Uint8Array[]): Serialized {
+  const split = { "split-num-sub-frames": [1, parts.length], "split-offsets": [0, 1] };
+  return new Serialized({ serializer: "pickle", writeable: [false], ...split }, [ONE_BUFFER, ...parts]);
+}
+
+/** Returns what a worker is told of a graph, and adds its large frames to `given`. */
+function questionOf(
+  { expression, keys, order, annotations, metadata }: PickledGraph,
+  given: Uint8Array[],
+): unknown {
   const { "num-sub-frames": _, ...header } = expression.header;
   return {
     header,
-    frames: expression.frames,
+    frames: expression.frames.map((frame) => frame.byteLength < APART_BYTES ? frame : given.push(frame) - 1),
     keys: keys.map(rawKey),
     order: order === null ? null : new Map(Object.entries(order).map(([key, rank]) => [rawKey(key), rank])),
     annotations,
@@ -80,7 +107,11 @@ function questionOf({ expression, keys, order, annotations, metadata }: PickledG
   };
 }
 
-function resultOf(graph: PickledGraph, answer: RawAnswer): PythonGraph | FailedGraph {
+function resultOf(
+  graph: PickledGraph,
+  answer: RawAnswer,
+  bytesOf: (piece: Piece) => Uint8Array,
+): PythonGraph | FailedGraph {
   const { keys, submittingTask, fifoTimeout, actors } = graph;
   if (answer.rows === undefined) {
     const { exception = "The worker that should make the graph gave no answer", traceback = null } = answer;
@@ -91,9 +122,8 @@ function resultOf(graph: PickledGraph, answer: RawAnswer): PythonGraph | FailedG
     unknown
   >[];
   const functions: Record<FunctionHash, Uint8Array> = {};
-  // Copied, as the pickles are.
-  const buffers = (answer.buffers ?? []).map((buffer) => buffer.slice());
-  const rows = answer.rows.map((row) => rowOf(row, annotations, buffers, functions));
+  const buffers = (answer.buffers ?? []).map(bytesOf);
+  const rows = answer.rows.map((row) => rowOf(row, annotations, buffers, functions, bytesOf));
   return {
     op: "python-graph",
     keys,
@@ -117,14 +147,16 @@ function rowOf(
   table: readonly Readonly<Record<string, unknown>>[],
   buffers: readonly Uint8Array[],
   functions: Record<FunctionHash, Uint8Array>,
+  bytesOf: (piece: Piece) => Uint8Array,
 ): PythonRow {
   const own = Array.isArray(indexes) ? indexes.flatMap((index) => buffers[index] ?? []) : [];
   return {
     key: keyFromWire(key) as Key,
     dependencies: keysFromWire(dependencies as readonly unknown[]) ?? [],
     order: isPlace(order) ? order : 0,
-    // Copied, so that a task does not keep the whole answer in memory.
-    task: task instanceof Uint8Array ? task.slice() : nativeSpec(task as RawNativeTask, functions),
+    task: task instanceof Uint8Array || typeof task === "number"
+      ? bytesOf(task)
+      : nativeSpec(task as RawNativeTask, functions),
     annotations: table[annotations as number] ?? null,
     ...own.length > 0 && { buffers: own },
   };

@@ -90,11 +90,15 @@ class TaskPickler:
 
     def dumps(self, task):
         # Other classes of tasks stay whole: the scheduler reads the barrier of a shuffle.
-        if not self.has_large or not self.is_plain(task):
+        if not self.is_plain(task):
             pickled = self.pickle(task)
             self.has_large = self.has_large or len(pickled) >= LARGE
             return pickled, None
         found = []
+        if not self.has_large:
+            pickled = self.pickle(task, buffer_callback=found.append)
+            self.has_large = len(pickled) + sum(buffer.raw().nbytes for buffer in found) >= LARGE
+            return pickled, [self.index_of(buffer) for buffer in found] or None
         self.used = {}
         opened = self.opened(task)
         pickled = self.pickle(opened, buffer_callback=found.append)

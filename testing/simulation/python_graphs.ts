@@ -8,25 +8,27 @@
 import { isRecord, type Key } from "../../messages/common.ts";
 import { decodeMsgpack } from "../../protocol/msgpack_decode.ts";
 import { encodeMsgpack } from "../../protocol/msgpack_encode.ts";
-import { joinBytes } from "../../protocol/payload.ts";
+import { joinBytes, joinFrames } from "../../protocol/payload.ts";
 import { decodePickle, PyObject, PyTuple } from "../../protocol/pickle.ts";
+import { Serialized } from "../../protocol/serialized.ts";
 import type { Catalogue } from "./workload.ts";
 import { check } from "../../simulation/world/world.ts";
 
 /** A graph, as the scheduler passes it on. */
 interface Question {
-  readonly frames: readonly Uint8Array[];
+  readonly frames: readonly (Uint8Array | number)[];
   readonly keys: readonly Key[];
   readonly annotations: Uint8Array | null;
 }
 
 /** Returns the answer to a request with these pickled arguments. */
-export function rowsOfGraphs(args: Uint8Array, catalogue: Catalogue): Uint8Array {
-  const given = decodePickle(args);
-  const [packed] = given instanceof PyTuple ? given.items : [];
+export function rowsOfGraphs(args: Serialized, catalogue: Catalogue): Serialized {
+  const [pickle = new Uint8Array(), ...buffers] = joinFrames(args);
+  const given = decodePickle(decodePickle(pickle, buffers) as Uint8Array);
+  const [packed, ...large] = given instanceof PyTuple ? given.items : [];
   check(packed instanceof Uint8Array, () => "A Python worker is given no graphs");
   const graphs = decodeMsgpack(packed) as readonly Question[];
-  return encodeMsgpack(graphs.map((graph) => rowsOf(graph, catalogue)));
+  return new Serialized({}, [encodeMsgpack(graphs.map((graph) => rowsOf(graph, large, catalogue)))]);
 }
 
 /** Returns the task that a pickle describes, and the keys of the results that it takes. */
@@ -39,8 +41,13 @@ export function readTask(pickle: unknown): { readonly key: Key; readonly depende
   return { key, dependencies: results.map(({ args: [dependency] }) => dependency as Key) };
 }
 
-function rowsOf({ frames, keys, annotations }: Question, catalogue: Catalogue): unknown {
-  const expression = decodePickle(joinBytes(frames)) as PyObject;
+function rowsOf(
+  { frames, keys, annotations }: Question,
+  large: readonly unknown[],
+  catalogue: Catalogue,
+): unknown {
+  const parts = frames.map((frame) => typeof frame === "number" ? large[frame] as Uint8Array : frame);
+  const expression = decodePickle(joinBytes(parts)) as PyObject;
   const [tasks] = expression.args as readonly [ReadonlyMap<Key, PyObject>];
   const common = annotations === null ? undefined : annotationsOf(decodePickle(annotations));
   const rows: unknown[] = [];

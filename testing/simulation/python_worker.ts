@@ -8,7 +8,7 @@
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import { isRecord } from "../../messages/common.ts";
 import { Pickled } from "../../protocol/serialized.ts";
-import { serializeValue } from "../../protocol/values.ts";
+import type { Serialized } from "../../protocol/serialized.ts";
 import type { StateName } from "../../worker/state/task_state.ts";
 import { readTask, rowsOfGraphs } from "./python_graphs.ts";
 import { isBatch } from "../../simulation/world/record.ts";
@@ -51,7 +51,7 @@ export class PythonWorkerSpeech implements Speech {
       return (message as readonly StreamMessage[]).flatMap((one) => this.#heard(comm, one));
     }
     if (!isRecord(message) || message["op"] !== "run") return readByPython(message);
-    this.#run(comm, message["args"] as Uint8Array);
+    this.#run(comm, message["args"] as Serialized);
     return undefined;
   }
 
@@ -69,14 +69,14 @@ export class PythonWorkerSpeech implements Speech {
   }
 
   /** Turns graphs into rows; fails now and then. */
-  #run(comm: VirtualComm, args: Uint8Array): void {
+  #run(comm: VirtualComm, args: Serialized): void {
     const { world, profile, catalogue, isPeaceful } = this.#setting;
     const fails = !isPeaceful && world.random.chance(profile.graphFailures);
     world.schedule(world.delay(GRAPH_SECONDS), () => {
       if (comm.closed || comm.role.isDead) return;
       const reply = fails
         ? { status: "error", exception_text: "RuntimeError('out of memory')" }
-        : { status: "OK", result: serializeValue(rowsOfGraphs(args, catalogue)) };
+        : { status: "OK", result: rowsOfGraphs(args, catalogue) };
       comm.write(reply).catch(() => {});
     });
   }

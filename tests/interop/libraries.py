@@ -12,7 +12,9 @@ import joblib
 import numpy as np
 import pandas as pd
 from distributed import Client
+from distributed.protocol import serialize
 from distributed.security import Security
+from distributed.utils import nbytes
 from sklearn.model_selection import GridSearchCV
 from sklearn.svm import SVC
 
@@ -84,11 +86,47 @@ def shared(client):
     return {"shared": [list(one) == list(numbers) for one in found], "few_copies": pickled < 50}
 
 
+def count_answers(dask_worker):
+    """Has a worker note the bytes of each of its answers to `run`, by which it makes the tasks of graphs."""
+    run, sys.answers = dask_worker.handlers["run"], []
+
+    async def counting(comm, **request):
+        reply = await run(comm, **request)
+        sys.answers.append(sum(map(nbytes, serialize(reply["result"])[1])))
+        return reply
+
+    dask_worker.handlers["run"] = counting
+
+
+def large(client):
+    """Arrays in a graph reach their tasks, and the worker that makes these does not send them back."""
+    client.run(count_answers)
+    values = np.arange(400_000.0)
+    alike = values.copy()
+    alike[1] = 0
+
+    def changed(array):
+        array[0] = 1
+        return array
+
+    found = [
+        np.array_equal(client.submit(lambda: values).result(), values),
+        np.array_equal(client.submit(changed, values).result()[:3], [1, 1, 2]),
+        np.array_equal(da.from_array(values, chunks=100_000).compute(), values),
+    ]
+    sent = sum(client.run(lambda: sum(sys.answers)).values())
+    found += [
+        client.submit(lambda a, b: [a[1], b[1]], values, alike).result() == [1, 0],
+        client.submit(bytes.upper, b"a" * 100_000).result() == b"A" * 100_000,
+    ]
+    return {"large": found, "not_sent_back": sent < 100_000}
+
+
 def main(address, folder):
     ca, cert, key = (f"{folder}/{name}.pem" for name in ("ca", "cert", "key"))
     security = Security(require_encryption=True, tls_ca_file=ca, tls_client_cert=cert, tls_client_key=key)
     with Client(address, security=security) as client:
-        results = {"array": array(), **bags(), **dataframe(), **shared(client)}
+        results = {"array": array(), **bags(), **dataframe(), **shared(client), **large(client)}
         with joblib.parallel_config(backend="dask"):
             results["joblib"] = sum(joblib.Parallel()(joblib.delayed(pow)(i, 2) for i in range(50)))
             results["search"] = search()

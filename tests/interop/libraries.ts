@@ -31,6 +31,8 @@ Deno.test("dask.array, dask.bag, dask.dataframe, joblib and scikit-learn run on 
     merge: [100, 4950],
     shared: Array(7).fill(true),
     few_copies: true,
+    large: Array(5).fill(true),
+    not_sent_back: true,
     joblib: 40425,
     search: { C: 1, kernel: "linear" },
   });
