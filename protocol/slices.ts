@@ -67,7 +67,8 @@ function* write(value: unknown, pieces: Uint8Array[]): Generator<undefined, numb
     pieces[place] = headOf(value.length, 0xdd);
     return values;
   }
-  let slice: [name: string, value: unknown][] = [];
+  // Not an object: V8 would make a hidden class for each name.
+  const slice = new Map<string, unknown>();
   for (const entry of value instanceof Entries ? value.entries : Object.entries(value as object)) {
     const [name, item] = entry;
     if (item === undefined) continue; // as in all messages
@@ -76,13 +77,13 @@ function* write(value: unknown, pieces: Uint8Array[]): Generator<undefined, numb
       values += add({ [name]: null }, pieces);
       pieces[pieces.length - 1] = pieces.at(-1)?.subarray(0, -1) ?? NOTHING; // without the null
       values += yield* write(item, pieces);
-    } else if (slice.push([name, item]) === SLICE) {
-      values += add(Object.fromEntries(slice), pieces);
-      slice = [];
+    } else if (slice.set(name, item).size === SLICE) {
+      values += add(slice, pieces);
+      slice.clear();
       yield;
     }
   }
-  values += add(Object.fromEntries(slice), pieces);
+  values += add(slice, pieces);
   pieces[place] = headOf(count, 0xdf);
   return values;
 }
