@@ -7,7 +7,7 @@
 
 import { getLogger } from "../config/logging.ts";
 import type { Clock } from "../internal/clock.ts";
-import { TextMap } from "../internal/text_map.ts";
+import { TextMap, TextSet } from "../internal/text_map.ts";
 import type { Key } from "../messages/common.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, ExecutorOptions } from "./executor/executor.ts";
 import { threadsThatFit } from "./memory/thread_room.ts";
@@ -18,6 +18,8 @@ const logger = getLogger("distributed.worker");
 const OWN_THREADS_MAX = 16;
 /** Actors that share a thread. They are lost together, and have one heap. */
 export const ACTORS_PER_THREAD = 500;
+/** Actors that a thread makes at once. Each needs memory, and its time-out runs while the others compute. */
+const MAKINGS_MAX = 16;
 /** Calls that a shared thread may await at once. */
 const AWAITED_MAX = 4096;
 /** Milliseconds for which a shared thread without actors waits for new ones. */
@@ -64,6 +66,9 @@ export class ActorThread {
   /** Ends the timer that closes it. */
   cancelClose: (() => void) | undefined;
   readonly #takers = new TextMap<Key, Taker>();
+  /** Requests that make actors: those that have their turn, and those that wait for it. */
+  readonly #making = new TextSet<Key>();
+  readonly #toMake = new TextMap<Key, readonly [ExecutionRequest, Taker]>();
   #count = 0;
 
   constructor({ start, onSecede }: ActorThreadsParts, isShared: boolean) {
@@ -72,7 +77,10 @@ export class ActorThread {
       nthreads: 1,
       tasksPerThread: isShared ? AWAITED_MAX : 1,
       keepsState: true,
-      onSecede,
+      onSecede: (key, seconds) => {
+        this.endTurn(key); // it may wait for one that is made after it
+        onSecede(key, seconds);
+      },
       onOutcomes: (outcomes) => outcomes.forEach((outcome) => this.#take(outcome)),
     }).then((executor) => this.executor = executor);
   }
@@ -84,7 +92,7 @@ export class ActorThread {
 
   /** Whether it has a request with this key. */
   has(key: Key): boolean {
-    return this.#takers.has(key);
+    return this.#takers.has(key) || this.#toMake.has(key);
   }
 
   /** Returns a key for a call of an actor. It is seen in the log beside what the method writes. */
@@ -97,6 +105,27 @@ export class ActorThread {
   execute(requests: readonly ExecutionRequest[], take: Taker): void {
     for (const { key } of requests) this.#takers.set(key, take);
     this.executor?.execute(requests);
+  }
+
+  /** Hands over a request that makes an actor, in its turn. That lasts until {@linkcode endTurn}. */
+  make(request: ExecutionRequest, take: Taker): void {
+    this.#toMake.set(request.key, [request, take]);
+    this.#beginTurns();
+  }
+
+  /** Lets another actor be made in place of this one. If it still waits, it is not made. */
+  endTurn(key: Key): void {
+    this.#toMake.delete(key);
+    if (this.#making.delete(key)) this.#beginTurns();
+  }
+
+  #beginTurns(): void {
+    for (const [key, [request, take]] of this.#toMake) {
+      if (this.#making.size >= MAKINGS_MAX) return;
+      this.#toMake.delete(key);
+      this.#making.add(key);
+      this.execute([request], take);
+    }
   }
 
   #take(outcome: ExecutionOutcome): void {

@@ -264,7 +264,8 @@ class Actor {
     if (this.#isClosed || this.making === undefined) return;
     executor.addFunction(this.#maker, encodeMsgpack({ kind: "actor", id: this.#caller, body }));
     executor.addFunction(this.#caller, encodeMsgpack({ kind: "actor-call", id: this.#caller }));
-    this.thread.execute([this.making], (outcome) => {
+    this.thread.make(this.making, (outcome) => {
+      this.thread.endTurn(this.#key);
       this.making = undefined;
       this.#onMade(outcome);
     });
@@ -311,6 +312,7 @@ class Actor {
   /** Ends its calls, and takes no more. */
   close(): void {
     this.#isClosed = true;
+    this.thread.endTurn(this.#key);
     const { executor, isShared } = this.thread;
     if (executor === undefined) return;
     // Clients may send again what did not begin. The executor tells that in the next microtask.

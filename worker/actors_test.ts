@@ -105,11 +105,12 @@ Deno.test("Actors answers each call that ran, also if its report can't be read",
 });
 
 /** An executor that runs nothing, and answers when a test says so. */
-function silentExecutor({ onOutcomes }: Parameters<StartExecutor>[0]) {
+function silentExecutor({ onOutcomes, onSecede }: Parameters<StartExecutor>[0]) {
   const [keys, functions] = [[] as Key[], new Set<FunctionHash>()];
   return {
     keys,
     functions,
+    onSecede,
     execute: (batch: readonly ExecutionRequest[]) => void keys.push(...batch.map(({ key }) => key)),
     answer: () => onOutcomes(keys.splice(0).map((key) => ({ kind: "withdrawn", key, runId: 1 }))),
     addFunction: (hash: FunctionHash) => void functions.add(hash),
@@ -119,9 +120,10 @@ function silentExecutor({ onOutcomes }: Parameters<StartExecutor>[0]) {
   };
 }
 
-Deno.test("Actors gives a thread no new actors until it has dropped a busy one, and its functions", async () => {
+/** Actors that share threads with silent executors. */
+function silentActors() {
   const threads: ReturnType<typeof silentExecutor>[] = [];
-  await using actors = new Actors({
+  const actors = new Actors({
     clock: new ManualClock(),
     onOutcome: () => {},
     onLost: () => {},
@@ -133,6 +135,26 @@ Deno.test("Actors gives a thread no new actors until it has dropped a busy one, 
     },
   });
   const make = (key: string) => (actors.make({ key, runId: 1 } as ExecutionRequest, undefined), nextTurn());
+  return { actors, threads, make };
+}
+
+Deno.test("Actors makes only some at a time in a thread, without those that ended or wait for tasks", async () => {
+  const { actors, threads, make } = silentActors();
+  await using _ = actors;
+  for (let i = 0; i < 40; i++) await make(`a${i}`);
+  const handed = () => threads[0]?.keys.filter((key) => !key.includes("#"));
+  assertEquals(handed()?.length, 16);
+  actors.abandon("a16" as Key);
+  actors.abandon("a0" as Key);
+  threads[0]?.onSecede?.("a1" as Key, 0);
+  assertEquals<unknown>(handed()?.slice(16), ["a17", "a18"]);
+  threads[0]?.answer();
+  assertEquals<unknown>(handed(), Array.from({ length: 16 }, (_, i) => `a${19 + i}`));
+});
+
+Deno.test("Actors gives a thread no new actors until it has dropped a busy one, and its functions", async () => {
+  const { actors, threads, make } = silentActors();
+  await using _ = actors;
   await make("busy");
   actors.abandon("busy" as Key);
   await make("meanwhile");
