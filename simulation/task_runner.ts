@@ -13,7 +13,7 @@ import { ActorPlace } from "../worker/executor/inside/actor.ts";
 import { loadFunction, type TaskFunction } from "../worker/executor/inside/load_function.ts";
 import { cleanStack } from "../worker/executor/inside/positions.ts";
 import { placeAt, placeCarried } from "../worker/executor/inside/references.ts";
-import { isIrreplaceable, rulesOf } from "../worker/executor/inside/task_rules.ts";
+import { rulesOf } from "../worker/executor/inside/task_rules.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -98,7 +98,7 @@ export class TaskRunner implements Executor {
     // Where it would be in a loop of its own, a check ends it at once.
     if (!run.isAwaiting) return this.#end(run, this.#stopped(run));
     const rules = rulesOf(this.#options);
-    if (!isIrreplaceable(rules)) return;
+    if (!rules.isIrreplaceable) return;
     run.timers.clock.timer(rules.grace, () => this.#isRunning(run) && this.abandon(key));
   }
 

@@ -7,9 +7,12 @@
 
 import { getLogger } from "../config/logging.ts";
 import type { Clock } from "../internal/clock.ts";
+import { messageOf } from "../internal/errors.ts";
+import { Scope } from "../internal/scope.ts";
 import { TextMap, TextSet } from "../internal/text_map.ts";
 import type { Key } from "../messages/common.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, ExecutorOptions } from "./executor/executor.ts";
+import { SLOTS } from "./executor/inside/packing.ts";
 import { threadsThatFit } from "./memory/thread_room.ts";
 
 const logger = getLogger("distributed.worker");
@@ -20,10 +23,8 @@ const OWN_THREADS_MAX = 16;
 export const ACTORS_PER_THREAD = 500;
 /** Actors that a thread makes at once. Each needs memory, and its time-out runs while the others compute. */
 const MAKINGS_MAX = 16;
-/** Calls that a shared thread may await at once. */
-const AWAITED_MAX = 4096;
 /** Milliseconds for which a shared thread without actors waits for new ones. */
-export const IDLE_MS = 1000;
+const IDLE_MS = 1000;
 
 /**
  * Returns how many actors get a thread of their own by default, on a worker with this executor of tasks.
@@ -40,7 +41,10 @@ export interface ActorThreadsParts {
   readonly clock: Clock;
   /** Starts the executor of one thread. */
   readonly start: (
-    options: Pick<ExecutorOptions, "nthreads" | "tasksPerThread" | "keepsState" | "onOutcomes" | "onSecede">,
+    options: Pick<
+      ExecutorOptions,
+      "nthreads" | "tasksPerThread" | "keepsState" | "isIrreplaceable" | "onOutcomes" | "onSecede"
+    >,
   ) => Promise<Executor>;
   /** Number of actors that may have a thread of their own at a time. */
   readonly ownThreads: number;
@@ -59,12 +63,9 @@ export class ActorThread {
   readonly starting: Promise<Executor>;
   /** The executor, once it has started. */
   executor: Executor | undefined;
-  /** Number of its actors. */
-  actors = 0;
-  /** Number of calls whose actors have ended, and that may still block it. */
-  orphans = 0;
-  /** Ends the timer that closes it. */
-  cancelClose: (() => void) | undefined;
+  #actors = 0;
+  /** Number of ended actors whose calls may still block it. */
+  #orphaning = 0;
   readonly #takers = new TextMap<Key, Taker>();
   /** Requests that make actors: those that have their turn, and those that wait for it. */
   readonly #making = new TextSet<Key>();
@@ -75,8 +76,9 @@ export class ActorThread {
     this.isShared = isShared;
     this.starting = start({
       nthreads: 1,
-      tasksPerThread: isShared ? AWAITED_MAX : 1,
+      tasksPerThread: isShared ? SLOTS : 1,
       keepsState: true,
+      isIrreplaceable: isShared,
       onSecede: (key, seconds) => {
         this.endTurn(key); // it may wait for one that is made after it
         onSecede(key, seconds);
@@ -90,21 +92,49 @@ export class ActorThread {
     return this.#takers.size > 0;
   }
 
-  /** Whether it has a request with this key. */
-  has(key: Key): boolean {
+  /** Whether it has no actors. */
+  get isEmpty(): boolean {
+    return this.#actors === 0;
+  }
+
+  /** Whether it has room for the actor with this key. */
+  takes(key: Key): boolean {
+    return this.#actors < ACTORS_PER_THREAD && this.#orphaning === 0 && !this.#has(key);
+  }
+
+  /** Counts one more actor. */
+  join(): void {
+    this.#actors++;
+  }
+
+  /** Counts one actor less. */
+  leave(): void {
+    this.#actors--;
+  }
+
+  #has(key: Key): boolean {
     return this.#takers.has(key) || this.#toMake.has(key);
   }
 
   /** Returns a key for a call of an actor. It is seen in the log beside what the method writes. */
   keyOfCall(actor: Key): Key { // hot: per call
     const key = `${actor}#${++this.#count}` as Key;
-    return this.has(key) ? this.keyOfCall(actor) : key; // another actor may have any name
+    return this.#has(key) ? this.keyOfCall(actor) : key; // another actor may have any name
   }
 
   /** Hands requests to the executor, which must have started. `take` gets their outcomes. */
   execute(requests: readonly ExecutionRequest[], take: Taker): void {
     for (const { key } of requests) this.#takers.set(key, take);
     this.executor?.execute(requests);
+  }
+
+  /** Hands over a request that removes an actor. If that was busy, no new one comes until `done`. */
+  drop(request: ExecutionRequest, wasBusy: boolean, done: () => void): void {
+    if (wasBusy) this.#orphaning++;
+    this.execute([request], () => {
+      if (wasBusy) this.#orphaning--;
+      done();
+    });
   }
 
   /** Hands over a request that makes an actor, in its turn. That lasts until {@linkcode endTurn}. */
@@ -140,7 +170,11 @@ export class ActorThreads {
   readonly #parts: ActorThreadsParts;
   readonly #own = new Set<ActorThread>();
   readonly #shared = new Set<ActorThread>();
-  readonly #ending = new Set<Promise<void>>();
+  /** Shared threads without actors, each with what ends the timer that closes it. */
+  readonly #idle = new Map<ActorThread, () => void>();
+  readonly #ending = new Scope({
+    onError: (error) => logger.error(`A thread of actors did not close: ${messageOf(error)}`),
+  });
   #hasWarned = false;
 
   constructor(parts: ActorThreadsParts) {
@@ -153,8 +187,8 @@ export class ActorThreads {
     // Permissions are those of a whole process.
     const isAlone = this.#own.size < ownThreads || permissions !== undefined;
     const thread = isAlone ? this.#start(this.#own) : this.#toShare(key);
-    thread.cancelClose?.();
-    thread.actors++;
+    this.#cancelClose(thread);
+    thread.join();
     return thread;
   }
 
@@ -167,9 +201,7 @@ export class ActorThreads {
           'one that computes holds up others. "distributed.worker.actor-threads" sets the number',
       );
     }
-    const takes = (thread: ActorThread) =>
-      thread.actors < ACTORS_PER_THREAD && thread.orphans === 0 && !thread.has(key);
-    return this.#shared.values().find(takes) ?? this.#start(this.#shared);
+    return this.#shared.values().find((thread) => thread.takes(key)) ?? this.#start(this.#shared);
   }
 
   #start(among: Set<ActorThread>): ActorThread {
@@ -181,22 +213,26 @@ export class ActorThreads {
 
   /** An actor has ended. */
   leave(thread: ActorThread): void {
-    if (--thread.actors > 0) return;
+    thread.leave();
+    if (!thread.isEmpty) return;
     if (!this.#shared.has(thread)) return this.#end(thread);
-    thread.cancelClose = this.#parts.clock.timer(IDLE_MS, () => this.#end(thread));
+    this.#idle.set(thread, this.#parts.clock.timer(IDLE_MS, () => this.#end(thread)));
+  }
+
+  #cancelClose(thread: ActorThread): void {
+    this.#idle.get(thread)?.();
+    this.#idle.delete(thread);
   }
 
   #end(thread: ActorThread): void {
     if (!this.#own.delete(thread) && !this.#shared.delete(thread)) return;
-    thread.cancelClose?.();
-    const closed = thread.starting.then((executor) => executor.close(), () => {});
-    const end = closed.finally(() => this.#ending.delete(end));
-    this.#ending.add(end);
+    this.#cancelClose(thread);
+    this.#ending.add(() => thread.starting.then((executor) => executor.close(), () => {}));
   }
 
   /** Ends all threads. Idempotent. */
   async close(): Promise<void> {
     for (const thread of [...this.#own, ...this.#shared]) this.#end(thread);
-    await Promise.all(this.#ending);
+    await this.#ending.idle();
   }
 }

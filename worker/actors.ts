@@ -328,11 +328,8 @@ class Actor {
   #drop(executor: Executor): void {
     const busy = this.making === undefined ? [...this.#calls.keys()] : [this.#key];
     for (const key of busy) executor.interrupt(key, "cancelled");
-    this.thread.orphans += busy.length;
     executor.addFunction(DROP, DROP_BODY);
-    this.thread.execute([this.#request(DROP, serializeArguments([this.#caller]))], () => {
-      this.thread.orphans -= busy.length;
-      executor.removeFunctions([this.#maker, this.#caller]);
-    });
+    const request = this.#request(DROP, serializeArguments([this.#caller]));
+    this.thread.drop(request, busy.length > 0, () => executor.removeFunctions([this.#maker, this.#caller]));
   }
 }

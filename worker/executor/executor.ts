@@ -234,6 +234,12 @@ export interface ExecutorOptions {
    * threads accept series. Default: false.
    */
   readonly keepsState?: boolean;
+  /**
+   * Whether a thread has the states of several actors, so that it is kept though a task does not end.
+   * Then no task may put off the stop of its loops, and one that only waits is given up after the grace.
+   * Default: false.
+   */
+  readonly isIrreplaceable?: boolean;
   /** Bytes of JavaScript heap that each task may use; typed arrays don't count. Default: 2 GiB. */
   readonly heapBytes?: number;
   /** Bytes of memory that each process of tasks may use; 0 for no limit. Default: 0. */

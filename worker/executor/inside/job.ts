@@ -18,7 +18,7 @@ import {
 import type { PackedBytes, PackedTask, PackedValue } from "./packing.ts";
 import { type Slots, StopOrder } from "./slots.ts";
 import type { CheckTexts } from "./stop_checks.ts";
-import { isIrreplaceable, type TaskRules } from "./task_rules.ts";
+import type { TaskRules } from "./task_rules.ts";
 import { cancelledError, timeoutError } from "../stop_errors.ts";
 import { FRACTION, keepSpecimen } from "../../../internal/specimens.ts";
 
@@ -212,7 +212,7 @@ export class JobFacts implements CurrentTask {
 
   /** A function that never returns to the event loop learns it here. */
   get signal(): AbortSignal {
-    if (!this.#job.isEnded && !isIrreplaceable(this.#rules)) this.#slots.setPatient(this.#job.slot);
+    if (!this.#job.isEnded && !this.#rules.isIrreplaceable) this.#slots.setPatient(this.#job.slot);
     this.heed();
     return this.#controller.signal;
   }

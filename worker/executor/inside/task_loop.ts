@@ -39,7 +39,7 @@ import { Series } from "./series.ts";
 import { NOBODY, type Slots, STOP, StopOrder } from "./slots.ts";
 import { announceChecks, CHECKS, type CheckTexts, SHARED_CHECKS, type StopChecks } from "./stop_checks.ts";
 import { checkLent, decodeArguments, functionOf } from "./task_arguments.ts";
-import { isIrreplaceable, type TaskRules } from "./task_rules.ts";
+import type { TaskRules } from "./task_rules.ts";
 import { callLater, callWithin } from "./time_guard.ts";
 import { UsedInputs } from "./used_inputs.ts";
 
@@ -185,7 +185,7 @@ export class TaskLoop<Large> {
         this.#inContext(job, () => job.facts?.heed());
         this.#tellIfDue(job);
         // Not sooner: only as long as it is awaited do checks stop what it goes on with.
-        if (isIrreplaceable(this.#rules)) {
+        if (this.#rules.isIrreplaceable) {
           setTimeout(() => this.failAwaited(job, undefined), this.#rules.grace);
         }
       }
@@ -198,7 +198,7 @@ export class TaskLoop<Large> {
 
   /** See {@linkcode Job.isStoppable}. */
   #spare(job: Job): void {
-    if (job.seceded === undefined || job.isEnded || isIrreplaceable(this.#rules)) return;
+    if (job.seceded === undefined || job.isEnded || this.#rules.isIrreplaceable) return;
     job.seceded.isSpared = true;
     this.#noteRunner();
   }

@@ -36,6 +36,8 @@ export interface TaskRules {
   readonly validate: boolean;
   /** Whether tasks need what those before them have left, so that they can't run again. */
   readonly keepsState: boolean;
+  /** Whether a thread is kept though a task does not end; see {@linkcode ExecutorOptions.isIrreplaceable}. */
+  readonly isIrreplaceable: boolean;
   /** Bytes of garbage from which on a thread collects it between two tasks; 0 for never. */
   readonly garbageBytes: number;
   /** Characters that messages of errors can have. */
@@ -57,18 +59,11 @@ export function rulesOf(options: ExecutorOptions): TaskRules {
     grace: options.grace ?? GRACE_MS_DEFAULT,
     validate: options.validate ?? false,
     keepsState: options.keepsState ?? false,
+    isIrreplaceable: options.isIrreplaceable ?? false,
     garbageBytes: memoryBytes && Math.max(memoryBytes * GARBAGE_SHARE / nthreads, GARBAGE_BYTES_MIN),
     errorLength: messageMax,
     sampling: options.sampling,
   };
-}
-
-/**
- * Whether a thread has the states of several actors. It is not replaced for a task that does not end, so no
- * task may put off the stop of its loops, and one that only waits is given up after the grace.
- */
-export function isIrreplaceable({ keepsState, tasksPerThread }: TaskRules): boolean {
-  return keepsState && tasksPerThread > 1;
 }
 
 /** Returns the limit of a JavaScript heap in MiB, as V8 takes it. */
