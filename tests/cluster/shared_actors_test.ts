@@ -110,6 +110,19 @@ Deno.test("Actors beyond the number of own threads share one, and each has its s
   assertEquals(new Set(await Promise.all(guests.map((guest) => guest.add()))), new Set([1]));
 });
 
+Deno.test("An actor that is being made when its thread ends is told that a neighbour may be the cause", async () => {
+  await using cluster = await startSharing("threads");
+  using culprit = await cluster.client.actor(Guest);
+  const making = cluster.client.actor(() => {
+    (globalThis as { room?: Room }).room?.entered.resolve();
+    return new Promise<object>(() => {});
+  });
+  const failed = assertRejects(() => making, Error, "Actors share it, so another one may be the cause");
+  await culprit.entered();
+  await assertRejects(() => culprit.exit(), ActorLostError, "Deno.exit");
+  await failed;
+});
+
 Deno.test("Actors that wait to be made behind a neighbour hold up no tasks", async () => {
   await using cluster = await startSharing("threads");
   const { client } = cluster;

@@ -380,7 +380,9 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   #ended(entry: Entry, thread: ExecutorThread, reason: string, { error }: ThreadEnd): ExecutionOutcome {
-    const text = `Cannot finish task "${entry.request.key}": ${reason}`;
+    const { isIrreplaceable } = this.#threadOptions.rules;
+    const doubt = isIrreplaceable ? ". Actors share it, so another one may be the cause" : "";
+    const text = `Cannot finish task "${entry.request.key}": ${reason}${doubt}`;
     return this.#failure(entry, thread, new ThreadEndedError(text, { cause: error }));
   }
 
