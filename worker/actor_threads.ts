@@ -116,6 +116,11 @@ export class ActorThread {
     return this.#takers.has(key) || this.#toMake.has(key);
   }
 
+  /** Whether the request that makes this actor waits for its turn. */
+  isWaiting(key: Key): boolean {
+    return this.#toMake.has(key);
+  }
+
   /** Returns a key for a call of an actor. It is seen in the log beside what the method writes. */
   keyOfCall(actor: Key): Key { // hot: per call
     const key = `${actor}#${++this.#count}` as Key;

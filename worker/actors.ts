@@ -92,7 +92,8 @@ export class Actors implements AsyncDisposable {
     const actor = this.#actors.get(key);
     if (actor?.making === undefined) return;
     actor.stopReason = reason;
-    actor.thread.executor?.interrupt(key, reason);
+    if (actor.thread.isWaiting(key)) this.abandon(key); // else it would begin in its turn, and not be told
+    else actor.thread.executor?.interrupt(key, reason);
   }
 
   /** Gives up on an actor that is being made. Returns whether there is one. */

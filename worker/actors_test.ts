@@ -152,6 +152,15 @@ Deno.test("Actors makes only some at a time in a thread, without those that ende
   assertEquals<unknown>(handed(), Array.from({ length: 16 }, (_, i) => `a${19 + i}`));
 });
 
+Deno.test("Actors does not make an actor that was cancelled while it waited for its turn", async () => {
+  const { actors, threads, make } = silentActors();
+  await using _ = actors;
+  for (let i = 0; i < 18; i++) await make(`a${i}`);
+  actors.interrupt("a16" as Key, "cancelled");
+  threads[0]?.answer();
+  assertEquals<unknown>(threads[0]?.keys.filter((key) => !key.includes("#")), ["a17"]);
+});
+
 Deno.test("Actors gives a thread no new actors until it has dropped a busy one, and its functions", async () => {
   const { actors, threads, make } = silentActors();
   await using _ = actors;
