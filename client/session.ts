@@ -128,7 +128,7 @@ export class Session implements FutureOwner {
     const { links, platform, registration: { ticket, task } } = parts;
     const { clock } = platform;
     this.#parts = parts;
-    this.#dask = new DaskMessages(task);
+    this.#dask = new DaskMessages(platform.ids, task);
     this.id = client;
     this.platform = platform;
     this.largeArguments = new LargeArguments(parts.largeBytes);

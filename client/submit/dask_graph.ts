@@ -5,6 +5,7 @@
  * @module
  */
 
+import type { Ids } from "../../internal/ids.ts";
 import type { ClientStreamMessage, GraphAnnotations, UpdateGraph } from "../../messages/client_scheduler.ts";
 import {
   type FunctionHash,
@@ -21,9 +22,12 @@ import { pythonKey } from "../../protocol/python_values.ts";
 import { Pickled, Serialized } from "../../protocol/serialized.ts";
 import { aliasOf, EVAL, pickleOf, TASK } from "./python_task.ts";
 import { SentTasks } from "./sent_tasks.ts";
+import { randomToken } from "./token.ts";
 
 const LOADS = new PyGlobal("pickle", "loads");
 const EXPRESSION = new PyGlobal("dask._expr", "LLGExpr");
+/** Makes an expression with a given token. Without one, the scheduler hashes all tasks and arguments. */
+const RECONSTRUCT = new PyGlobal("dask._expr", "Expr._reconstruct");
 /**
  * The resource that only workers of this package have. Dask's scheduler learns from them what the annotation
  * means, so before the first one joins, this keeps the tasks waiting.
@@ -41,10 +45,12 @@ export class DaskMessages {
   /** Functions of the client's tasks; each task takes its own along. */
   readonly #bodies = new Map<FunctionHash, Uint8Array>();
   #sent = new SentTasks();
+  readonly #ids: Ids;
   readonly #task: Key | undefined;
 
   /** @param task Key of the task whose client it is, if any. */
-  constructor(task?: Key) {
+  constructor(ids: Ids, task?: Key) {
+    this.#ids = ids;
     this.#task = task;
   }
 
@@ -92,7 +98,8 @@ export class DaskMessages {
     const submitting_task = this.#task === undefined ? null : pythonKey(this.#task);
     const end = () => {
       if (tasks.size > 0) {
-        graphs.push({ ...graphOf(tasks, annotations, fifo_timeout, isNative), submitting_task });
+        const token = randomToken(this.#ids);
+        graphs.push({ ...graphOf(tasks, token, annotations, fifo_timeout, isNative), submitting_task });
       }
       tasks = new Map();
     };
@@ -144,11 +151,12 @@ function nativeOptions({ allow_other_workers: isLoose, ...options }: GraphAnnota
 
 function graphOf(
   tasks: ReadonlyMap<unknown, PyObject>,
+  token: string,
   { own, actor = false, ...options }: GraphAnnotations,
   fifo_timeout: number,
   isNative: boolean,
 ): RawMessage {
-  const expression = encodePickle(new PyObject(EXPRESSION, [tasks]));
+  const expression = encodePickle(new PyObject(RECONSTRUCT, [EXPRESSION, tasks, token, {}]));
   return {
     op: "update-graph",
     expr_ser: new Serialized(WHOLE_PICKLE, [expression]),

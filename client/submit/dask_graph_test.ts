@@ -1,4 +1,5 @@
-import { assertEquals, assertThrows } from "@std/assert";
+import { assertEquals, assertMatch, assertNotEquals, assertThrows } from "@std/assert";
+import { systemIds } from "../../internal/ids.ts";
 import type { UpdateGraph } from "../../messages/client_scheduler.ts";
 import { type FunctionHash, type Key, MessageError, type RawMessage } from "../../messages/common.ts";
 import { unpackTask } from "../../messages/packed_task.ts";
@@ -30,11 +31,11 @@ function graph(
 function read({ expr_ser, annotations }: RawMessage): [Map<string, PyObject>, unknown] {
   const expression = decodePickle((expr_ser as Serialized).frames[0] as Uint8Array) as PyObject;
   const { header } = annotations as Pickled;
-  return [expression.args[0] as Map<string, PyObject>, decodePickle(header["pickled-obj"] as Uint8Array)];
+  return [expression.args[1] as Map<string, PyObject>, decodePickle(header["pickled-obj"] as Uint8Array)];
 }
 
 Deno.test("DaskMessages sends the function along with each task of TypeScript, also when it was sent before", () => {
-  const messages = new DaskMessages();
+  const messages = new DaskMessages(systemIds);
   messages.translate(graph([["a" as Key, ARGS, []]], [[HASH, BODY]]));
   const reference = ["a" as Key, 0] as const;
   const [message, ...others] = messages.translate(graph([["b" as Key, ARGS, [reference, reference]]], []));
@@ -58,7 +59,7 @@ Deno.test("DaskMessages sends the function along with each task of TypeScript, a
 Deno.test("DaskMessages sends a graph for each runtime, in order", () => {
   const python = (key: string) => [key as Key, pythonTask(key as Key, Uint8Array.of(1), []), []] as const;
   const tasks = [python("a"), python("b"), ["c" as Key, ARGS, []] as const, python("d")];
-  const graphs = new DaskMessages().translate(graph(tasks, [[HASH, BODY]]));
+  const graphs = new DaskMessages(systemIds).translate(graph(tasks, [[HASH, BODY]]));
   assertEquals(graphs.map(({ keys }) => keys), [new Set(["a", "b"]), new Set(["c"]), new Set(["d"])]);
   assertEquals(graphs.map((one) => (read(one)[1] as Map<string, unknown>).has("runtime")), [
     false,
@@ -69,9 +70,21 @@ Deno.test("DaskMessages sends a graph for each runtime, in order", () => {
 
 Deno.test("A graph reaches Dask's scheduler neither compressed nor in shards", () => {
   const large = graph([["a" as Key, new Uint8Array(100_000), []]], [[HASH, BODY]]);
-  const [message] = new DaskMessages().translate(large);
+  const [message] = new DaskMessages(systemIds).translate(large);
   for (const options of [{ compression: "lz4" }, { shardBytes: 1000 }]) {
     const [tasks] = read(decodeMessage(encodeMessage(message, options)) as RawMessage);
     assertEquals([...tasks.keys()], ["a"]);
   }
+});
+
+Deno.test("DaskMessages gives each graph a token, or Dask's scheduler would hash all its tasks", () => {
+  const messages = new DaskMessages(systemIds);
+  const [first, second] = [1, 2].map(() => {
+    const [message] = messages.translate(graph([["a" as Key, ARGS, []]], [[HASH, BODY]]));
+    const expression = decodePickle((message?.["expr_ser"] as Serialized).frames[0] as Uint8Array);
+    assertEquals(pythonNameOf(expression), "dask._expr.Expr._reconstruct");
+    return String((expression as PyObject).args[2]);
+  });
+  assertMatch(String(first), /^[0-9a-f]{32}$/);
+  assertNotEquals(first, second);
 });
