@@ -168,6 +168,8 @@ export class RemoteActor {
   #isSending = false;
   /** Worker that had it last. */
   #worker: Address | undefined;
+  /** How often its task had ended when Dask's own scheduler was last asked where it is, and the answer. */
+  #asked: { readonly ends: number; readonly holders: readonly Address[] } | undefined;
   /** Whether a call got no answer: if it is lost, the scheduler is about to tell. */
   #isLost = false;
   /** Error that ended its thread. */
@@ -352,11 +354,15 @@ export class RemoteActor {
     return new CancelledError(this.key, "the program disposed of this actor; await its calls before that");
   }
 
-  /** Dask's own scheduler does not say where a result is until it is asked. */
+  /** Dask's own scheduler says where a result is only if it is asked. An actor stays where it was made. */
   async #holders(): Promise<readonly Address[]> {
+    const { ends } = stateOf(this.#future);
+    if (this.#asked?.ends === ends && !this.#isLost) return this.#asked.holders;
     const { who_has: operation } = SCHEDULER_OPERATIONS;
     const found = await this.#session.ask(operation, { keys: [this.key] }, undefined, "who_has");
-    return found[this.key] ?? [];
+    const holders = found[this.key] ?? [];
+    this.#asked = holders.length > 0 ? { ends, holders } : undefined;
+    return holders;
   }
 
   /** Returns the worker that has it. Has it made again after a loss, if that is allowed. */

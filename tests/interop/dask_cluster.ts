@@ -26,6 +26,7 @@ import {
 import { fetchExplanation } from "../../cli/explain.ts";
 import { linkOptions } from "../../comm/secure.ts";
 import type { Address } from "../../messages/common.ts";
+import { ConnectionPool } from "../../rpc/pool.ts";
 import { LogWatch } from "../../testing/logs.ts";
 import { runToEnd } from "../../testing/processes.ts";
 import {
@@ -56,6 +57,18 @@ class DaskCluster extends AsyncDisposableStack {
     stack.use(await Worker.start(address, { nthreads: 2, ...folder && { security: folder.security } }));
     return [stack, address];
   }
+}
+
+/** Returns the operations that the roles of this program request while `act` runs, without heartbeats. */
+async function requestsOf(act: () => Promise<unknown>): Promise<string[]> {
+  const { call } = ConnectionPool.prototype;
+  const requests: string[] = [];
+  ConnectionPool.prototype.call = function (address, operation, ...rest) {
+    requests.push(operation.op);
+    return (call<unknown, never>).call(this, address, operation as never, ...rest);
+  };
+  await act().finally(() => ConnectionPool.prototype.call = call);
+  return requests.filter((op) => !op.startsWith("heartbeat"));
 }
 
 async function printedBy(
@@ -209,6 +222,19 @@ Deno.test("Client.actor says that it waits for a worker on Dask's own scheduler,
   await using _worker = await Worker.start(address, { nthreads: 1 });
   using actor = await made;
   assertEquals([await task, await actor.two()], [1, 2]);
+});
+
+Deno.test("Dask's own scheduler is asked where an actor is only when that was made", async () => {
+  const [scheduler, address] = await startDaskScheduler();
+  await using _ = scheduler;
+  await using client = await Client.connect(address);
+  await using first = await Worker.start(address, { nthreads: 1 });
+  using counter = await client.with({ retries: 1 }).actor((start: number) => ({ next: () => start++ }), 5);
+  assertEquals(await requestsOf(() => counter.next()), ["actor_execute"]);
+  await using _second = await Worker.start(address, { nthreads: 1 });
+  await first.close();
+  assertEquals(await counter.next().catch(() => counter.next()), 5);
+  assertEquals(await requestsOf(() => counter.next()), ["actor_execute"]);
 });
 
 Deno.test("Client cancels, retries and places tasks, and ends waits, on Dask's own scheduler", async () => {
