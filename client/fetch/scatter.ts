@@ -9,7 +9,7 @@ import { CommClosed, isLinkFailure } from "../../comm/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import type { Platform } from "../../comm/platform.ts";
 import { getLogger } from "../../config/logging.ts";
-import type { Deadline, DeadlineOptions } from "../../internal/deadline.ts";
+import { type Deadline, type DeadlineOptions, orAborted } from "../../internal/deadline.ts";
 import { BOOLEAN, either, whole } from "../../internal/kinds.ts";
 import type { Kinds } from "../../internal/options.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
@@ -40,6 +40,7 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { isBorrowed } from "../submit/isolate.ts";
 import { keyOf, largeValueToken, PIECE_BYTES, randomToken, valueToken } from "../submit/token.ts";
+import { JointScatters } from "./joint_scatters.ts";
 import { JointStores } from "./joint_stores.ts";
 import { ScatteredKeys } from "./scattered_keys.ts";
 import { SpareMemory } from "./spare_memory.ts";
@@ -143,6 +144,7 @@ export class Scatterer {
   #host: ScatterHost;
   readonly #memory: SpareMemory;
   readonly #onDask: ScatteredKeys;
+  readonly #toDask: JointScatters;
   readonly #joint: JointStores<Future<unknown>>;
   readonly #uploads = new Uploads();
   #turn = 0;
@@ -153,6 +155,7 @@ export class Scatterer {
     this.#host = host;
     this.#memory = new SpareMemory(host.sharesMemory);
     this.#onDask = new ScatteredKeys(host);
+    this.#toDask = new JointScatters(host, SMALL_BYTES);
     this.#joint = new JointStores(({ key }) => host.future(host.desire(key)));
   }
 
@@ -253,6 +256,23 @@ export class Scatterer {
     }
   }
 
+  /** Gives Dask's own scheduler a value with others. Returns undefined if no worker runs. */
+  async #tryJointly(
+    key: Key,
+    payload: Serialized,
+    signal?: AbortSignal,
+  ): Promise<Future<unknown> | undefined> {
+    signal?.throwIfAborted();
+    const storing = this.#toDask.store(key, payload);
+    try {
+      return await orAborted(storing, signal) ? this.#host.future(this.#host.desire(key)) : undefined;
+    } catch (error) {
+      // The request goes on for the others. If the client has closed by its end, nothing is left to release.
+      storing.finally(() => this.#disown(key)).catch(() => {});
+      throw error;
+    }
+  }
+
   /**
    * Releases a value that the scheduler may have stored though the request failed. It does so a round trip
    * later: by then the scheduler has seen the end of the request's link, and stores nothing more.
@@ -322,7 +342,12 @@ export class Scatterer {
     signal: AbortSignal | undefined,
     mayChooseAgain = true,
   ): Promise<Future<unknown>> {
-    const { broadcast = false, workers: names = null } = options;
+    const { broadcast = false, workers: names = null, copy = true } = options;
+    // Uncopied memory is the program's again after an abort, when a joint request may still read it.
+    if (this.#host.isPython && isAnywhere(options) && copy && value.nbytes <= SMALL_BYTES) {
+      const stored = await this.#tryJointly(key, value, signal);
+      if (stored !== undefined) return stored;
+    }
     const [candidates, payload, isDirect] = await this.#place(value, names, signal);
     this.#isForPython = !isDirect;
     if (!isDirect) return await this.#throughScheduler(key, payload, candidates, options, signal);

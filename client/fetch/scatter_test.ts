@@ -33,5 +33,6 @@ async function namedToDask(options: ScatterOptions): Promise<unknown[]> {
 
 Deno.test("Scatterer names no workers to Dask's own scheduler unless it has to: one may have left since", async () => {
   assertEquals(await namedToDask({}), Array(6).fill(null));
+  assertEquals(await namedToDask({ broadcast: true }), Array(6).fill(null));
   assertEquals(await namedToDask({ workers: ["w1"] }), Array(6).fill([WORKER]));
 });

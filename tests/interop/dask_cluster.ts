@@ -237,6 +237,28 @@ Deno.test("Dask's own scheduler is asked where an actor is only when that was ma
   assertEquals(await requestsOf(() => counter.next()), ["actor_execute"]);
 });
 
+Deno.test("Client.scatter gives Dask's own scheduler small values of one turn by one request", async () => {
+  const [scheduler, address] = await startDaskScheduler();
+  await using _ = scheduler;
+  await using client = await Client.connect(address);
+  await assertRejects(() => client.scatter("early", { timeout: "3s" }), Error, "Gave up waiting for workers");
+  const waiting = client.scatter("early", LONG);
+  await using _worker = await Worker.start(address, { nthreads: 1 });
+  const futures = [await waiting];
+  const requests = await requestsOf(async () => {
+    const ended = new AbortController();
+    const givenUp = assertRejects(() => client.scatter("x", { signal: ended.signal }), Error, "no need");
+    const stored = ["a", "b", "a", "c"].map((value) => client.scatter(value, LONG));
+    ended.abort(new Error("no need"));
+    await givenUp;
+    futures.push(...await Promise.all(stored));
+  });
+  assertEquals(requests, ["scatter"]);
+  assertEquals(await client.gather(futures, LONG), ["early", "a", "b", "a", "c"]);
+  const held = async () => Object.values(await client.hasWhat()).flat().length;
+  while (await held() > 4); // until the one that was given up is freed
+});
+
 Deno.test("Client cancels, retries and places tasks, and ends waits, on Dask's own scheduler", async () => {
   const [cluster, address] = await DaskCluster.start();
   await using _ = cluster;
