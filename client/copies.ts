@@ -66,10 +66,31 @@ export async function rebalance(
   checkOptions("Client.rebalance", options, REBALANCE_OPTIONS);
   using deadline = session.deadline(options, "rebalance");
   await finished(session, states ?? [], deadline);
-  const { workers = null } = options;
+  const named = options.workers ?? null;
+  const workers = session.isPython ? await withoutRetiring(session, named, deadline) : named;
   const ask = (keys: readonly Key[] | null) =>
     session.ask(SCHEDULER_OPERATIONS.rebalance, { keys, workers }, deadline, "rebalance");
   check(states === null ? [await ask(null)] : await inParts(states.map(({ key }) => key), ask), "moved");
+}
+
+/**
+ * Dask's own scheduler plans its moves, waits for retirements, and then dials the workers that have left
+ * for 30 s. All workers stay null if none retires: it fails if a worker that is named has left since.
+ */
+async function withoutRetiring(
+  session: Session,
+  named: readonly string[] | null,
+  deadline: Deadline,
+): Promise<readonly string[] | null> {
+  const { workers } = await session.ask(
+    SCHEDULER_OPERATIONS.identity,
+    { n_workers: -1 },
+    deadline,
+    "rebalance",
+  );
+  const all = Object.keys(workers);
+  const retiring = new Set(all.filter((address) => workers[address]?.status === "closing_gracefully"));
+  return retiring.size === 0 ? named : (named ?? all).filter((address) => !retiring.has(address));
 }
 
 async function finished(session: Session, states: readonly KeyState[], deadline: Deadline): Promise<void> {
