@@ -62,6 +62,8 @@ export class KeyTable<K extends string, V extends object | number> implements Re
   readonly #collided = new TextMap<K, number>();
   /** Number of places that were used. */
   #used = 0;
+  /** All places before this one are gaps. Who takes the oldest entries would pass them again and again. */
+  #first = 0;
   #added = 0;
   #size = 0;
   /** How often entries got other places. */
@@ -197,6 +199,7 @@ export class KeyTable<K extends string, V extends object | number> implements Re
     }
     entries.fill(undefined, 2 * place, 2 * this.#used);
     this.#used = place;
+    this.#first = 0;
     this.#moves++;
   }
 
@@ -210,7 +213,8 @@ export class KeyTable<K extends string, V extends object | number> implements Re
 
   /** Yields what `pick` makes of each entry. As with a `Map`, entries may be added and removed meanwhile. */
   *#walk<T>(pick: (key: K, value: V) => T): Generator<T, undefined> {
-    for (let place = 0; place < this.#used; place++) {
+    while (this.#first < this.#used && this.#entries[2 * this.#first] === undefined) this.#first++;
+    for (let place = this.#first; place < this.#used; place++) {
       const key = this.#entries[2 * place];
       if (key === undefined) continue;
       const [rank, moves] = [this.#ranks[place] as number, this.#moves];

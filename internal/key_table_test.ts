@@ -101,3 +101,13 @@ Deno.test("Values that pass through a KeyTable never reach the old heap, and tho
   assert(table < 0.25, `${100 * table} % of the bytes reached it`);
   assert(map > 0.5, "V8 has changed: one reason for a KeyTable is gone");
 });
+
+Deno.test("KeyTable finds its oldest key at once, however many have left before it", () => {
+  const count = 2 ** 20; // it takes many minutes if each walk passes all gaps
+  const table = new KeyTable<string, number>();
+  for (let i = 0; i < count; i++) table.set(`x-${i}`, i);
+  for (let i = 0; i < count; i++) {
+    const [oldest] = table.keys();
+    assert(oldest === `x-${i}` && table.delete(oldest));
+  }
+});
