@@ -6,6 +6,8 @@
  * @module
  */
 
+import { Fifo } from "../../internal/fifo.ts";
+
 /** Looks without room after which reads go on anyway: what waits for them may be holding the memory. */
 const PATIENCE = 20;
 /** They are fewer if they would take longer: a worker that must end has seconds to hand results over. */
@@ -17,7 +19,7 @@ const BYTES_PER_ANSWER = 2 ** 20;
 export class ReadGate implements Disposable {
   readonly #hasRoom: (reading: number) => boolean;
   readonly #patience: number;
-  readonly #waiting = new Set<{ readonly nbytes: number; readonly begin: () => void }>();
+  readonly #waiting = new Fifo<{ readonly nbytes: number; readonly begin: () => void }>();
   /** Bytes of the reads that have begun, and not ended. */
   #reading = 0;
   #looksWithoutRoom = 0;
@@ -36,7 +38,7 @@ export class ReadGate implements Disposable {
   /** Calls `read` at once, with a promise that tells when it may take `nbytes` bytes of memory. */
   async pass<T>(nbytes: number, read: (room: Promise<void>) => Promise<T>): Promise<T> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.#waiting.add({ nbytes, begin: resolve });
+    this.#waiting.push({ nbytes, begin: resolve });
     if (this.#waiting.size === 1) this.#admit();
     try {
       return await read(promise);
@@ -54,13 +56,13 @@ export class ReadGate implements Disposable {
   }
 
   #admit(): void {
-    for (const read of this.#waiting) {
+    for (let read = this.#waiting.at(0); read !== undefined; read = this.#waiting.at(0)) {
       if (this.#allowed <= 0) {
         if (this.#looksWithoutRoom < this.#patience && !this.#hasRoom(this.#reading)) return;
         this.#allowed = BYTES_PER_ANSWER;
       }
       this.#allowed -= read.nbytes;
-      this.#waiting.delete(read);
+      this.#waiting.drop();
       this.#reading += read.nbytes;
       read.begin();
     }
