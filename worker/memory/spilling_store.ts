@@ -10,7 +10,7 @@ import type { Clock } from "../../internal/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import type { Scope } from "../../internal/scope.ts";
 import { KeyTable } from "../../internal/key_table.ts";
-import { TextMap, TextSet } from "../../internal/text_map.ts";
+import { TextMap } from "../../internal/text_map.ts";
 import { bytesText } from "../../internal/units.ts";
 import { noteDropped } from "../../internal/shared_memory.ts";
 import type { Key } from "../../messages/common.ts";
@@ -63,8 +63,8 @@ export class SpillingStore implements Store {
   readonly #large = new KeyTable<Key, Serialized>();
   /** Results on disk. Those that were read again are in memory as well. */
   readonly #spilled = new KeyTable<Key, Spilled>();
-  /** Keys of the results that are in both places. */
-  readonly #readBack = new TextSet<Key>();
+  /** Results that are in both places. */
+  readonly #readBack = new KeyTable<Key, Serialized>();
   /** Results that are being read. */
   readonly #reading = new TextMap<Key, Promise<Serialized | undefined>>();
   /** See {@linkcode Store.traffic}. */
@@ -189,7 +189,7 @@ export class SpillingStore implements Store {
       if (this.#reading.get(key) !== reading) return value; // deleted meanwhile
       this.#reading.delete(key);
       this.#large.set(key, value);
-      this.#readBack.add(key);
+      this.#readBack.set(key, value);
       this.#memory += value.nbytes;
       this.#disk -= value.nbytes;
       if (this.#memory > this.#parts.target) this.evict(0);
@@ -228,10 +228,9 @@ export class SpillingStore implements Store {
 
   /** While nothing can be written, those results can still leave that were read from the disk. */
   #dropWritten(): void {
-    for (const key of this.#readBack) {
+    for (const [key, value] of this.#readBack) {
       if (this.#memory <= this.#parts.target && this.#excess === 0) break;
-      const value = this.#large.get(key);
-      assert(value !== undefined, "A result was read back, and is not in memory");
+      assert(this.#large.has(key), "A result was read back, and is not in memory");
       this.#drop(key, value);
     }
     this.#excess = 0;
