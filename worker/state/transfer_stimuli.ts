@@ -9,7 +9,7 @@ import { assert } from "../../internal/assert.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import type { GatherFault } from "../../messages/results.ts";
 import { rest } from "./deadlines.ts";
-import type { WorkerMachine } from "./machine.ts";
+import type { Transfer, WorkerMachine } from "./machine.ts";
 import { removeWorker } from "./scheduler_stimuli.ts";
 import type { GatherFailure, GatherNetworkFailure, GatherSuccess, UpdateData } from "./stimulus.ts";
 import { State, type TaskState } from "./task_state.ts";
@@ -73,11 +73,12 @@ export function gatherSuccess(m: WorkerMachine, stimulus: GatherSuccess): void {
  * transfer may be cancelled, or find nothing.
  */
 export function updateData(m: WorkerMachine, stimulus: UpdateData): void {
+  const left = new Set<Transfer>();
   for (const [key, nbytes] of stimulus.data) {
     assert(nbytes >= 0, () => `"${key}" was given with ${nbytes} bytes`);
     const ts = m.ensureTask(key, NO_PRIORITY);
     ts.wasAdded = true;
-    if (ts.state === State.FLIGHT || ts.state === State.CANCELLED) leaveTransfer(m, ts);
+    if (ts.state === State.FLIGHT || ts.state === State.CANCELLED) leaveTransfer(m, ts, left);
     if (ts.state === State.MEMORY) {
       m.nbytes += nbytes - ts.nbytes;
       ts.nbytes = nbytes;
@@ -87,14 +88,15 @@ export function updateData(m: WorkerMachine, stimulus: UpdateData): void {
       m.recommend(ts, State.MEMORY);
     }
   }
+  for (const transfer of left) transfer.tasks = transfer.tasks.filter((ts) => ts.comingFrom !== null);
 }
 
-/** Takes a task out of its transfer, if it has one. That goes on, and no longer counts for the task. */
-function leaveTransfer(m: WorkerMachine, ts: TaskState): void {
+/** Ends the flight of a task, if it has one. Its transfer goes on without it, and is added to `left`. */
+function leaveTransfer(m: WorkerMachine, ts: TaskState, left: Set<Transfer>): void {
   if (ts.comingFrom === null) return;
   const transfer = m.inFlightWorkers.get(ts.comingFrom);
   assert(transfer !== undefined, () => `"${ts.key}" comes by a transfer that is not under way`);
-  transfer.tasks = transfer.tasks.filter((other) => other !== ts);
+  left.add(transfer);
   m.purge(ts);
   m.setState(ts, State.RELEASED);
 }

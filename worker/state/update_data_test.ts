@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { Address, FunctionHash, Key } from "../../messages/common.ts";
 import type { Instruction } from "./instruction.ts";
 import type { Stimulus } from "./stimulus.ts";
@@ -77,4 +77,24 @@ Deno.test("WorkerState keeps a value that is given while it is gathered, whateve
       assertEquals([state.stateOf(X), state.nbytes, state.transferIncomingCount], ["memory", 8, 0]);
     }
   }
+});
+
+Deno.test("WorkerState goes through a transfer once for all of its values that are given together", () => {
+  const keys = Array.from({ length: 200 }, (_, i) => `x-${i}` as Key);
+  const state = make();
+  state.handle([compute("y", Object.fromEntries([...keys, X].map((key) => [key, [PEER]])))], 1);
+  const data = new Map(keys.map((key) => [key, 8]));
+  const { filter } = Array.prototype;
+  let steps = 0;
+  Array.prototype.filter = function (this: unknown[], isKept: (item: unknown) => boolean) {
+    steps += this.length;
+    return filter.call(this, isKept);
+  } as typeof filter;
+  try {
+    state.handle([{ op: "update-data", data, stimulus_id: "scatter" }], 2);
+  } finally {
+    Array.prototype.filter = filter;
+  }
+  assert(steps < 5 * keys.length, `${steps} steps`);
+  assertEquals(state.snapshot().in_flight_workers, { [PEER]: [X] });
 });
