@@ -15,7 +15,7 @@ import {
   loadFunction,
   type TaskFunction,
 } from "./load_function.ts";
-import type { PackedBytes, PackedTask, PackedValue } from "./packing.ts";
+import type { PackedBytes, PackedReference, PackedTask, PackedValue } from "./packing.ts";
 import { type Slots, StopOrder } from "./slots.ts";
 import type { CheckTexts } from "./stop_checks.ts";
 import type { TaskRules } from "./task_rules.ts";
@@ -122,6 +122,8 @@ export class Job {
   isEnded = false;
   /** Results in shared memory that it reads. */
   readonly lent: LentValue[] = [];
+  /** Its references by dependency, once one of these may be lent. */
+  places: ReadonlyMap<unknown, readonly PackedReference[]> | undefined = undefined;
   /** Whether a check has thrown in it. */
   wasHit = false;
   /** Set if it gave its place to others. */

@@ -111,7 +111,8 @@ function lendDependency(job: Job, position: number, row: PackedValue, validate: 
   const { bytes } = job.batch;
   const [header, , place = 0, length = 0] = row;
   if (row.length !== 4 || place >= 0 || !isShared(frameView(bytes, place, length).buffer)) return undefined;
-  const places = job.task[5].filter((reference) => reference[0] === position);
+  job.places ??= Map.groupBy(job.task[5], (reference) => reference[0]);
+  const places = job.places.get(position) ?? [];
   const isRead = places.every(([, argument, ...path]) =>
     path.length === 0 && onlyReads(functionOf(job), argument)
   );
