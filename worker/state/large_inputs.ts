@@ -27,11 +27,13 @@ export class LargeInputs {
 
   /** Whether a thread's queue may have `ts`, too. What others in it take as well costs nothing more. */
   haveRoomFor(ts: TaskState): boolean { // hot: per task
-    let more = 0;
+    let nbytes = this.#nbytes;
     for (const input of ts.dependencies) {
-      if (input.nbytes >= LARGE && !this.#uses.has(input)) more += input.nbytes;
+      if (input.nbytes < LARGE || this.#uses.has(input)) continue;
+      nbytes += input.nbytes;
+      if (nbytes > AHEAD_BYTES) return false;
     }
-    return more === 0 || this.#nbytes + more <= AHEAD_BYTES;
+    return true;
   }
 
   /** The executor gets `ts`. */
