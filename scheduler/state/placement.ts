@@ -7,12 +7,10 @@
 
 import { assert } from "../../internal/assert.ts";
 import { TextSet } from "../../internal/text_map.ts";
-import type { Counts } from "./counts.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import type { Pool } from "./pool.ts";
 import { roundsOf } from "./resource_demand.ts";
 import { joinSiblings, leadSiblings } from "./siblings.ts";
-import type { TaskPrefix } from "./task_prefix.ts";
 import { State, type TaskState } from "./task_state.ts";
 import { warmWorker } from "./warm_worker.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -57,18 +55,9 @@ function delayOf(m: SchedulerMachine, ws: WorkerState): number {
   return ws.nthreads === 0 ? Infinity : occupancy(m, ws) / ws.nthreads;
 }
 
-/** Seconds that tasks take, by their prefixes. One that takes longer than `most` counts for so much. */
-function secondsOf({ first, ofFirst, others }: Counts<TaskPrefix>, most: number): number { // hot: per task
-  let seconds = first === undefined ? 0 : Math.min(first.duration, most) * ofFirst;
-  if (others !== null) {
-    for (const [prefix, count] of others) seconds += Math.min(prefix.duration, most) * count;
-  }
-  return seconds;
-}
-
 /** Seconds of work that a worker has, transfers included. */
 export function occupancy(m: SchedulerMachine, ws: WorkerState): number {
-  const seconds = secondsOf(ws.prefixCounts, Infinity);
+  const { seconds } = ws.prefixCounts;
   assert(seconds >= 0, "A worker has less than no work");
   assert(ws.networkBytes >= 0, "A worker fetches less than nothing");
   return seconds + ws.networkBytes / m.bandwidth;
@@ -76,8 +65,7 @@ export function occupancy(m: SchedulerMachine, ws: WorkerState): number {
 
 /** Seconds of work that all workers of a pool have. */
 export function totalOccupancy(m: SchedulerMachine, pool: Pool): number {
-  let seconds = 0;
-  for (const prefix of pool.activePrefixes) seconds += prefix.duration * prefix.processing;
+  const { seconds } = pool.prefixCounts;
   assert(seconds >= 0, "All workers together have less than no work");
   assert(pool.networkBytes >= 0, "All workers together fetch less than nothing");
   return seconds + pool.networkBytes / m.bandwidth;
@@ -106,7 +94,7 @@ export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: T
     ? pythonTasksPerThread(m, ws, candidate ?? ws.pool.queued.peek())
     : MAX_SHORT_TASKS_PER_THREAD;
   if (busy >= nthreads * most) return true;
-  return secondsOf(ws.prefixCounts, m.workerQueueTime) >= nthreads * m.workerQueueTime;
+  return ws.prefixCounts.fills(nthreads, m.workerQueueTime);
 }
 
 /**

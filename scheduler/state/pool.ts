@@ -7,11 +7,11 @@
 import { assert } from "../../internal/assert.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Runtime } from "../../messages/run_spec.ts";
-import type { TaskPrefix } from "./task_prefix.ts";
 import { TaskQueue } from "./task_queue.ts";
 import type { TaskState } from "./task_state.ts";
 import { WorkerSet } from "./worker_set.ts";
 import type { WorkerState } from "./worker_state.ts";
+import { Workload } from "./workload.ts";
 
 /**
  * The workers of one runtime. A task is placed within its pool, and workers are compared within their pool.
@@ -37,8 +37,8 @@ export class Pool {
   readonly queued: TaskQueue = new TaskQueue();
   /** Ready tasks that no worker may run. */
   readonly unrunnable: Set<TaskState> = new Set();
-  /** Prefixes of the tasks that workers are processing. */
-  readonly activePrefixes: Set<TaskPrefix> = new Set();
+  /** Number of tasks that workers are processing, by prefix, without long-running tasks. */
+  readonly prefixCounts: Workload = new Workload();
   /**
    * First number of the priority of the least urgent task that workers process; it may have ended by now.
    */

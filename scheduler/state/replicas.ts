@@ -221,8 +221,9 @@ export function needLess(ts: TaskState, ws: WorkerState): void {
 
 function countTask(ts: TaskState, ws: WorkerState): void {
   const { prefix } = ts.group;
-  ws.prefixCounts.add(prefix);
-  if (prefix.processing++ === 0) ws.pool.activePrefixes.add(prefix);
+  prefix.processing++;
+  ws.prefixCounts.add(prefix, ws.pool.workers.length);
+  ws.pool.prefixCounts.add(prefix);
   const { urgency } = ts;
   ws.urgencyCounts.add(urgency);
   if (urgency > ws.pool.leastUrgent) ws.pool.leastUrgent = urgency;
@@ -231,8 +232,9 @@ function countTask(ts: TaskState, ws: WorkerState): void {
 function discountTask(ts: TaskState, ws: WorkerState): void {
   const { prefix } = ts.group;
   assert(prefix.processing > 0, "A task is done that no worker was busy with");
+  prefix.processing--;
   ws.prefixCounts.remove(prefix);
-  if (--prefix.processing === 0) ws.pool.activePrefixes.delete(prefix);
+  ws.pool.prefixCounts.remove(prefix);
   ws.urgencyCounts.remove(ts.urgency);
 }
 

@@ -58,7 +58,7 @@ Deno.test("Work counts for its worker and its pool while a thread is busy with i
   const fixture = fetching();
   const { machine } = fixture.state;
   const [pool] = machine.pools;
-  const busy = () => [...pool?.activePrefixes ?? []].map(({ name, processing }) => [name, processing]);
+  const busy = () => Array.from(pool?.prefixCounts ?? [], ([{ name }, count]) => [name, count]);
   assertEquals(busy(), [["y", 2]]);
   const ws = fixture.state.workers.get(B);
   assertEquals(Array.from(ws?.prefixCounts ?? [], ([, count]) => count), [2]);

@@ -12,6 +12,12 @@ const SECONDS_MAX = 1e9;
 /** Assumed seconds of a task while its duration is unknown. */
 const UNKNOWN_SECONDS = 0.5;
 
+/** A sum of durations that has to be told when one of them changes. */
+export interface DurationSum {
+  /** The tasks of `prefix` are now expected to take `more` seconds longer, each. */
+  correct(prefix: TaskPrefix, more: number): void;
+}
+
 /** The durations of the tasks of one or more groups. */
 export class TaskPrefix {
   /** The function part of the tasks' keys. */
@@ -29,6 +35,8 @@ export class TaskPrefix {
 
   /** Assumed seconds of a task while nothing is known. */
   readonly unknown: number;
+  /** Running sums that its duration is in; mostly null. */
+  #sums: Set<DurationSum> | null = null;
 
   /** @param durationAverage Seconds that a task takes, -1 if unknown. */
   constructor(name: string, durationAverage: number, unknown: number = UNKNOWN_SECONDS) {
@@ -52,14 +60,34 @@ export class TaskPrefix {
   addDuration(seconds: number): void {
     if (!(seconds < SECONDS_MAX)) return; // also false for NaN
     const duration = Math.max(Math.round(seconds * 1e6), 0) / 1e6;
+    const before = this.duration;
     this.durationAverage = this.durationAverage < 0 ? duration : 0.5 * duration + 0.5 * this.durationAverage;
     assert(this.durationAverage >= 0, "Tasks take less than no time");
+    this.#correctSums(before);
   }
 
   /** Learns how long a task has been running so far (`add_exec_time`). */
   addExecTime(seconds: number): void {
     if (!(seconds < SECONDS_MAX)) return;
+    const before = this.duration;
     this.maxExecTime = Math.max(seconds, this.maxExecTime);
     if (seconds > 2 * this.durationAverage) this.durationAverage = -1;
+    this.#correctSums(before);
+  }
+
+  /** Has `sum` told of each change of its duration. Idempotent. */
+  addSum(sum: DurationSum): void {
+    (this.#sums ??= new Set()).add(sum);
+  }
+
+  /** Tells `sum` nothing more. */
+  removeSum(sum: DurationSum): void {
+    if (this.#sums?.delete(sum) === true && this.#sums.size === 0) this.#sums = null;
+  }
+
+  #correctSums(before: number): void { // hot: per task
+    if (this.#sums === null) return;
+    const more = this.duration - before;
+    for (const sum of this.#sums) sum.correct(this, more);
   }
 }

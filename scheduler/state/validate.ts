@@ -163,7 +163,7 @@ function checkWorker(check: Check, ws: WorkerState): void {
   for (const ts of ws.actors) check(ws.hasWhat.has(ts) || ws.processing.has(ts), `${name} lacks "${ts.key}"`);
   let counted = 0;
   for (const [prefix, count] of ws.prefixCounts) {
-    check(count > 0 && pool.activePrefixes.has(prefix), `${name} runs tasks of ${prefix.name}`);
+    check(count > 0 && pool.prefixCounts.of(prefix) > 0, `${name} runs tasks of ${prefix.name}`);
     counted += count;
   }
   check(counted === ws.busy, `${name} is busy with ${counted} tasks, not ${ws.busy}`);
@@ -206,10 +206,10 @@ function checkPool(check: Check, m: SchedulerMachine, pool: Pool): void {
   const network = sum(workers, (ws) => ws.networkBytes);
   check(threads === pool.nthreads, `${threads} threads, not ${pool.nthreads}`);
   check(network === pool.networkBytes, `${network} bytes to fetch, not ${pool.networkBytes}`);
-  for (const prefix of pool.activePrefixes) {
+  for (const [prefix, count] of pool.prefixCounts) {
     const processing = sum(workers, (ws) => ws.prefixCounts.of(prefix));
     check(
-      processing > 0 && processing === prefix.processing,
+      processing > 0 && processing === count && processing === prefix.processing,
       `${processing} of ${prefix.name} run, not ${prefix.processing}`,
     );
   }
@@ -238,7 +238,7 @@ function checkGroups(check: Check, m: SchedulerMachine): void {
     const [bytes, waitedFor] = held.get(group) ?? [0, 0];
     check(group.heldBytes === bytes, `${name} has results of ${bytes} bytes, not ${group.heldBytes}`);
     check(group.waitedFor === waitedFor, `${waitedFor} of ${name} are waited for, not ${group.waitedFor}`);
-    const isActive = m.pools.some((pool) => pool.activePrefixes.has(prefix));
+    const isActive = m.pools.some((pool) => pool.prefixCounts.of(prefix) > 0);
     check((prefix.processing > 0) === isActive, `${name} is active`);
   }
 }

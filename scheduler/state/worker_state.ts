@@ -13,16 +13,15 @@ import type { WorkerMetrics } from "../../messages/facts.ts";
 import type { RegisterWorker } from "../../messages/membership.ts";
 import type { Runtime } from "../../messages/run_spec.ts";
 import type { SchedulerCommand } from "../../messages/scheduler_worker.ts";
-import { Counts } from "./counts.ts";
 import { UnmanagedMemory } from "./memory.ts";
 import type { Pool } from "./pool.ts";
 import type { Claims } from "./resource_demand.ts";
-import type { TaskPrefix } from "./task_prefix.ts";
 import { Members } from "../../internal/members.ts";
 import { TaskLine } from "./task_line.ts";
 import type { TaskState } from "./task_state.ts";
 import { HeldTasks } from "./task_set.ts";
 import { Urgencies } from "./urgencies.ts";
+import { Workload } from "./workload.ts";
 
 /** The part of a worker's registration that the machine uses. */
 export type WorkerInfo =
@@ -165,7 +164,7 @@ export class WorkerState {
   /** Tasks in `processing` that it was asked to give back; it has begun those that it keeps. */
   recalled: Map<TaskState, Move> = NO_MOVES;
   /** Number of tasks in `processing` by prefix, without long-running tasks. */
-  readonly prefixCounts: Counts<TaskPrefix> = new Counts();
+  readonly prefixCounts: Workload = new Workload();
   /** The same by the first number of their priority: smaller is more urgent. */
   readonly urgencyCounts: Urgencies = new Urgencies();
   /** Bytes of results that it has fetched from other workers. */
