@@ -19,7 +19,7 @@ import type { Session } from "./session.ts";
 import { type Computed, type Delayed, isDelayed, persisted } from "./submit/delayed.ts";
 import { delayedIn, GraphSubmission } from "./submit/graph.ts";
 import type { MapStreamOptions, ResultStream } from "./submit/result_stream.ts";
-import { pathText, replaceFutures, replaceHandles } from "./submit/structure.ts";
+import { pathText, replaceFutures, replaceHandles, WITHOUT_PATHS } from "./submit/structure.ts";
 import { TaskSubmitter } from "./submit/submit.ts";
 import { timesOf } from "./submit/retry_policy.ts";
 import { checkTaskOptions, mergeOptions, type TaskOptions, withSignal } from "./submit/task_options.ts";
@@ -188,7 +188,7 @@ export class SessionSubmitter implements Submitter {
 
   compute<const T>(value: T): Computed<T> {
     const futures = this.#submitGraph("Client.compute", delayedIn(value));
-    return replaceHandles(value, isDelayed, (task) => futures.get(task)) as Computed<T>;
+    return replaceHandles(value, isDelayed, (task) => futures.get(task), WITHOUT_PATHS) as Computed<T>;
   }
 
   graph<const Tasks extends Readonly<Record<string, Delayed<unknown>>>>(tasks: Tasks): Computed<Tasks> {
@@ -209,7 +209,7 @@ export class SessionSubmitter implements Submitter {
     const futures = this.#submitGraph("Client.persist", delayedIn(value));
     return replaceHandles(value, isDelayed, (task) => {
       return persisted(task, futures.get(task) as Future<unknown>);
-    }) as T;
+    }, WITHOUT_PATHS) as T;
   }
 
   /** Submits delayed tasks. Returns their Futures. */

@@ -11,7 +11,7 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { CancelledError, TaskError } from "../futures/errors.ts";
 import { type Future, type FutureOwner, noteWaitedFor, ownerOf, stateOf } from "../futures/future.ts";
 import { Source } from "../submit/source.ts";
-import { replaceFutures } from "../submit/structure.ts";
+import { replaceFutures, WITHOUT_PATHS } from "../submit/structure.ts";
 
 /** Options of {@linkcode Client.gather}. */
 export interface GatherOptions extends WaitOptions {
@@ -33,7 +33,7 @@ export async function gather(
 ): Promise<unknown> {
   let given = await listed(value, deadline.signal);
   const futures: Future<unknown>[] = [];
-  replaceFutures(given, (future) => futures.push(future));
+  replaceFutures(given, (future) => futures.push(future), WITHOUT_PATHS);
   const skipped = new Set<unknown>();
   const fetching = errors === "skip"
     ? valuesOfFine(futures, skipped, deadline)
@@ -44,7 +44,7 @@ export async function gather(
   });
   if (errors === "skip" && Array.isArray(given)) given = given.filter((item) => !skipped.has(item));
   let next = 0;
-  return replaceFutures(given, (future) => skipped.has(future) ? undefined : values[next++]);
+  return replaceFutures(given, (future) => skipped.has(future) ? undefined : values[next++], WITHOUT_PATHS);
 }
 
 /** Fetches the results of those of `futures` that finish, and adds the others to `skipped`. */

@@ -19,7 +19,7 @@ import { pythonKey } from "../../protocol/python_values.ts";
 import { Serialized } from "../../protocol/serialized.ts";
 import { deserializeValue, pickledPayload } from "../../protocol/values.ts";
 import { type Future, ownerOf } from "../futures/future.ts";
-import { replaceFutures } from "../submit/structure.ts";
+import { replaceFutures, WITHOUT_PATHS } from "../submit/structure.ts";
 import { said, type SharedHost, sharedKey } from "./host.ts";
 
 /** Options of {@linkcode Dataset.publish}. */
@@ -77,7 +77,7 @@ export class Dataset<T> {
       const key = sharedKey(this.#host, future);
       futures.set(key, future);
       return new PyObject(FUTURE, [pythonKey(key)]);
-    });
+    }, WITHOUT_PATHS);
     const payload = pickledPayload(described);
     // The request waits for what this client has said. Tasks of others may be on their way, too.
     for (const owner of new Set(futures.values().map(ownerOf))) {

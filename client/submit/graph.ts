@@ -12,7 +12,7 @@ import { type Future, isFuture, noteRun, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { IN_ARGUMENTS, isFlat, referenceAt, referenceTo } from "./arguments.ts";
 import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
-import { type PathStep, replaceHandles } from "./structure.ts";
+import { type PathStep, replaceHandles, WITHOUT_PATHS } from "./structure.ts";
 import { type LinkedArguments, ownStates, refusalBy, type SubmitHost, TaskSubmitter } from "./submit.ts";
 import { type TaskOptions, withSignal } from "./task_options.ts";
 import { randomToken } from "./token.ts";
@@ -40,7 +40,7 @@ export function delayedIn(value: unknown): Set<Delayed<unknown>> {
   replaceHandles(value, isDelayed, (task) => {
     found.add(task);
     return task;
-  });
+  }, WITHOUT_PATHS);
   return found;
 }
 

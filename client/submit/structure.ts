@@ -25,7 +25,12 @@ export interface ReplaceOptions {
   readonly sets?: boolean;
   /** Name of the whole value in messages. Default: `"value"`. */
   readonly root?: string;
+  /** Whether `replace` needs paths; if not, it may get empty ones. Default: true. */
+  readonly paths?: boolean;
 }
+
+/** For those who don't look at paths. To make them takes quadratic time in a linked list. */
+export const WITHOUT_PATHS: ReplaceOptions = { paths: false };
 
 /**
  * Returns `value` with every Future replaced by the result of `replace`, in order. Futures can be in arrays,
@@ -124,6 +129,8 @@ interface Node {
   readonly index: number;
   /** Number of containers around it. */
   readonly depth: number;
+  /** Whether it is a Set, or inside of one. */
+  readonly isInSet: boolean;
   /** Number of parts that were visited. */
   visited: number;
   /** Replacements, each with its index. */
@@ -138,17 +145,19 @@ class Walk<Handle extends object> {
   readonly #replace: (handle: Handle, path: readonly PathStep[]) => unknown;
   readonly #takesSets: boolean;
   readonly #root: string;
+  readonly #needsPaths: boolean;
   readonly #nodes = new Map<object, Node>();
 
   constructor(
     isHandle: IsHandle<Handle>,
     replace: (handle: Handle, path: readonly PathStep[]) => unknown,
-    { sets = true, root = "value" }: ReplaceOptions,
+    { sets = true, root = "value", paths = true }: ReplaceOptions,
   ) {
     this.#isHandle = isHandle;
     this.#replace = replace;
     this.#takesSets = sets;
     this.#root = root;
+    this.#needsPaths = paths;
   }
 
   from(value: object): unknown {
@@ -167,8 +176,8 @@ class Walk<Handle extends object> {
   #visit(part: unknown, parent: Node, index: number): Node | undefined {
     if (typeof part !== "object" || part === null) return undefined;
     if (this.#isHandle(part)) {
-      if (!this.#takesSets && isInSet(parent)) throw this.#misplaced(part, pathTo(parent, index), "in a Set");
-      parent.replaced.push([index, this.#replace(part, pathTo(parent, index))]);
+      if (!this.#takesSets && parent.isInSet) throw this.#misplaced(part, pathTo(parent, index), "in a Set");
+      parent.replaced.push([index, this.#replace(part, this.#needsPaths ? pathTo(parent, index) : [])]);
       return undefined;
     }
     const known = this.#nodes.get(part);
@@ -181,25 +190,28 @@ class Walk<Handle extends object> {
     const parts = partsOf(container);
     const path = () => parent === undefined ? [] : pathTo(parent, index);
     if (parts === undefined) {
-      this.#checkOpaque(container, path());
+      this.#checkOpaque(container, path);
       return undefined;
     }
     parts.keys?.forEach((key, i) => {
       if (this.#isHandle(key)) throw this.#misplaced(key, [...path(), i], "a key of a Map");
     });
     const depth = parent === undefined ? 0 : parent.depth + 1;
-    const node = { container, parts, parent, index, depth, visited: 0, replaced: [], inside: [] };
+    const isInSet = parent?.isInSet === true || container instanceof Set;
+    const node = { container, parts, parent, index, depth, isInSet, visited: 0, replaced: [], inside: [] };
     this.#nodes.set(container, node);
     return node;
   }
 
   /** Checks the direct properties of an opaque object for handles, which would not be replaced. */
-  #checkOpaque(object: object, path: readonly PathStep[]): void {
+  #checkOpaque(object: object, path: () => readonly PathStep[]): void {
     if (object instanceof Promise) {
-      throw wrongArgument(`There is a promise at "${pathText(this.#root, path)}": await it first`);
+      throw wrongArgument(`There is a promise at "${pathText(this.#root, path())}": await it first`);
     }
     for (const [name, inside] of Object.entries(object)) {
-      if (this.#isHandle(inside)) throw this.#misplaced(inside, [...path, name], "in an instance of a class");
+      if (this.#isHandle(inside)) {
+        throw this.#misplaced(inside, [...path(), name], "in an instance of a class");
+      }
     }
   }
 
@@ -239,13 +251,6 @@ class Walk<Handle extends object> {
 }
 
 keepSpecimen(new Walk((_): _ is object => false, () => {}, {}));
-
-function isInSet(node: Node): boolean {
-  for (let at: Node | undefined = node; at !== undefined; at = at.parent) {
-    if (at.container instanceof Set) return true;
-  }
-  return false;
-}
 
 function pathTo(node: Node, index: number): PathStep[] {
   const path = new Array<PathStep>(node.depth + 1);

@@ -1,0 +1,28 @@
+/** Calls, values and listeners in numbers at which quadratic work would stall a program. */
+
+import { assertEquals } from "@std/assert";
+import { delayed } from "../../mod.ts";
+import { TestCluster } from "../../testing.ts";
+
+const inc = (x: number) => x + 1;
+
+interface Link<T> {
+  readonly value: T;
+  readonly at: Date;
+  readonly next: Link<T> | undefined;
+}
+
+function linkedList<T>(length: number, value: T): Link<T> | undefined {
+  let next: Link<T> | undefined;
+  for (let i = 0; i < length; i++) next = { value, at: new Date(i), next };
+  return next;
+}
+
+Deno.test("compute and gather take a long linked list with a task in each link", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const futures: unknown = cluster.client.compute<unknown>(linkedList(50_000, delayed(inc)(1)));
+  let sum = 0;
+  let link = await cluster.client.gather(futures) as Link<number> | undefined;
+  for (; link !== undefined; link = link.next) sum += link.value;
+  assertEquals(sum, 100_000);
+});
