@@ -6,6 +6,7 @@
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { keepSpecimen } from "../../internal/specimens.ts";
+import { MessageTooLarge } from "../../protocol/message_limits.ts";
 import { isIndex } from "../../protocol/msgpack_containers.ts";
 import { isPlainPrototype } from "../../protocol/plain_data.ts";
 import { type Future, isFuture } from "../futures/future.ts";
@@ -40,6 +41,7 @@ export const WITHOUT_PATHS: ReplaceOptions = { paths: false };
  *
  * @throws {TypeError} If a Future is a property of another object, or a key of a Map, or if there is a
  * promise; the message has the path.
+ * @throws {MessageTooLarge} If paths are needed, and are too long together.
  */
 export function replaceFutures(value: unknown, replace: Replace, options: ReplaceOptions = {}): unknown {
   return replaceHandles(value, isFuture, replace, options);
@@ -86,6 +88,8 @@ interface Parts {
 const NO_PARTS: Parts = { values: [] };
 /** A longer array can have so many holes that there is no time to look at each index. */
 const DENSE_MAX = 65_536;
+/** Steps in the paths of all handles. No scheduler takes more, and a linked list can have billions. */
+const STEPS_MAX = 10_000_000;
 
 /** Returns the parts of a container; undefined if the object is opaque. */
 function partsOf(object: object): Parts | undefined {
@@ -147,6 +151,7 @@ class Walk<Handle extends object> {
   readonly #root: string;
   readonly #needsPaths: boolean;
   readonly #nodes = new Map<object, Node>();
+  #steps = 0;
 
   constructor(
     isHandle: IsHandle<Handle>,
@@ -177,13 +182,25 @@ class Walk<Handle extends object> {
     if (typeof part !== "object" || part === null) return undefined;
     if (this.#isHandle(part)) {
       if (!this.#takesSets && parent.isInSet) throw this.#misplaced(part, pathTo(parent, index), "in a Set");
-      parent.replaced.push([index, this.#replace(part, this.#needsPaths ? pathTo(parent, index) : [])]);
+      parent.replaced.push([
+        index,
+        this.#replace(part, this.#needsPaths ? this.#pathOfHandle(parent, index) : []),
+      ]);
       return undefined;
     }
     const known = this.#nodes.get(part);
     const node = known ?? this.#enter(part, parent, index);
     if (node !== undefined) parent.inside.push([index, node]);
     return known === undefined ? node : undefined;
+  }
+
+  #pathOfHandle(parent: Node, index: number): PathStep[] {
+    this.#steps += parent.depth + 1;
+    if (this.#steps <= STEPS_MAX) return pathTo(parent, index);
+    throw new MessageTooLarge(
+      `Cannot send "${this.#root}": its Futures are too many, or nested too deeply, as the paths to them ` +
+        `have over ${STEPS_MAX} steps. Pass them in an array, apart from objects that refer to each other`,
+    );
   }
 
   #enter(container: object, parent: Node | undefined, index: number): Node | undefined {

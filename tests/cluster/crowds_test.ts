@@ -1,7 +1,7 @@
 /** Calls, values and listeners in numbers at which quadratic work would stall a program. */
 
-import { assertEquals } from "@std/assert";
-import { delayed } from "../../mod.ts";
+import { assertEquals, assertThrows } from "@std/assert";
+import { delayed, MessageTooLarge } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 
 const inc = (x: number) => x + 1;
@@ -25,4 +25,10 @@ Deno.test("compute and gather take a long linked list with a task in each link",
   let link = await cluster.client.gather(futures) as Link<number> | undefined;
   for (; link !== undefined; link = link.next) sum += link.value;
   assertEquals(sum, 100_000);
+});
+
+Deno.test("submit refuses a long linked list of Futures before their paths fill the memory", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 0 });
+  const list = linkedList(10_000, cluster.client.submit(inc, 1));
+  assertThrows(() => cluster.client.submit((_: unknown) => 0, list), MessageTooLarge, "nested too deeply");
 });
