@@ -8,6 +8,7 @@
 import { CommClosed, isLinkFailure } from "../comm/errors.ts";
 import { type DeadlineOptions, orAborted } from "../internal/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
+import { Fifo } from "../internal/fifo.ts";
 import { showAs } from "../internal/inspect.ts";
 import {
   type ActorReplies,
@@ -164,7 +165,7 @@ export class RemoteActor {
   /** How often it may be made again. */
   #remakes: number;
   /** Calls that were not sent, in their order. */
-  #waiting: Call[] = [];
+  readonly #waiting = new Fifo<Call>();
   #isSending = false;
   /** Worker that had it last. */
   #worker: Address | undefined;
@@ -211,7 +212,7 @@ export class RemoteActor {
 
   /** Forgets calls that were given up. They are the first ones, as all have the same limits. */
   #dropAbandoned(): void {
-    while (this.#waiting[0]?.signal?.aborted === true) this.#waiting.shift();
+    while (this.#waiting.at(0)?.signal?.aborted === true) this.#waiting.drop();
   }
 
   #enqueue(method: string, args: TaskArguments, signal: AbortSignal | undefined): Promise<unknown> {
@@ -224,14 +225,15 @@ export class RemoteActor {
   /** Those that come while others are answered go together. */
   async #sendAll(): Promise<void> {
     this.#isSending = true;
-    while (this.#waiting.length > 0) {
+    while (this.#waiting.size > 0) {
       try {
         const worker = await this.place();
         this.#dropAbandoned();
-        if (this.#waiting.length > 0) await this.#send(worker, this.#takeWaiting());
+        if (this.#waiting.size > 0) await this.#send(worker, this.#takeWaiting());
       } catch (cause) {
         const reason = isReleased(this.#future) ? this.#disposed() : cause;
-        this.#waiting.shift()?.reject(reason); // the next one may find it made again
+        this.#waiting.at(0)?.reject(reason);
+        this.#waiting.drop(); // the next one may find it made again
       }
     }
     this.#isSending = false;
@@ -240,12 +242,13 @@ export class RemoteActor {
   #takeWaiting(): Call[] {
     let count = 0;
     let bytes = 0;
-    for (const { args } of this.#waiting) {
-      bytes += sizeOf(args);
-      if (count > 0 && (bytes > BYTES_MAX || count === CALLS_MAX)) break;
-      count++;
+    for (; count < Math.min(this.#waiting.size, CALLS_MAX); count++) {
+      bytes += sizeOf((this.#waiting.at(count) as Call).args);
+      if (count > 0 && bytes > BYTES_MAX) break;
     }
-    return this.#waiting.splice(0, count);
+    const calls = this.#waiting.slice(0, count);
+    this.#waiting.drop(count);
+    return calls;
   }
 
   /** Sends calls, and settles them as they are answered. Never rejects. */
@@ -263,7 +266,10 @@ export class RemoteActor {
       return;
     }
     // The others did not begin, as the actor was lost before.
-    if (answered < calls.length) this.#waiting = [...calls.slice(answered), ...this.#waiting];
+    if (answered >= calls.length) return;
+    const all = [...calls.slice(answered), ...this.#waiting];
+    this.#waiting.drop(Infinity);
+    for (const call of all) this.#waiting.push(call);
   }
 
   #settle(worker: Address, call: Call | undefined, reply: ActorReply): void {

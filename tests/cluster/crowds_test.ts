@@ -32,3 +32,38 @@ Deno.test("submit refuses a long linked list of Futures before their paths fill 
   const list = linkedList(10_000, cluster.client.submit(inc, 1));
   assertThrows(() => cluster.client.submit((_: unknown) => 0, list), MessageTooLarge, "nested too deeply");
 });
+
+/** Returns how many elements `shift` and `splice` move in long arrays while `act` runs. */
+async function movesOf(act: () => unknown): Promise<number> {
+  const { shift, splice } = Array.prototype;
+  let moves = 0;
+  const counting = (method: (...args: never[]) => unknown) =>
+    function (this: unknown[], ...args: never[]): unknown {
+      if (this.length > 100) moves += this.length;
+      return method.apply(this, args);
+    };
+  Object.assign(Array.prototype, { shift: counting(shift), splice: counting(splice) });
+  try {
+    await act();
+  } finally {
+    Object.assign(Array.prototype, { shift, splice });
+  }
+  return moves;
+}
+
+const MANY = 1000;
+
+function assertLess(count: number, limit: number): void {
+  assertEquals(count < limit, true, `${count} is not less than ${limit}`);
+}
+
+Deno.test("Many calls of an actor that is disposed of fail in linear time", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const actor = await cluster.client.actor(() => ({ hang: () => new Promise(() => {}) }));
+  const first = actor.hang();
+  await cluster.advance(100);
+  const calls = Promise.allSettled([first, ...Array.from({ length: MANY }, () => actor.hang())]);
+  actor[Symbol.dispose]();
+  assertLess(await movesOf(() => calls), 10 * MANY);
+  assertEquals(new Set((await calls).map(({ status }) => status)), new Set(["rejected"]));
+});
