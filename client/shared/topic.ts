@@ -6,6 +6,7 @@
  */
 
 import { DistributedError } from "../../internal/errors.ts";
+import { Fifo } from "../../internal/fifo.ts";
 import { checkOptions } from "../../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import type { TopicEvent } from "../../messages/coordination.ts";
@@ -137,8 +138,8 @@ function entryOf<T>([time, message]: TopicEvent): TopicEntry<T> {
 class News<T> implements Subscription<T> {
   /** Why the scheduler refused the subscription, if it did. */
   refusal: RpcError | undefined;
-  readonly #entries: TopicEntry<T>[] = [];
-  readonly #reads: PromiseWithResolvers<IteratorResult<TopicEntry<T>>>[] = [];
+  readonly #entries = new Fifo<TopicEntry<T>>();
+  readonly #reads = new Fifo<PromiseWithResolvers<IteratorResult<TopicEntry<T>>>>();
   readonly #use: SharedHost["use"];
   readonly #stop: () => void;
   readonly #disown: () => void;
@@ -157,7 +158,8 @@ class News<T> implements Subscription<T> {
   }
 
   next(): Promise<IteratorResult<TopicEntry<T>>> {
-    const value = this.#entries.shift();
+    const value = this.#entries.at(0);
+    this.#entries.drop();
     if (value !== undefined) return Promise.resolve({ value, done: false });
     if (this.#end === null) return Promise.resolve({ value: undefined, done: true });
     if (this.#end !== undefined) return Promise.reject(this.#end);
@@ -168,7 +170,7 @@ class News<T> implements Subscription<T> {
   }
 
   return(): Promise<IteratorResult<TopicEntry<T>>> {
-    this.#entries.length = 0;
+    this.#entries.drop(Infinity);
     this.#finish(null);
     return Promise.resolve({ value: undefined, done: true });
   }
@@ -182,9 +184,11 @@ class News<T> implements Subscription<T> {
   }
 
   #add(topic: string, value: TopicEntry<T>): void {
-    const read = this.#reads.shift();
+    const read = this.#reads.at(0);
+    this.#reads.drop();
     if (read !== undefined) return read.resolve({ value, done: false });
-    if (this.#entries.push(value) <= WAITING_MAX) return;
+    this.#entries.push(value);
+    if (this.#entries.size <= WAITING_MAX) return;
     this.#finish(
       new DistributedError("TOPIC_BEHIND", `${WAITING_MAX} events of topic "${topic}" wait to be read`),
     );

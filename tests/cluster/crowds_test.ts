@@ -67,3 +67,14 @@ Deno.test("Many calls of an actor that is disposed of fail in linear time", asyn
   assertLess(await movesOf(() => calls), 10 * MANY);
   assertEquals(new Set((await calls).map(({ status }) => status)), new Set(["rejected"]));
 });
+
+Deno.test("A subscription that is far behind is read in linear time", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 0 });
+  const topic = cluster.client.topic<number>("numbers");
+  await using news = await topic.subscribe();
+  for (let i = 0; i < MANY; i++) await topic.log(i);
+  const moves = await movesOf(async () => {
+    for (let i = 0; i < MANY; i++) assertEquals((await news.next()).value?.message, i);
+  });
+  assertLess(moves, 10 * MANY);
+});
