@@ -93,7 +93,7 @@ export class ClientState {
 
   /** Returns the latest want of a key; undefined if the key is not wanted. */
   get(key: Key): KeyState | undefined {
-    return this.#keys.get(key)?.wants.at(-1);
+    return this.#keys.get(key)?.newest;
   }
 
   /** Whether a key is still wanted by the Futures of `want`. */
@@ -291,7 +291,7 @@ export class ClientState {
       this.#outbox.endGraph();
       this.#fence = this.#outbox.last;
     }
-    const want = this.#isCancelling ? undefined : this.#keys.get(key)?.wants.at(-1);
+    const want = this.#isCancelling ? undefined : this.#keys.get(key)?.newest;
     if (want === undefined || want.since <= this.#fence) return false;
     if (needsOwn) {
       this.#outbox.endGraph();
@@ -339,12 +339,10 @@ export class ClientState {
   /** Forgets a want. The last one releases the key. */
   #giveUp(want: Want): void { // hot: per task
     const { record } = want;
-    assert(record.wants.length > 0, "A want is given up that its key does not have");
+    assert(record.count > 0, "A want is given up that its key does not have");
     if (want.functionHash !== undefined) this.#functions.remove(want.functionHash);
-    if (record.wants.length > 1) {
-      record.remove(want);
-      want.record = record.copy(); // it would not be told of another end
-    } else {
+    if (record.count > 1) record.remove(want);
+    else {
       this.#keys.delete(record.key);
       this.#outbox.releaseKey(record.key);
     }
@@ -517,7 +515,7 @@ export class ClientState {
       const record = this.#reported(key);
       if (record === undefined) continue;
       // Scattered values come by requests of their own, which can overtake a heartbeat.
-      const bound = record.wants.at(-1)?.functionHash === undefined ? Infinity : this.#outbox.handledAtMost;
+      const bound = record.newest?.functionHash === undefined ? Infinity : this.#outbox.handledAtMost;
       const newer = record.wants.filter(({ since }) => since > Math.min(this.#heard, bound));
       if (newer.length > 0) record.wants = record.wants.slice(0, -newer.length);
       this.#tell(this.#drop(record, why));

@@ -116,8 +116,12 @@ export class KeyRecord {
   readonly since: number;
   /** Number of the last message that asked for the key; the want that it was for may be gone. */
   last: number;
-  /** Wants with live Futures, the oldest first. Nearly always one, so the array has no room for more. */
-  wants: readonly Want[] = NO_WANTS;
+  /**
+   * Wants, the oldest first. Nearly always one, so the array has no room for more. Those that left stay for
+   * a while, as there may be 100,000 to move up; they have another record, and are never the last.
+   */
+  #wants: readonly Want[] = NO_WANTS;
+  #count = 0;
   status: FutureStatus = "pending";
   workers: readonly Address[] = NO_WORKERS;
   result: Uint8Array | undefined = undefined;
@@ -136,6 +140,27 @@ export class KeyRecord {
     return this.status !== "pending" && this.status !== "lost";
   }
 
+  /** Wants with live Futures, the oldest first. */
+  get wants(): readonly Want[] { // hot: per task
+    if (this.#count < this.#wants.length) this.#sweep();
+    return this.#wants;
+  }
+
+  set wants(wants: readonly Want[]) {
+    this.#wants = wants;
+    this.#count = wants.length;
+  }
+
+  /** Number of wants. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** The newest want. */
+  get newest(): Want | undefined {
+    return this.#wants.at(-1);
+  }
+
   /** Whether these are the workers that were reported last. */
   isHeldBy(workers: readonly Address[]): boolean { // hot: per task
     return workers.length === this.workers.length && workers.every((one, i) => one === this.workers[i]);
@@ -143,37 +168,39 @@ export class KeyRecord {
 
   /** Adds the newest want. */
   add(want: Want): void { // hot: per task
-    if (this.wants.length === 0) this.wants = [want];
-    else (this.wants as Want[]).push(want);
+    if (this.#count++ === 0) this.#wants = [want];
+    else (this.#wants as Want[]).push(want);
   }
 
-  /** Removes one of several wants. */
-  remove({ want }: Want): void {
-    (this.wants as Want[]).splice(this.#indexOf(want), 1);
+  /** Removes one of several wants. It keeps what is known now, as it would not be told of another end. */
+  remove(want: Want): void {
+    assert(this.#count > 1, "The only want of a key is removed from its record");
+    want.record = Object.assign(new KeyRecord(this.key, this.since), this);
+    this.#count--;
+    while (this.newest?.record !== this) (this.#wants as Want[]).pop();
+    if (2 * this.#count < this.#wants.length) this.#sweep();
+  }
+
+  #sweep(): void {
+    this.#wants = this.#wants.filter(({ record }) => record === this);
   }
 
   /** Returns the want with that number, if it is here. */
   find(number: number): Want | undefined { // hot: per task
-    const want = this.wants[this.#indexOf(number)];
-    return want?.want === number ? want : undefined;
+    const want = this.#wants[this.#indexOf(number)];
+    return want?.want === number && want.record === this ? want : undefined;
   }
 
   /** Bisects: a loop that submits one task again and again, and keeps its Futures, has thousands. */
   #indexOf(number: number): number { // hot: per task
     let low = 0;
-    let high = this.wants.length - 1;
+    let high = this.#wants.length - 1;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((this.wants[middle] as Want).want < number) low = middle + 1;
+      if ((this.#wants[middle] as Want).want < number) low = middle + 1;
       else high = middle;
     }
     return low;
-  }
-
-  /** Returns a record of what is known now, for wants that get no further news. */
-  copy(): KeyRecord {
-    assert(this.wants.length > 0, "What is known of a key is copied for nobody");
-    return Object.assign(new KeyRecord(this.key, this.since), this, { wants: NO_WANTS });
   }
 
   /** The result was lost. */

@@ -17,6 +17,7 @@ export function validate(keys: ReadonlyMap<Key, KeyRecord>, functions: FunctionU
     assert(record.key === key, () => `The record of "${key}" is of "${record.key}"`);
     assert(status !== "cancelled", () => `"${key}" was cancelled, and is kept`);
     assert(wants.length > 0, () => `"${key}" is known, and not wanted`);
+    assert(wants.length === record.count, () => `The wants of "${key}" are miscounted`);
     assert(result === undefined || status === "finished", () => `"${key}" has a stale result`);
     let last = since;
     for (const want of wants) {

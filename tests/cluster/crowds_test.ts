@@ -1,7 +1,7 @@
 /** Calls, values and listeners in numbers at which quadratic work would stall a program. */
 
 import { assertEquals, assertThrows } from "@std/assert";
-import { delayed, MessageTooLarge } from "../../mod.ts";
+import { delayed, type Future, MessageTooLarge } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 
 const inc = (x: number) => x + 1;
@@ -77,4 +77,15 @@ Deno.test("A subscription that is far behind is read in linear time", async () =
     for (let i = 0; i < MANY; i++) assertEquals((await news.next()).value?.message, i);
   });
   assertLess(moves, 10 * MANY);
+});
+
+Deno.test("Futures of one task that was submitted in many turns are released in linear time", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const futures: Future<number>[] = [];
+  for (let i = 0; i < MANY; i++) futures.push(await Promise.resolve(cluster.client.submit(inc, 1)));
+  const kept = futures.filter((_, i) => i % 100 === 50);
+  const others = futures.filter((future) => !kept.includes(future));
+  assertLess(await movesOf(() => others.forEach((future) => future.release())), 10 * MANY);
+  assertEquals(await cluster.client.gather(kept), kept.map(() => 2));
+  assertEquals(new Set(others.map(({ status }) => status)), new Set(["cancelled"]));
 });
