@@ -5,6 +5,7 @@
  * @module
  */
 
+import { onAbort } from "../../internal/abort.ts";
 import { orAborted } from "../../internal/deadline.ts";
 import { Fifo } from "../../internal/fifo.ts";
 import { BOOLEAN, SIGNAL, whole } from "../../internal/kinds.ts";
@@ -73,6 +74,7 @@ export class Results<E, T> implements ResultStream<T> {
   readonly #change = new Change();
   /** The last call of `next`: they take turns. */
   #last: Promise<unknown> | undefined;
+  #stopListening: (() => void) | undefined;
 
   /** Begins with the first call of `next`. */
   constructor(
@@ -89,7 +91,8 @@ export class Results<E, T> implements ResultStream<T> {
 
   next(): Promise<IteratorResult<T, undefined>> {
     if (this.#last === undefined) {
-      this.#options.signal?.addEventListener("abort", this.#onAbort, { once: true });
+      const { signal } = this.#options;
+      if (signal?.aborted === false && !this.#isOver) this.#stopListening = onAbort(signal, this.#onAbort);
       void this.#run();
     }
     const next = (this.#last ?? Promise.resolve()).then(() => this.#read());
@@ -213,7 +216,7 @@ export class Results<E, T> implements ResultStream<T> {
   async #stop(reason: unknown): Promise<void> {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#options.signal?.removeEventListener("abort", this.#onAbort);
+    this.#stopListening?.();
     for (const { future } of this.#unread) future.release();
     this.#unread.clear();
     this.#next.drop(Infinity);

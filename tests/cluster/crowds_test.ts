@@ -1,6 +1,7 @@
 /** Calls, values and listeners in numbers at which quadratic work would stall a program. */
 
 import { assertEquals, assertThrows } from "@std/assert";
+import { getEventListeners } from "node:events";
 import { delayed, type Future, MessageTooLarge } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 
@@ -88,4 +89,15 @@ Deno.test("Futures of one task that was submitted in many turns are released in 
   assertLess(await movesOf(() => others.forEach((future) => future.release())), 10 * MANY);
   assertEquals(await cluster.client.gather(kept), kept.map(() => 2));
   assertEquals(new Set(others.map(({ status }) => status)), new Set(["cancelled"]));
+});
+
+Deno.test("Streams that share a signal share one listener, as each would slow down the next", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 0 });
+  const controller = new AbortController();
+  const { signal } = controller;
+  const reads = [1, 2, 3].map((x) => cluster.client.mapStream(inc, [x], { signal }).next().catch(String));
+  assertEquals(getEventListeners(signal, "abort").length, 1);
+  controller.abort("enough");
+  assertEquals(await Promise.all(reads), ["enough", "enough", "enough"]);
+  assertEquals(getEventListeners(signal, "abort").length, 0);
 });
