@@ -5,6 +5,7 @@
  */
 
 import { onAbort } from "../../internal/abort.ts";
+import { Gate } from "../../internal/gate.ts";
 import type { Future } from "../futures/future.ts";
 import { Change, Source, type StreamHost } from "./source.ts";
 
@@ -24,6 +25,8 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
   readonly #sources: Source<unknown>[] = [];
   readonly #submit: (row: readonly unknown[]) => Future<T>;
   readonly #change = new Change();
+  /** Readers take turns, or each element would wake them all. */
+  readonly #readers = new Gate(1);
   #ready: Future<T>[] = [];
   #end: End | undefined = undefined;
   #stopListening: (() => void) | undefined;
@@ -45,16 +48,18 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
   }
 
   async next(): Promise<IteratorResult<Future<T>, undefined>> {
-    for (;;) {
-      const value = this.#ready.shift();
-      if (value !== undefined) {
-        this.#change.tell();
-        return { done: false, value };
-      }
-      if (this.#end !== undefined) break;
+    const turn = this.#readers.enter();
+    if (turn !== undefined) await turn;
+    while (this.#ready.length === 0 && this.#end === undefined) {
       await this.#change.orEndOf(this.#host).catch((error) => this.#fail(error));
     }
-    const end = this.#end;
+    this.#readers.leave();
+    const value = this.#ready.shift();
+    if (value !== undefined) {
+      this.#change.tell();
+      return { done: false, value };
+    }
+    const end = this.#end ?? {};
     this.#end = {};
     if ("error" in end) throw end.error;
     return { done: true, value: undefined };

@@ -2,6 +2,9 @@
 
 import { assertEquals, assertThrows } from "@std/assert";
 import { getEventListeners } from "node:events";
+import { MapStream } from "../../client/submit/map_stream.ts";
+import type { StreamHost } from "../../client/submit/source.ts";
+import { systemPlatform } from "../../comm/platform.ts";
 import { delayed, type Future, MessageTooLarge } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 
@@ -100,4 +103,21 @@ Deno.test("Streams that share a signal share one listener, as each would slow do
   controller.abort("enough");
   assertEquals(await Promise.all(reads), ["enough", "enough", "enough"]);
   assertEquals(getEventListeners(signal, "abort").length, 0);
+});
+
+Deno.test("An element of a map over a stream wakes one of many readers, not all", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 0 });
+  let waits = 0;
+  const host: StreamHost = {
+    platform: systemPlatform,
+    checkOpen: () => {},
+    own: () => (waits++, () => {}),
+  };
+  const numbers = Array.from({ length: 200 }, (_, i) => i);
+  const futures = cluster.client.map(inc, numbers);
+  const submit = ([i]: readonly unknown[]) => futures[i as number] as Future<number>;
+  const stream = new MapStream(host, [ReadableStream.from(numbers)], submit, undefined);
+  const steps = await Promise.all(numbers.map(() => stream.next()));
+  assertEquals(steps.map(({ value }) => value?.key), futures.map(({ key }) => key));
+  assertLess(waits, 3 * numbers.length);
 });
