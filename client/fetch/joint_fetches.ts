@@ -11,6 +11,7 @@ import { TextMap } from "../../internal/text_map.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import type { KeyState } from "../state/key_state.ts";
+import { isolated } from "../submit/isolate.ts";
 
 /** Up to this many fetches run alone, so that a small result does not wait for a large one. */
 const ALONE_MAX = 8;
@@ -31,7 +32,9 @@ export type Fetch = (
 
 /** Results of one worker that were asked for at the same moment. */
 interface Joint {
-  readonly states: Map<Key, KeyState>;
+  readonly states: Set<KeyState>;
+  /** Number of callers who have not taken the result of a key yet. */
+  readonly takers: Map<Key, number>;
   /** The signal of all callers; null if they have different ones. */
   signal: AbortSignal | undefined | null;
   /** Aborted when all callers have given up. */
@@ -78,38 +81,44 @@ export class JointFetches {
   /** Resolves to undefined if the result must be fetched alone. */
   async #join(state: KeyState, fetched: Fetched, signal?: AbortSignal): Promise<KeyState[] | undefined> {
     const joint = this.#jointFor(state, signal);
-    joint.states.set(state.key, state);
+    const { key } = state;
+    const others = joint.takers.get(key) ?? 0;
+    joint.takers.set(key, others + 1);
+    joint.states.add(state);
     if (joint.signal !== signal) joint.signal = null;
     joint.callers++;
-    joint.nbytes += state.nbytes;
+    if (others === 0) joint.nbytes += state.nbytes;
     try {
       const missing = await orAborted(joint.missing, signal);
       const value = joint.fetched.get(state);
-      if (value !== undefined) fetched.set(state, value);
+      const left = (joint.takers.get(key) as number) - 1;
+      joint.takers.set(key, left);
+      // Each caller may change its memory, so all but the last get a copy.
+      if (value !== undefined) fetched.set(state, left === 0 ? value : isolated(value));
       return missing.includes(state) ? [state] : [];
     } catch (error) {
       if (signal?.aborted === true && --joint.callers === 0) joint.givenUp.abort(signal.reason);
-      if (signal?.aborted === true || joint.states.size === 1 || error instanceof CommTimeoutError) {
+      if (signal?.aborted === true || joint.takers.size === 1 || error instanceof CommTimeoutError) {
         throw error;
       }
       return undefined; // the error may be that of another result
     }
   }
 
-  #jointFor({ key, nbytes, workers: [worker] }: KeyState, signal: AbortSignal | undefined): Joint {
+  #jointFor({ nbytes, workers: [worker] }: KeyState, signal: AbortSignal | undefined): Joint {
     const open = this.#open.get(worker);
     const hasRoom = open !== undefined && open.states.size < JOINT_MAX &&
       (open.signal === signal || open.nbytes + nbytes <= SHARED_BYTES);
-    // Two callers can't share a result: each may change its memory.
-    if (hasRoom && !open.states.has(key)) return open;
+    if (hasRoom) return open;
     const missing = Promise.resolve().then(() => {
       if (this.#open.get(worker) === joint) this.#open.delete(worker);
-      return this.#fetch([...joint.states.values()], joint.fetched, joint.givenUp.signal);
+      return this.#fetch([...joint.states], joint.fetched, joint.givenUp.signal);
     });
     missing.catch(() => {}); // all callers may have given up
     const givenUp = new AbortController();
     const joint: Joint = {
-      states: new TextMap(),
+      states: new Set(),
+      takers: new TextMap(),
       signal,
       givenUp,
       callers: 0,

@@ -1,7 +1,8 @@
-import { assertEquals, assertNotStrictEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Address, Key } from "../../messages/common.ts";
-import { serializeValue } from "../../protocol/values.ts";
+import type { Serialized } from "../../protocol/serialized.ts";
+import { deserializeValue, serializeValue } from "../../protocol/values.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { type Fetched, JointFetches } from "./joint_fetches.ts";
 
@@ -19,7 +20,10 @@ function busyFetches() {
   const joint = new JointFetches((states, fetched, signal) => {
     const { promise, resolve, reject: fail } = Promise.withResolvers<KeyState[]>();
     const end = (missing?: string) => {
-      for (const state of states) if (state.key !== missing) fetched.set(state, serializeValue(state.key));
+      const values = new Map(states.map(({ key }) => [key, serializeValue(key)]));
+      for (const state of states) {
+        if (state.key !== missing) fetched.set(state, values.get(state.key) as Serialized);
+      }
       resolve(states.filter(({ key }) => key === missing));
     };
     asked.push({ keys: states.map(({ key }) => key).join(" "), signal, end, fail });
@@ -42,13 +46,29 @@ function busyFetches() {
 
 Deno.test("JointFetches asks each worker once for all that is wanted in a turn", async () => {
   const { fetch, news } = busyFetches();
-  const all = Promise.all(["a1", "b1", "a2", "a3", "a1"].map((key) => fetch(key)));
+  const all = Promise.all(["a1", "b1", "a2", "a3"].map((key) => fetch(key)));
   const asked = await news();
-  assertEquals(asked.map(({ keys }) => keys), ["a1 a2 a3", "b1", "a1"]);
+  assertEquals(asked.map(({ keys }) => keys), ["a1 a2 a3", "b1"]);
   for (const { end } of asked) end("a2");
   const values = await all;
-  assertEquals(values.map((value) => value === "missing"), [false, false, true, false, false]);
-  assertNotStrictEquals(values[0], values[4]);
+  assertEquals(values.map((value) => value === "missing"), [false, false, true, false]);
+});
+
+Deno.test("JointFetches fetches a result once for all who want it, and gives each memory of its own", async () => {
+  const { fetch, news } = busyFetches();
+  const spoil = async (key: string, signal?: AbortSignal) => {
+    const value = await fetch(key, signal, 9);
+    if (typeof value !== "object") return value;
+    const read = deserializeValue(value);
+    for (const frame of value.frames) frame.fill(0);
+    return read;
+  };
+  const { signal } = new AbortController();
+  const all = Promise.all([spoil("a1", signal), spoil("a2"), spoil("a1"), spoil("a2"), spoil("a1", signal)]);
+  const asked = await news();
+  assertEquals(asked.length, 1);
+  asked[0]?.end("a2");
+  assertEquals(await all, ["a1", "missing", "a1", "missing", "a1"]);
 });
 
 Deno.test("JointFetches lets the error of one result reach no other caller", async () => {
