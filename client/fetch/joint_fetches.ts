@@ -15,6 +15,8 @@ import { isolated } from "../submit/isolate.ts";
 
 /** Up to this many fetches run alone, so that a small result does not wait for a large one. */
 const ALONE_MAX = 8;
+/** A call for more results than these is worth requests of its own. */
+const FEW_MAX = 32;
 /** Maximum number of results that are fetched together. */
 const JOINT_MAX = 256;
 /** Bytes that callers with different signals fetch together: each may wait for what the others gave up. */
@@ -46,7 +48,7 @@ interface Joint {
   readonly missing: Promise<KeyState[]>;
 }
 
-/** Joins fetches of single results while many are under way. */
+/** Joins fetches of few results while many are under way. */
 export class JointFetches {
   readonly #fetch: Fetch;
   /** Those that begin in the next microtask, by their worker. */
@@ -66,8 +68,10 @@ export class JointFetches {
     isSmall = false,
   ): Promise<KeyState[]> => {
     const [state] = states;
-    if (state !== undefined && states.length === 1 && (isSmall || this.#alone >= ALONE_MAX)) {
-      const missing = await this.#join(state, fetched, signal);
+    if (state !== undefined && states.length <= FEW_MAX && (isSmall || this.#alone >= ALONE_MAX)) {
+      const missing = states.length === 1
+        ? await this.#join(state, fetched, signal)
+        : await this.#joinEach(states, fetched, signal);
       if (missing !== undefined) return missing;
     }
     this.#alone++;
@@ -77,6 +81,17 @@ export class JointFetches {
       this.#alone--;
     }
   };
+
+  /** Resolves to undefined if one of the results must be fetched alone. */
+  async #joinEach(
+    states: readonly KeyState[],
+    fetched: Fetched,
+    signal: AbortSignal | undefined,
+  ): Promise<KeyState[] | undefined> {
+    const needed = states.filter((state) => state.result === undefined && !fetched.has(state));
+    const missing = await Promise.all(needed.map((state) => this.#join(state, fetched, signal)));
+    return missing.every((some) => some !== undefined) ? missing.flat() : undefined;
+  }
 
   /** Resolves to undefined if the result must be fetched alone. */
   async #join(state: KeyState, fetched: Fetched, signal?: AbortSignal): Promise<KeyState[] | undefined> {

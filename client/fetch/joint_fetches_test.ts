@@ -14,7 +14,12 @@ interface Asked {
   fail(error: Error): void;
 }
 
-/** Fetches of which so many are under way that further ones are joined. A key begins with its worker. */
+/** A key begins with its worker. */
+function stateOf(key: string, nbytes = 9): KeyState {
+  return { key: key as Key, nbytes, workers: [key[0] as Address] } as unknown as KeyState;
+}
+
+/** Fetches of which so many are under way that further ones are joined. */
 function busyFetches() {
   const asked: Asked[] = [];
   const joint = new JointFetches((states, fetched, signal) => {
@@ -30,7 +35,7 @@ function busyFetches() {
     return promise;
   });
   const fetch = async (key: string, signal?: AbortSignal, nbytes = 1e7) => {
-    const state = { key: key as Key, nbytes, workers: [key[0] as Address] } as unknown as KeyState;
+    const state = stateOf(key, nbytes);
     const fetched: Fetched = new Map();
     const missing = await joint.fetch([state], fetched, signal);
     return missing.length > 0 ? "missing" : fetched.get(state);
@@ -41,7 +46,7 @@ function busyFetches() {
     await nextTurn(); // fetches begin in microtasks, which have all run by then
     return asked.splice(0);
   };
-  return { fetch, news };
+  return { joint, fetch, news };
 }
 
 Deno.test("JointFetches asks each worker once for all that is wanted in a turn", async () => {
@@ -106,4 +111,20 @@ Deno.test("JointFetches joins small results of callers who give up one by one", 
   assertEquals(asked[0]?.signal?.aborted, false);
   asked[0]?.end();
   assertEquals(await second, serializeValue("a3"));
+});
+
+Deno.test("JointFetches joins calls for a few results, and asks alone for the rest after an error", async () => {
+  const { joint, news } = busyFetches();
+  const gather = async (...keys: string[]) => {
+    const fetched: Fetched = new Map();
+    const missing = await joint.fetch(keys.map((key) => stateOf(key)), fetched, undefined);
+    return [[...fetched.keys()], missing].map((states) => states.map(({ key }) => key).sort().join(" "));
+  };
+  const all = Promise.all([gather("a1", "a2"), gather("a3", "b1"), gather("b2", "a4")]);
+  const asked = await news();
+  assertEquals(asked.map(({ keys }) => keys), ["a1 a2 a3 a4", "b1 b2"]);
+  asked[0]?.end("a2");
+  asked[1]?.fail(new Error("too large together"));
+  for (const { end } of await news()) end();
+  assertEquals(await all, [["a1", "a2"], ["a3 b1", ""], ["a4 b2", ""]]);
 });
