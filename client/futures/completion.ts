@@ -34,7 +34,8 @@ export interface DoneAndNotDone<T> {
 
 /**
  * Waits until all of `futures` have ended, or one of them. A task that fails has ended, too. Results stay on
- * the cluster; one that is lost meanwhile is waited for again. Source:
+ * the cluster; one that is lost meanwhile is waited for again. Each call looks at all Futures: to handle
+ * thousands as they end, use {@linkcode asCompleted}. Source:
  * https://distributed.dask.org/en/stable/api.html#distributed.wait
  *
  * ```ts
