@@ -6,13 +6,16 @@
 
 import { assert } from "../../internal/assert.ts";
 
+/** Of more kinds none moves up: to find the oldest entry of a `Map`, V8 passes all that have left before. */
+const FEW_KINDS = 32;
+
 /**
  * Numbers of things of a few kinds. Mostly there is one kind: it stands in the record itself. For each task
  * that begins or ends the scheduler looks here, and the tables of a thousand workers would not fit into the
  * processor's cache.
  */
 export class Counts<Kind> implements Iterable<readonly [kind: Kind, count: number]> {
-  /** The kind that came first; undefined if there is nothing. */
+  /** The kind that came first; undefined if there is nothing, or if it has left very many others. */
   first: Kind | undefined = undefined;
   /** Number of things of that kind. */
   ofFirst = 0;
@@ -28,7 +31,7 @@ export class Counts<Kind> implements Iterable<readonly [kind: Kind, count: numbe
   add(kind: Kind): void { // hot: per task
     if (kind === this.first) {
       this.ofFirst++;
-    } else if (this.first === undefined) {
+    } else if (this.first === undefined && this.others === null) {
       this.first = kind;
       this.ofFirst = 1;
     } else {
@@ -41,15 +44,12 @@ export class Counts<Kind> implements Iterable<readonly [kind: Kind, count: numbe
   remove(kind: Kind): void { // hot: per task
     const left = this.of(kind) - 1;
     assert(left >= 0, "There is one thing less of a kind than none");
-    if (kind !== this.first) {
-      if (left > 0) this.others?.set(kind, left);
-      else this.#drop(kind);
-      return;
-    }
-    this.ofFirst = left;
-    if (left > 0) return;
-    this.first = undefined;
-    if (this.others === null) return;
+    if (kind === this.first) {
+      this.ofFirst = left;
+      if (left === 0) this.first = undefined;
+    } else if (left > 0) this.others?.set(kind, left);
+    else this.#drop(kind);
+    if (this.first !== undefined || this.others === null || this.others.size > FEW_KINDS) return;
     for (const [next, count] of this.others) {
       this.first = next;
       this.ofFirst = count;

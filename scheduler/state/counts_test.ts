@@ -17,3 +17,14 @@ Deno.test("Counts knows the kinds of which there is something, in the order in w
   assertEquals([...counts], []);
   assertThrows(() => counts.remove("d"), AssertionError, "less");
 });
+
+Deno.test("Counts keeps the order of very many kinds, and the oldest comes first again when they are few", () => {
+  const counts = new Counts<number>();
+  for (let kind = 0; kind < 100; kind++) counts.add(kind);
+  counts.remove(0);
+  counts.add(50);
+  counts.add(0);
+  assertEquals([counts.first, counts.of(50), [...counts].at(-1)], [undefined, 2, [0, 1]]);
+  for (let kind = 1; kind < 99; kind++) counts.remove(kind);
+  assertEquals([counts.first, [...counts]], [50, [[50, 1], [99, 1], [0, 1]]]);
+});
