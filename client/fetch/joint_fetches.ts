@@ -21,6 +21,8 @@ const FEW_MAX = 32;
 const JOINT_MAX = 256;
 /** Bytes that callers with different signals fetch together: each may wait for what the others gave up. */
 const SHARED_BYTES = 2 ** 20;
+/** Bytes that are copied for callers who want the same results. All copies are made in one turn. */
+const COPIED_BYTES = 2 ** 26;
 
 /** Fetched results, still serialized. */
 export type Fetched = Map<KeyState, Serialized>;
@@ -43,6 +45,8 @@ interface Joint {
   readonly givenUp: AbortController;
   callers: number;
   nbytes: number;
+  /** Bytes of the copies that callers asked for. */
+  copied: number;
   readonly fetched: Fetched;
   /** Resolves to the tasks whose results no holder gave. */
   readonly missing: Promise<KeyState[]>;
@@ -108,9 +112,12 @@ export class JointFetches {
       const value = joint.fetched.get(state);
       const left = (joint.takers.get(key) as number) - 1;
       joint.takers.set(key, left);
-      // Each caller may change its memory, so all but the last get a copy.
-      if (value !== undefined) fetched.set(state, left === 0 ? value : isolated(value));
-      return missing.includes(state) ? [state] : [];
+      if (value === undefined) return missing.includes(state) ? [state] : [];
+      // Each caller may change its memory, so all but the last need a copy.
+      if (left > 0) joint.copied += value.nbytes;
+      if (left > 0 && joint.copied > COPIED_BYTES) return undefined;
+      fetched.set(state, left === 0 ? value : isolated(value));
+      return [];
     } catch (error) {
       if (signal?.aborted === true && --joint.callers === 0) joint.givenUp.abort(signal.reason);
       if (signal?.aborted === true || joint.takers.size === 1 || error instanceof CommTimeoutError) {
@@ -138,6 +145,7 @@ export class JointFetches {
       givenUp,
       callers: 0,
       nbytes: 0,
+      copied: 0,
       fetched: new Map(),
       missing,
     };

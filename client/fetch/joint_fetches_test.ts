@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Address, Key } from "../../messages/common.ts";
-import type { Serialized } from "../../protocol/serialized.ts";
+import { Serialized } from "../../protocol/serialized.ts";
 import { deserializeValue, serializeValue } from "../../protocol/values.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { type Fetched, JointFetches } from "./joint_fetches.ts";
@@ -10,7 +10,7 @@ import { type Fetched, JointFetches } from "./joint_fetches.ts";
 interface Asked {
   readonly keys: string;
   readonly signal: AbortSignal | undefined;
-  end(missing?: string): void;
+  end(missing?: string, value?: Serialized): void;
   fail(error: Error): void;
 }
 
@@ -24,8 +24,8 @@ function busyFetches() {
   const asked: Asked[] = [];
   const joint = new JointFetches((states, fetched, signal) => {
     const { promise, resolve, reject: fail } = Promise.withResolvers<KeyState[]>();
-    const end = (missing?: string) => {
-      const values = new Map(states.map(({ key }) => [key, serializeValue(key)]));
+    const end = (missing?: string, value?: Serialized) => {
+      const values = new Map(states.map(({ key }) => [key, value ?? serializeValue(key)]));
       for (const state of states) {
         if (state.key !== missing) fetched.set(state, values.get(state.key) as Serialized);
       }
@@ -74,6 +74,17 @@ Deno.test("JointFetches fetches a result once for all who want it, and gives eac
   assertEquals(asked.length, 1);
   asked[0]?.end("a2");
   assertEquals(await all, ["a1", "missing", "a1", "missing", "a1"]);
+});
+
+Deno.test("JointFetches copies a large result for a few callers only, as all copies are made at once", async () => {
+  const { fetch, news } = busyFetches();
+  const large = new Serialized({}, [new Uint8Array(30e6)]);
+  const all = Promise.all(Array.from({ length: 6 }, () => fetch("a1", undefined, Infinity)));
+  (await news())[0]?.end(undefined, large);
+  const alone = await news();
+  assertEquals(alone.length, 3);
+  for (const { end } of alone) end();
+  assertEquals((await all).map((value) => value === large), [false, false, false, false, false, true]);
 });
 
 Deno.test("JointFetches lets the error of one result reach no other caller", async () => {
