@@ -269,6 +269,7 @@ export class Scatterer {
     } catch (error) {
       // The request goes on for the others. If the client has closed by its end, nothing is left to release.
       storing.finally(() => this.#disown(key)).catch(() => {});
+      if (error instanceof CommClosed) this.#host.checkOpen();
       throw error;
     }
   }

@@ -1,5 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { CommClosed } from "../../comm/errors.ts";
 import { systemPlatform } from "../../comm/platform.ts";
+import type { Address } from "../../messages/common.ts";
 import { type FutureOwner, makeFuture } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { Scatterer, type ScatterHost, type ScatterOptions } from "./scatter.ts";
@@ -35,4 +38,54 @@ Deno.test("Scatterer names no workers to Dask's own scheduler unless it has to: 
   assertEquals(await namedToDask({}), Array(6).fill(null));
   assertEquals(await namedToDask({ broadcast: true }), Array(6).fill(null));
   assertEquals(await namedToDask({ workers: ["w1"] }), Array(6).fill([WORKER]));
+});
+
+/** A request to store values, which ends when the test says so. */
+interface Request extends PromiseWithResolvers<void> {
+  readonly count: number;
+}
+
+/** A client of Dask's own scheduler. */
+function onDask() {
+  const requests: Request[] = [];
+  const session = { futures: 0, releases: 0, isClosed: false };
+  const platform = { ...systemPlatform, isSimulated: true };
+  const host = {
+    isPython: true,
+    platform,
+    routes: {},
+    checkOpen() {
+      if (session.isClosed) throw new Error("This client is closed");
+    },
+    deadline: ({ signal }: ScatterOptions) => ({ signal, [Symbol.dispose]: () => {} }),
+    runningWorkers: () => Promise.resolve([WORKER]),
+    desire: () => ({ status: "finished", ended: true }),
+    future(state: KeyState) {
+      session.futures++;
+      const drop = () => --session.futures === 0 && session.releases++;
+      return makeFuture({ platform, drop } as unknown as FutureOwner, state);
+    },
+    waitFor: () => Promise.resolve(),
+    pool: {
+      call(_address: string, _operation: unknown, { data }: { readonly data: object }) {
+        const request = { ...Promise.withResolvers<void>(), count: Object.keys(data).length };
+        requests.push(request);
+        return request.promise;
+      },
+    },
+  } as unknown as ScatterHost;
+  const news = async () => {
+    await nextTurn(); // requests begin in microtasks, which have all run by then
+    return requests.splice(0);
+  };
+  return { scatterer: new Scatterer(host), session, news };
+}
+
+Deno.test("Scatterer says that the client is closed if that ends a request to Dask's own scheduler", async () => {
+  const { scatterer, session, news } = onDask();
+  const storing = scatterer.scatter(1, {});
+  const [request] = await news();
+  session.isClosed = true;
+  request?.reject(new CommClosed(WORKER as Address, "aborted by this side"));
+  await assertRejects(() => storing, Error, "This client is closed");
 });
