@@ -15,8 +15,6 @@ import type { ConnectionPool } from "../../rpc/pool.ts";
 const JOINT_MAX = 256;
 /** Seconds that the scheduler waits for a worker, as for clients of Python. Then it logs an error. */
 const PATIENCE_SECONDS = 2;
-/** The message of that error. */
-const NO_WORKERS = "No valid workers found";
 
 /** A client's session, as far as it is used here. */
 interface Host {
@@ -46,7 +44,7 @@ export class JointScatters {
     this.#bytesMax = bytesMax;
   }
 
-  /** Stores a value on a worker. Resolves to false if none runs. Values that go together fail together. */
+  /** Stores a value on a worker. Resolves to false if none runs, or if any of the values is refused. */
   store(key: Key, payload: Serialized): Promise<boolean> {
     const open = this.#open;
     const hasRoom = open !== undefined && open.count < JOINT_MAX &&
@@ -74,7 +72,7 @@ export class JointScatters {
       await pool.call(schedulerAddress, SCHEDULER_OPERATIONS.scatter, request);
       return true;
     } catch (error) {
-      if (error instanceof RpcError && error.remote.message.includes(NO_WORKERS)) return false;
+      if (error instanceof RpcError) return false;
       throw error;
     }
   }

@@ -256,7 +256,7 @@ export class Scatterer {
     }
   }
 
-  /** Gives Dask's own scheduler a value with others. Returns undefined if no worker runs. */
+  /** Gives Dask's own scheduler a value with others. Returns undefined if it must be given alone. */
   async #tryJointly(
     key: Key,
     payload: Serialized,

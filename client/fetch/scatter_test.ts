@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { CommClosed } from "../../comm/errors.ts";
 import { systemPlatform } from "../../comm/platform.ts";
 import type { Address } from "../../messages/common.ts";
+import { RpcError } from "../../rpc/errors.ts";
 import { type FutureOwner, makeFuture } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { Scatterer, type ScatterHost, type ScatterOptions } from "./scatter.ts";
@@ -88,4 +89,16 @@ Deno.test("Scatterer says that the client is closed if that ends a request to Da
   session.isClosed = true;
   request?.reject(new CommClosed(WORKER as Address, "aborted by this side"));
   await assertRejects(() => storing, Error, "This client is closed");
+});
+
+Deno.test("Scatterer lets a value that a worker of Python can't read fail no other", async () => {
+  const { scatterer, news } = onDask();
+  const ends = Promise.allSettled([scatterer.scatter(1, {}), scatterer.scatter(new Float64Array(1), {})]);
+  const error = new RpcError(WORKER as Address, "scatter", { name: "ImportError", message: "No numpy" });
+  (await news())[0]?.reject(error);
+  const alone = await news();
+  assertEquals(alone.map(({ count }) => count), [1, 1]);
+  alone[0]?.resolve();
+  alone[1]?.reject(error);
+  assertEquals((await ends).map(({ status }) => status), ["fulfilled", "rejected"]);
 });
