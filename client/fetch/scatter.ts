@@ -268,7 +268,8 @@ export class Scatterer {
       return await orAborted(storing, signal) ? this.#host.future(this.#host.desire(key)) : undefined;
     } catch (error) {
       // The request goes on for the others. If the client has closed by its end, nothing is left to release.
-      storing.finally(() => this.#disown(key)).catch(() => {});
+      storing.then((isStored) => isStored && this.#onDask.release(key), () => this.#disown(key))
+        .catch(() => {});
       if (error instanceof CommClosed) this.#host.checkOpen();
       throw error;
     }

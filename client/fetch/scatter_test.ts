@@ -102,3 +102,20 @@ Deno.test("Scatterer lets a value that a worker of Python can't read fail no oth
   alone[1]?.reject(error);
   assertEquals((await ends).map(({ status }) => status), ["fulfilled", "rejected"]);
 });
+
+Deno.test("Scatterer releases a value that was given up only when no other call stores it", async () => {
+  const { scatterer, session, news } = onDask();
+  const ended = new AbortController();
+  const givenUp = scatterer.scatter(1, { signal: ended.signal });
+  const kept = scatterer.scatter(1, { broadcast: true });
+  const [joint, broadcast] = await news();
+  ended.abort(new Error("no need"));
+  await assertRejects(() => givenUp, Error, "no need");
+  joint?.resolve();
+  await nextTurn();
+  broadcast?.resolve();
+  const future = await kept;
+  assertEquals(session.releases, 0);
+  future.release();
+  assertEquals(session.releases, 1);
+});

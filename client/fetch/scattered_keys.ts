@@ -33,12 +33,14 @@ interface Storing {
   hold: Future<unknown> | undefined;
 }
 
-/** Chooses the keys of a client's values. Its maps are by the key that was made from a value. */
+/** Chooses the keys of a client's values. Most maps are by the key that was made from a value. */
 export class ScatteredKeys {
   readonly #host: Host;
   /** The key under which a value was stored last, or may have been. */
   readonly #last = new TextMap<Key, Key>();
   readonly #storing = new TextMap<Key, Storing>();
+  /** By the key that is stored; also those that no later call may join. */
+  readonly #underWay = new TextMap<Key, Storing>();
   #hasForgotten = false;
 
   constructor(host: Host) {
@@ -60,11 +62,21 @@ export class ScatteredKeys {
       return future;
     } finally {
       const isLast = --storing.calls === 0;
-      if (isLast) storing.hold?.release();
+      if (isLast) {
+        storing.hold?.release();
+        this.#underWay.delete(storing.key);
+      }
       // A failure releases the key, so no later call may join.
       const isOver = isLast || future === undefined;
       if (isOver && this.#storing.get(hashed) === storing) this.#storing.delete(hashed);
     }
+  }
+
+  /** Releases a value that was stored for a call that has given up, once no other call stores it. */
+  release(key: Key): void {
+    const storing = this.#underWay.get(key);
+    if (storing === undefined) this.#hold(key).release();
+    else storing.hold ??= this.#hold(key);
   }
 
   /** Chooses the key for calls that store one value at the same time. */
@@ -72,7 +84,9 @@ export class ScatteredKeys {
     const last = this.#last.get(hashed) ?? (this.#hasForgotten ? hashed : undefined);
     const held = last !== undefined && this.#host.get(last)?.status === "finished" ? last : undefined;
     const key = last === undefined ? hashed : held ?? keyOf(name, randomToken(this.#host.platform.ids));
-    const storing = { key, calls: 0, hold: held === undefined ? undefined : this.#hold(held) };
+    const storing = this.#underWay.get(key) ?? { key, calls: 0, hold: undefined };
+    if (held !== undefined) storing.hold ??= this.#hold(held);
+    this.#underWay.set(key, storing);
     this.#storing.set(hashed, storing);
     this.#last.delete(hashed);
     this.#last.set(hashed, key);
