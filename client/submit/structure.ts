@@ -88,7 +88,10 @@ interface Parts {
 const NO_PARTS: Parts = { values: [] };
 /** A longer array can have so many holes that there is no time to look at each index. */
 const DENSE_MAX = 65_536;
-/** Steps in the paths of all handles. No scheduler takes more, and a linked list can have billions. */
+/**
+ * Steps in the paths of all handles; a linked list can have billions. It is the default of
+ * `distributed.comm.limits.message-values`, and holds also where a link would take more.
+ */
 const STEPS_MAX = 10_000_000;
 
 /** Returns the parts of a container; undefined if the object is opaque. */
