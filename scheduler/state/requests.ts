@@ -5,6 +5,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
+import { Heap, type HeapItem } from "../../internal/heap.ts";
 import type { Key } from "../../messages/common.ts";
 import type { CoordinationRequest } from "../../messages/coordination.ts";
 import type { Grouping } from "../../messages/feed.ts";
@@ -100,7 +101,8 @@ export class RequestError extends Error {
 /** Ends the wait of a request. Returns the answer, or throws a {@linkcode RequestError}. */
 export type GiveUp = () => unknown;
 
-interface OpenRequest {
+interface OpenRequest extends HeapItem {
+  readonly ask: number;
   deadline: number;
   readonly giveUp: GiveUp;
 }
@@ -108,6 +110,8 @@ interface OpenRequest {
 /** Requests that wait for their answer, by its number. */
 export class OpenRequests {
   readonly #open = new Map<number, OpenRequest>();
+  /** Those that have a deadline. */
+  readonly #timed = new Heap<OpenRequest>((a, b) => (a.deadline - b.deadline || a.ask - b.ask) < 0);
   /** No deadline is earlier; there may be none at this time. */
   #next = Infinity;
 
@@ -125,20 +129,25 @@ export class OpenRequests {
   add(ask: number, deadline: number, giveUp: GiveUp): void {
     assert(!this.#open.has(ask), () => `Two requests wait under the number ${ask}`);
     assert(!Number.isNaN(deadline), () => `Request ${ask} waits until no time`);
-    this.#open.set(ask, { deadline, giveUp });
+    const request = { heapIndex: -1, ask, deadline, giveUp };
+    this.#open.set(ask, request);
+    if (deadline < Infinity) this.#timed.push(request);
     this.#next = Math.min(this.#next, deadline);
   }
 
   /** The request is answered. */
   end(ask: number): void {
+    const request = this.#open.get(ask);
+    if (request === undefined) return;
     this.#open.delete(ask);
+    this.#timed.remove(request);
   }
 
   /** The caller no longer waits for the answer. */
   forget(ask: number): void {
     const request = this.#open.get(ask);
     if (request === undefined) return;
-    this.#open.delete(ask);
+    this.end(ask);
     try {
       request.giveUp();
     } catch (error) {
@@ -151,17 +160,14 @@ export class OpenRequests {
     return this.#next;
   }
 
-  /** Takes out the requests whose time is over. */
-  takeDue(now: number): (readonly [ask: number, giveUp: GiveUp])[] {
-    if (now < this.#next) return [];
-    const due: (readonly [number, GiveUp])[] = [];
-    this.#next = Infinity;
-    for (const [ask, { deadline, giveUp }] of this.#open) {
-      if (now >= deadline) due.push([ask, giveUp]);
-      else this.#next = Math.min(this.#next, deadline);
+  /** Takes out the requests whose time is over, one by one: the end of one may get the next its answer. */
+  *takeDue(now: number): Generator<readonly [ask: number, giveUp: GiveUp], void, undefined> {
+    if (now < this.#next) return;
+    for (let due = this.#timed.peek(); due !== undefined && now >= due.deadline; due = this.#timed.peek()) {
+      this.end(due.ask);
+      yield [due.ask, due.giveUp];
     }
-    for (const [ask] of due) assert(this.#open.delete(ask), "A request is given up that does not wait");
-    return due;
+    this.#next = this.#timed.peek()?.deadline ?? Infinity;
   }
 
   /** The clock was set back; ahead, if `seconds` is negative. */

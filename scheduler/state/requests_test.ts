@@ -1,4 +1,4 @@
-import { assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../internal/assert.ts";
 import type { CoordinationRequest } from "../../messages/coordination.ts";
 import type { Answer } from "./effects.ts";
@@ -93,7 +93,7 @@ Deno.test("A request that is forgotten hides no mistake, but its error", () => {
 
 Deno.test("OpenRequests gives out what is due, and tells when to look next", () => {
   const open = new OpenRequests();
-  const due = (now: number): unknown[] => open.takeDue(now).map(([ask, giveUp]) => [ask, giveUp()]);
+  const due = (now: number): unknown[] => Array.from(open.takeDue(now), ([ask, giveUp]) => [ask, giveUp()]);
   const seen = (): number[] => [open.size, open.deadline];
   assertEquals([seen(), due(1e12)], [[0, Infinity], []]);
   for (const [ask, deadline] of [20, 10, Infinity, 30].entries()) open.add(ask, deadline, () => `no ${ask}`);
@@ -104,4 +104,14 @@ Deno.test("OpenRequests gives out what is due, and tells when to look next", () 
   open.end(3);
   assertEquals([seen(), due(25), seen()], [[2 - 1, 25], [], [1, Infinity]]);
   assertThrows(() => open.add(2, 1, () => 0), AssertionError, "Two requests wait under the number 2");
+});
+
+Deno.test("OpenRequests finds what is due without a look at all others", () => {
+  const count = 300_000; // it takes many minutes with such looks
+  const open = new OpenRequests();
+  for (let ask = 0; ask < count; ask++) open.add(ask, count - ask, () => null);
+  for (let now = 1; now <= count; now++) {
+    const [due, ...more] = open.takeDue(now);
+    assert(due?.[0] === count - now && more.length === 0);
+  }
 });

@@ -318,3 +318,17 @@ Deno.test("Semaphores tells who registers if leases end earlier than it asks for
   assertEquals([30, 30, 5, 600, null].map(register("s")), [null, null, null, 30, 30]);
   assertEquals([null, 30].map(register("endless")), [null, null]);
 });
+
+Deno.test("MultiLocks keeps a lock for a request that gets it just when its time is over", () => {
+  const fixture = new ExtensionFixture();
+  const acquire = (id: string, locks: string[], timeout: number | null) =>
+    fixture.ask("multi_lock_acquire", { locks, id, num_locks: locks.length, timeout });
+  acquire("holder", ["a"], null);
+  const [both, one] = [acquire("both", ["a", "b"], 1), acquire("one", ["b"], 1)];
+  fixture.now += 1;
+  assertEquals(fixture.handle({ op: "tick" }).answers, [
+    [one, { op: "request", reply: true }],
+    [both, { op: "request", reply: false }],
+  ]);
+  assertEquals(fixture.answers.get(acquire("next", ["b"], 0)), false);
+});
