@@ -4,7 +4,7 @@
  * @module
  */
 
-import { TextMap, TextSet } from "../../../internal/text_map.ts";
+import { KeyTable } from "../../../internal/key_table.ts";
 import type { TopicEvent } from "../../../messages/coordination.ts";
 
 /** Events that are kept of each topic; older ones are dropped. */
@@ -26,9 +26,9 @@ interface Topic {
 /** Events by topic. */
 export class TopicLog {
   /** The topic that was used last is last. */
-  readonly #topics = new TextMap<string, Topic>();
+  readonly #topics = new KeyTable<string, Topic>();
   /** Topics that are dropped before all others. */
-  readonly #givingWay = new TextSet<string>();
+  readonly #givingWay = new KeyTable<string, Topic>();
   #bytes = 0;
 
   /** The events of a topic, oldest first. */
@@ -57,14 +57,15 @@ export class TopicLog {
       this.#givingWay.delete(name);
     }
     while (this.#topics.size > TOPICS_MAX || this.#bytes > BYTES_MAX) {
-      const [first] = this.#givingWay.size > 0 ? this.#givingWay : this.#topics.keys();
+      const [first] = (this.#givingWay.size > 0 ? this.#givingWay : this.#topics).keys();
       this.delete(first as string);
     }
   }
 
   /** Has a topic dropped before the others if room is needed, until it gets another event. */
   giveWay(name: string): void {
-    if (this.#topics.has(name)) this.#givingWay.add(name);
+    const topic = this.#topics.get(name);
+    if (topic !== undefined) this.#givingWay.set(name, topic);
   }
 
   /** Forgets a topic. */

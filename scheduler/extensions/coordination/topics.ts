@@ -4,6 +4,7 @@
  * @module
  */
 
+import { KeyTable } from "../../../internal/key_table.ts";
 import { TextMap } from "../../../internal/text_map.ts";
 import type { Address, ClientId } from "../../../messages/common.ts";
 import { SUBSCRIPTIONS_MAX, type TopicEvent } from "../../../messages/coordination.ts";
@@ -32,7 +33,7 @@ export class Topics implements Extension {
   /** Workers that were told that somebody listens to what their tasks print. */
   readonly #telling = new Set<WorkerState>();
   /** When the topics of clients and workers that left are due to be forgotten; the earliest is first. */
-  readonly #leaving = new TextMap<string, number>();
+  readonly #leaving = new KeyTable<string, number>();
   readonly #cleanupDelay: number;
 
   /** @param cleanupDelay Seconds until the events of a client or worker that left are forgotten. */
@@ -97,7 +98,8 @@ export class Topics implements Extension {
   }
 
   /** When the next topic is due to be forgotten. */
-  get deadline(): number {
+  get deadline(): number { // hot: per batch
+    if (this.#leaving.size === 0) return Infinity;
     const [first = Infinity] = this.#leaving.values();
     return first;
   }
