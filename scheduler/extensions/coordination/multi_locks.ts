@@ -12,6 +12,7 @@ import type { ClientState } from "../../state/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { RequestError } from "../../state/requests.ts";
+import { ByClient } from "./by_client.ts";
 import { EndedEarly } from "./ended_early.ts";
 import { checkOwner, ownerOf, wait } from "./waiters.ts";
 
@@ -29,6 +30,7 @@ interface Request {
 export class MultiLocks implements Extension {
   readonly #queues = new TextMap<Key, Set<Request>>();
   readonly #byId = new TextMap<string, Request>();
+  readonly #byClient = new ByClient<Request>();
   readonly #ended = new EndedEarly();
 
   /** Handlers of requests, by operation. */
@@ -42,6 +44,7 @@ export class MultiLocks implements Extension {
       const distinct = new TextSet(locks);
       const request: Request = { id, locks: new Set(), left: Math.min(count, distinct.size), ask: null };
       this.#byId.set(id, request);
+      this.#byClient.add(ownerOf(id), request);
       const byQueue = [...distinct].sort((a, b) => this.#lengthOf(a) - this.#lengthOf(b));
       for (const lock of byQueue) {
         if (request.left === 0) break;
@@ -67,8 +70,7 @@ export class MultiLocks implements Extension {
    * Python's don't say whose they are, so they keep their locks, as in Dask.
    */
   clientLeft(m: SchedulerMachine, { id: client }: ClientState): void {
-    const own = [...this.#byId.values()].filter(({ id }) => ownerOf(id) === client);
-    for (const request of own) this.#leave(m, request);
+    for (const request of this.#byClient.of(client)) this.#leave(m, request);
   }
 
   #lengthOf(lock: Key): number {
@@ -88,6 +90,7 @@ export class MultiLocks implements Extension {
 
   #leave(m: SchedulerMachine, request: Request): void {
     if (!this.#byId.delete(request.id)) return; // it gave up, and its time runs out later
+    this.#byClient.delete(ownerOf(request.id), request);
     for (const lock of request.locks) {
       const queue = this.#queues.get(lock);
       assert(queue !== undefined, () => `Lock "${lock}" has no queue, and ${request.id} stands in it`);

@@ -14,6 +14,7 @@ import { desireKeys } from "../../state/client_stimuli.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { LATER, RequestError } from "../../state/requests.ts";
+import { ByClient } from "./by_client.ts";
 import { EndedEarly } from "./ended_early.ts";
 import { hold, letAllGo, letGo } from "./holder.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
@@ -21,6 +22,9 @@ import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";
 
 /** A request that waits for items. */
 interface Getting {
+  readonly queue: Queue;
+  /** Number of the answer. */
+  readonly ask: number;
   /** What it takes: one item, or a list with this number of items. */
   readonly taken: "one" | number;
   /** By this name its client says whether it got the answer; undefined if it says nothing, as in Dask. */
@@ -35,6 +39,13 @@ interface Item {
   readonly number: number;
 }
 
+/** An item on its way to a client that will say whether it got it. */
+interface Sent {
+  readonly queue: Queue;
+  readonly token: string;
+  readonly item: Item;
+}
+
 class Queue {
   /** Maximum number of items; 0 for no limit. */
   readonly most: number;
@@ -45,8 +56,8 @@ class Queue {
   #count = 0;
   /** Requests that wait for items, by the number of the answer. */
   readonly getting: Map<number, Getting> = new Map();
-  /** Items on their way to clients that will say whether they got them, by the token of the request. */
-  readonly sent: Map<string, Item> = new Map();
+  /** Items on their way, by the token of the request. */
+  readonly sent: Map<string, Sent> = new Map();
   /** Requests that wait for room, by the number of the answer. */
   readonly putting: Map<number, Stored> = new Map();
   /** How often each task is in the queue, or was taken out by somebody who has not said that he wants it. */
@@ -76,6 +87,8 @@ class Queue {
 /** The queues of a scheduler. */
 export class Queues implements Extension {
   readonly #byName = new TextMap<Key, Queue>();
+  readonly #getting = new ByClient<Getting>();
+  readonly #sent = new ByClient<Sent>();
   readonly #arrivals = new Arrivals();
   readonly #ended = new EndedEarly();
 
@@ -103,11 +116,13 @@ export class Queues implements Extension {
           "A queue can't give a batch of a fixed size within a time limit",
         );
       }
-      queue.getting.set(ask, { taken: batch === false ? "one" : batch, token });
+      const getting: Getting = { queue, ask, taken: batch === false ? "one" : batch, token };
+      queue.getting.set(ask, getting);
+      if (token !== undefined) this.#getting.add(ownerOf(token), getting);
       this.#serve(m, queue);
       if (!queue.getting.has(ask)) return LATER; // it was answered
       return wait(m, ask, timeout, () => {
-        queue.getting.delete(ask);
+        this.#forget(getting);
         throw new RequestError("TimeoutError", "");
       });
     },
@@ -123,6 +138,8 @@ export class Queues implements Extension {
       letAllGo(m, "queue", name);
       const closed = new RequestError("RuntimeError", `Queue ${shown(name)} was closed`);
       for (const ask of [...queue.getting.keys(), ...queue.putting.keys()]) m.refuse(ask, closed);
+      for (const getting of queue.getting.values()) this.#forget(getting);
+      for (const token of queue.sent.keys()) this.#takeSent(queue, token);
     },
     "queue-get-ended": (m, _cs, { name, token, got }) => {
       const queue = this.#byName.get(name);
@@ -136,15 +153,11 @@ export class Queues implements Extension {
 
   /** Puts back what was on its way to a client that is gone. Tokens begin with the names of clients. */
   clientLeft(m: SchedulerMachine, { id: client }: ClientState): void {
-    for (const queue of this.#byName.values()) {
-      if (queue.getting.size === 0 && queue.sent.size === 0) continue;
-      const isOwn = (token: string | undefined) => token !== undefined && ownerOf(token) === client;
-      const ended = [...queue.getting].filter(([, { token }]) => isOwn(token));
-      for (const [ask] of ended) endWait(m, queue, ask);
-      const lost = [...queue.sent.keys()].filter(isOwn);
-      for (const token of lost) returnItem(queue, token);
-      if (lost.length > 0) this.#serve(m, queue);
-    }
+    for (const getting of this.#getting.of(client)) this.#endWait(m, getting);
+    const lost = this.#sent.of(client);
+    // The newest first, so that the place of each is found at once.
+    for (const { queue, token } of lost.toReversed()) this.#returnItem(queue, token);
+    for (const { queue } of lost) this.#serve(m, queue);
   }
 
   /** See {@linkcode Extension.keysAppeared}. */
@@ -199,24 +212,62 @@ export class Queues implements Extension {
   /** A client has its item, or gave up waiting. Then the item that was on its way is in the queue again. */
   #endGet(m: SchedulerMachine, queue: Queue, token: string, isHere: boolean): void {
     if (isHere) {
-      queue.sent.delete(token);
+      this.#takeSent(queue, token);
       return;
     }
-    if (returnItem(queue, token)) return this.#serve(m, queue);
-    const waiting = [...queue.getting].find(([, getting]) => getting.token === token);
-    if (waiting !== undefined) return endWait(m, queue, waiting[0]);
+    if (this.#returnItem(queue, token)) return this.#serve(m, queue);
+    const waiting = this.#getting.of(ownerOf(token)).find((own) =>
+      own.queue === queue && own.token === token
+    );
+    if (waiting !== undefined) return this.#endWait(m, waiting);
     this.#ended.add(token, m.now);
+  }
+
+  /** Answers a request whose client does not listen any more. */
+  #endWait(m: SchedulerMachine, getting: Getting): void {
+    this.#forget(getting);
+    m.reply(getting.ask, null);
+  }
+
+  #forget(getting: Getting): void {
+    getting.queue.getting.delete(getting.ask);
+    if (getting.token !== undefined) this.#getting.delete(ownerOf(getting.token), getting);
+  }
+
+  #noteSent(sent: Sent): void {
+    this.#takeSent(sent.queue, sent.token); // a peer may use a token twice
+    sent.queue.sent.set(sent.token, sent);
+    this.#sent.add(ownerOf(sent.token), sent);
+  }
+
+  /** Returns the item that is on its way, if there is one, and forgets it. */
+  #takeSent(queue: Queue, token: string): Item | undefined {
+    const sent = queue.sent.get(token);
+    if (sent === undefined) return undefined;
+    queue.sent.delete(token);
+    this.#sent.delete(ownerOf(token), sent);
+    return sent.item;
+  }
+
+  /** Puts an item back that was on its way; says whether there was one. */
+  #returnItem(queue: Queue, token: string): boolean {
+    const item = this.#takeSent(queue, token);
+    if (item !== undefined) queue.takeBack(item);
+    return item !== undefined;
   }
 
   /** Gives items to those who wait for them, and room to those who wait for that. */
   #serve(m: SchedulerMachine, queue: Queue): void {
-    for (const [ask, { taken, token }] of queue.getting) {
+    for (const getting of queue.getting.values()) {
+      const { ask, taken, token } = getting;
       const count = taken === "one" ? 1 : taken;
       // A list can be longer than the queue may be, so it takes what others would put there.
       if (queue.items.size + queue.putting.size < count) return;
-      queue.getting.delete(ask);
-      const first = queue.items.at(0);
-      if (token !== undefined && taken === "one" && first !== undefined) queue.sent.set(token, first);
+      this.#forget(getting);
+      const item = queue.items.at(0);
+      if (token !== undefined && taken === "one" && item !== undefined) {
+        this.#noteSent({ queue, token, item });
+      }
       const records = this.#take(m, queue, count);
       m.reply(ask, taken === "one" ? records[0] : records);
     }
@@ -241,19 +292,4 @@ export class Queues implements Extension {
       m.reply(ask, null);
     }
   }
-}
-
-/** Puts an item back that was on its way; says whether there was one. */
-function returnItem(queue: Queue, token: string): boolean {
-  const item = queue.sent.get(token);
-  if (item === undefined) return false;
-  queue.sent.delete(token);
-  queue.takeBack(item);
-  return true;
-}
-
-/** Answers a request whose client does not listen any more. */
-function endWait(m: SchedulerMachine, queue: Queue, ask: number): void {
-  queue.getting.delete(ask);
-  m.reply(ask, null);
 }

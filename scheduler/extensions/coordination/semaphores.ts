@@ -6,6 +6,7 @@
  * @module
  */
 
+import { Heap, type HeapItem } from "../../../internal/heap.ts";
 import { TextMap } from "../../../internal/text_map.ts";
 import type { Key } from "../../../messages/common.ts";
 import { keyText } from "../../../protocol/keys.ts";
@@ -13,6 +14,7 @@ import type { ClientState } from "../../state/client_state.ts";
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { RequestError } from "../../state/requests.ts";
+import { ByClient } from "./by_client.ts";
 import { EndedEarly } from "./ended_early.ts";
 import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";
 
@@ -25,13 +27,26 @@ const FORGOTTEN_AFTER = 3;
 /** Semaphores that monitors see. A program may make a lock for each file, and each has six metrics. */
 const SHOWN_MAX = 1000;
 
-interface Lease {
+interface Lease extends HeapItem {
+  readonly semaphore: Semaphore;
+  readonly id: string;
   /** Its client, if its id says so. Not a name: a later client may take that of one that was lost. */
-  readonly owner: ClientState | undefined;
+  owner: ClientState | undefined;
   /** When its present term began. */
   since: number;
   /** Number of terms since its last renewal in which its client was heard. */
   missed: number;
+}
+
+/** A request for a lease. */
+interface Waiter {
+  readonly semaphore: Semaphore;
+  /** Number of the answer. */
+  readonly ask: number;
+  /** Id of the lease. */
+  readonly id: string;
+  /** When it began to wait. */
+  readonly since: number;
 }
 
 interface Semaphore {
@@ -41,8 +56,8 @@ interface Semaphore {
   readonly leaseSeconds: number | null;
   /** The leases, by their ids. */
   readonly leases: Map<string, Lease>;
-  /** Requests for a lease, in order, by the number of the answer: id of the lease, and start of the wait. */
-  readonly waiting: Map<number, { readonly id: string; readonly since: number }>;
+  /** Requests for a lease, in order. */
+  readonly waiting: Set<Waiter>;
   /** Number of leases that were given so far. */
   acquired: number;
   /** Number of leases that were given back. */
@@ -64,8 +79,10 @@ export interface SemaphoreFacts extends Pick<Semaphore, "most" | "acquired" | "r
 /** The semaphores of a scheduler. */
 export class Semaphores implements Extension {
   readonly #byName = new TextMap<Key, Semaphore>();
-  /** Those that have leases. The others are kept for ever, as in Dask, and may be very many. */
-  readonly #held = new Set<Semaphore>();
+  readonly #waiters = new ByClient<Waiter>();
+  readonly #leases = new ByClient<Lease>();
+  /** All leases; the one whose term ends next is first. */
+  readonly #byEnd = new Heap<Lease>((left, right) => endOf(left) < endOf(right));
   /** Ids of leases that have ended by time, and that their clients have not given back. */
   readonly #lapsed = new WeakMap<ClientState, Set<string>>();
   readonly #ended = new EndedEarly();
@@ -81,7 +98,7 @@ export class Semaphores implements Extension {
           most,
           leaseSeconds,
           leases: new Map(),
-          waiting: new Map(),
+          waiting: new Set(),
           acquired: 0,
           released: 0,
           averageWait: 0,
@@ -107,16 +124,20 @@ export class Semaphores implements Extension {
         return true;
       }
       if (timeout !== null && timeout <= 0) return false;
-      semaphore.waiting.set(ask, { id, since: m.now });
+      const waiter = { semaphore, ask, id, since: m.now };
+      semaphore.waiting.add(waiter);
+      this.#waiters.add(ownerOf(id), waiter);
       return wait(m, ask, timeout, () => {
-        semaphore.waiting.delete(ask);
+        this.#endWait(waiter);
         return false;
       });
     },
     semaphore_release: (m, { name, lease_id: id }) => {
       const semaphore = this.#byName.get(name);
       if (semaphore === undefined || this.#takeLapsed(m, id)) return null;
-      if (!semaphore.leases.delete(id)) return this.#withdraw(m, semaphore, id);
+      const lease = semaphore.leases.get(id);
+      if (lease === undefined) return this.#withdraw(m, semaphore, id);
+      this.#endLease(lease);
       semaphore.released++;
       this.#serve(m, semaphore);
       return null;
@@ -150,9 +171,12 @@ export class Semaphores implements Extension {
     semaphore_close: (m, { name }) => {
       const semaphore = this.#byName.get(name);
       this.#byName.delete(name);
-      if (semaphore !== undefined) this.#held.delete(semaphore);
+      for (const lease of semaphore?.leases.values() ?? []) this.#endLease(lease);
       const closed = new RequestError("RuntimeError", `Semaphore or Lock \`${shown(name)}\` was closed.`);
-      for (const ask of semaphore?.waiting.keys() ?? []) m.refuse(ask, closed);
+      for (const waiter of semaphore?.waiting ?? []) {
+        this.#endWait(waiter);
+        m.refuse(waiter.ask, closed);
+      }
       return null;
     },
   };
@@ -170,18 +194,15 @@ export class Semaphores implements Extension {
    */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
     if (!cs.saidGoodbye) return;
-    for (const semaphore of this.#held) {
-      for (const [ask, { id }] of semaphore.waiting) {
-        if (ownerOf(id) !== cs.id) continue;
-        semaphore.waiting.delete(ask);
-        m.reply(ask, false);
-      }
-      for (const [id, { owner }] of semaphore.leases) {
-        if (owner !== cs) continue;
-        semaphore.leases.delete(id);
-        semaphore.released++;
-      }
-      this.#serve(m, semaphore);
+    for (const waiter of this.#waiters.of(cs.id)) {
+      this.#endWait(waiter);
+      m.reply(waiter.ask, false);
+    }
+    for (const lease of this.#leases.of(cs.id)) {
+      if (lease.owner !== cs) continue;
+      this.#endLease(lease);
+      lease.semaphore.released++;
+      this.#serve(m, lease.semaphore);
     }
   }
 
@@ -192,38 +213,50 @@ export class Semaphores implements Extension {
 
   /** Ends the leases that were not renewed in time. */
   tick(m: SchedulerMachine): void {
-    this.#deadline = Infinity;
-    for (const semaphore of this.#held) {
-      const { leaseSeconds, leases } = semaphore;
-      if (leaseSeconds === null) continue;
-      for (const [id, lease] of leases) {
-        const isOver = m.now >= lease.since + leaseSeconds && !prolong(m, lease, leaseSeconds);
-        if (isOver) this.#lapse(semaphore, id, lease);
-        else this.#deadline = Math.min(this.#deadline, lease.since + leaseSeconds);
-      }
-      this.#serve(m, semaphore);
+    const due: Lease[] = [];
+    while (endOf(this.#byEnd.peek()) <= m.now) due.push(this.#byEnd.pop() as Lease);
+    for (const lease of due) {
+      if (prolong(m, lease)) this.#byEnd.push(lease);
+      else this.#lapse(lease);
     }
+    for (const { semaphore } of due) this.#serve(m, semaphore);
+    this.#deadline = endOf(this.#byEnd.peek());
   }
 
   /** The clock was set back; ahead, if `seconds` is negative. */
   setBack(seconds: number): void {
     this.#deadline -= seconds;
-    for (const { leases } of this.#held) {
-      for (const lease of leases.values()) lease.since -= seconds;
-    }
+    for (const lease of this.#byEnd.values()) lease.since -= seconds;
   }
 
   /** A client gave up a request, which waits, or is still on its way. It must get no lease. */
-  #withdraw(m: SchedulerMachine, { waiting }: Semaphore, id: string): null {
-    if (ownerOf(id) === undefined) return null;
-    const [ask] = waiting.entries().find(([, request]) => request.id === id) ?? [];
-    if (ask === undefined) this.#ended.add(id, m.now);
-    else if (waiting.delete(ask)) m.reply(ask, false);
+  #withdraw(m: SchedulerMachine, semaphore: Semaphore, id: string): null {
+    const client = ownerOf(id);
+    if (client === undefined) return null;
+    const waiter = this.#waiters.of(client).find((own) => own.semaphore === semaphore && own.id === id);
+    if (waiter === undefined) {
+      this.#ended.add(id, m.now);
+    } else {
+      this.#endWait(waiter);
+      m.reply(waiter.ask, false);
+    }
     return null;
   }
 
-  #lapse({ leases }: Semaphore, id: string, { owner }: Lease): void {
-    leases.delete(id);
+  #endWait(waiter: Waiter): void {
+    waiter.semaphore.waiting.delete(waiter);
+    this.#waiters.delete(ownerOf(waiter.id), waiter);
+  }
+
+  #endLease(lease: Lease): void {
+    lease.semaphore.leases.delete(lease.id);
+    this.#leases.delete(ownerOf(lease.id), lease);
+    this.#byEnd.remove(lease);
+  }
+
+  #lapse(lease: Lease): void {
+    this.#endLease(lease);
+    const { id, owner } = lease;
     if (owner !== undefined) this.#lapsed.set(owner, (this.#lapsed.get(owner) ?? new Set<string>()).add(id));
   }
 
@@ -234,24 +267,36 @@ export class Semaphores implements Extension {
   }
 
   #renew(m: SchedulerMachine, semaphore: Semaphore, id: string): void {
-    const { leases, leaseSeconds } = semaphore;
-    this.#held.add(semaphore);
-    const owner = leases.get(id)?.owner ?? clientOf(m, id);
-    leases.set(id, { owner, since: m.now, missed: 0 });
-    if (leaseSeconds !== null) this.#deadline = Math.min(this.#deadline, m.now + leaseSeconds);
+    let lease = semaphore.leases.get(id);
+    if (lease === undefined) {
+      lease = { heapIndex: -1, semaphore, id, owner: undefined, since: m.now, missed: 0 };
+      semaphore.leases.set(id, lease);
+      this.#leases.add(ownerOf(id), lease);
+    } else {
+      this.#byEnd.remove(lease);
+      lease.since = m.now;
+      lease.missed = 0;
+    }
+    lease.owner ??= clientOf(m, id);
+    this.#byEnd.push(lease);
+    this.#deadline = Math.min(this.#deadline, endOf(lease));
   }
 
   /** Gives free leases to those who wait. */
   #serve(m: SchedulerMachine, semaphore: Semaphore): void {
-    for (const [ask, { id, since }] of semaphore.waiting) {
+    for (const waiter of semaphore.waiting) {
       if (semaphore.leases.size >= semaphore.most) return;
-      semaphore.waiting.delete(ask);
-      noteWait(semaphore, Math.max(m.now - since, 0));
-      this.#renew(m, semaphore, id);
-      m.reply(ask, true);
+      this.#endWait(waiter);
+      noteWait(semaphore, Math.max(m.now - waiter.since, 0));
+      this.#renew(m, semaphore, waiter.id);
+      m.reply(waiter.ask, true);
     }
-    if (semaphore.leases.size === 0) this.#held.delete(semaphore);
   }
+}
+
+/** Returns when the term of a lease ends; `Infinity` if never, or without a lease. */
+function endOf(lease: Lease | undefined): number {
+  return lease === undefined ? Infinity : lease.since + (lease.semaphore.leaseSeconds ?? Infinity);
 }
 
 /** Returns the client that the id of a lease names, if it is there. */
@@ -261,12 +306,12 @@ function clientOf(m: SchedulerMachine, id: string): ClientState | undefined {
 }
 
 /** Gives a lease another term if its client may be too busy to renew it, or may come back. Says if it did. */
-function prolong(m: SchedulerMachine, lease: Lease, seconds: number): boolean {
+function prolong(m: SchedulerMachine, lease: Lease): boolean {
   const { owner } = lease;
   if (owner === undefined || owner.hasLeft) return false;
   if (owner.awayUntil !== null) {
     lease.since = owner.awaySince; // its last term began when the link broke
-    return m.now < lease.since + seconds;
+    return m.now < endOf(lease);
   }
   if (owner.lastSeen > lease.since) lease.missed++;
   lease.since = m.now;

@@ -11,6 +11,7 @@ import { desireKeys } from "../../state/client_stimuli.ts";
 import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { RequestError } from "../../state/requests.ts";
+import { ByClient } from "./by_client.ts";
 import { EndedEarly } from "./ended_early.ts";
 import { hold, letAllGo, letGo } from "./holder.ts";
 import { Arrivals, recordOf, type Stored, stored } from "./shared_values.ts";
@@ -23,10 +24,18 @@ interface Reader {
   readonly token: string | undefined;
 }
 
+/** A client has read a task, and has not said yet that it wants it. */
+interface Reading {
+  readonly name: Key;
+  readonly token: string;
+  readonly key: Key;
+  readonly client: ClientId;
+}
+
 class Variable {
   value: Stored | null = null;
-  /** Clients that read a task here and have not said yet that they want it, by the token of the reading. */
-  readonly readings: Map<string, { readonly key: Key; readonly client: ClientId }> = new TextMap();
+  /** Its readings, by their tokens. */
+  readonly readings: Map<string, Reading> = new TextMap();
   /** Requests that wait for a value, by the number of the answer. */
   readonly waiting: Map<number, Reader> = new Map();
 }
@@ -34,8 +43,7 @@ class Variable {
 /** The variables of a scheduler. */
 export class Variables implements Extension {
   readonly #byName = new TextMap<Key, Variable>();
-  /** Those that have readings, with their names: every client that leaves is looked for in them. */
-  readonly #inReading = new Map<Variable, Key>();
+  readonly #readings = new ByClient<Reading>();
   readonly #arrivals = new Arrivals();
   readonly #ended = new EndedEarly();
   #tokens = 0;
@@ -62,15 +70,10 @@ export class Variables implements Extension {
   readonly clientStream: ExtensionHandlers = {
     "variable-future-received-confirm": (m, cs, { name, key, token }) => {
       desireKeys(m, cs, [key]);
-      const variable = this.#byName.get(name);
-      if (variable?.readings.delete(token) === true) this.#letGoUnread(m, name, variable, key);
+      this.#endReading(m, name, token);
     },
     "variable-get-ended": (m, _cs, { name, token }) => {
-      const variable = this.#byName.get(name);
-      const reading = variable?.readings.get(token);
-      if (variable === undefined || reading === undefined) return this.#ended.add(token, m.now);
-      variable.readings.delete(token);
-      this.#letGoUnread(m, name, variable, reading.key);
+      if (!this.#endReading(m, name, token)) this.#ended.add(token, m.now);
     },
     "variable_delete": (m, _cs, { name }) => {
       const variable = this.#byName.get(name);
@@ -88,13 +91,18 @@ export class Variables implements Extension {
 
   /** A task that the client read and did not take over is no longer kept for it. */
   clientLeft(m: SchedulerMachine, cs: ClientState): void {
-    for (const [variable, name] of this.#inReading) {
-      for (const [token, { key, client }] of variable.readings) {
-        if (client !== cs.id) continue;
-        variable.readings.delete(token);
-        this.#letGoUnread(m, name, variable, key);
-      }
-    }
+    for (const { name, token } of this.#readings.of(cs.id)) this.#endReading(m, name, token);
+  }
+
+  /** Returns whether there was such a reading. */
+  #endReading(m: SchedulerMachine, name: Key, token: string): boolean {
+    const variable = this.#byName.get(name);
+    const reading = variable?.readings.get(token);
+    if (variable === undefined || reading === undefined) return false;
+    variable.readings.delete(token);
+    this.#readings.delete(reading.client, reading);
+    this.#letGoUnread(m, name, variable, reading.key);
+    return true;
   }
 
   #variable(name: Key): Variable {
@@ -123,9 +131,10 @@ export class Variables implements Extension {
     if (record.type !== "Future" || this.#ended.take(reader.token)) return record;
     if (reader.token !== undefined && !m.clients.has(reader.client)) return record; // nobody would confirm it
     const { client, token = `${client}-${this.#tokens++}` } = reader;
-    const variable = this.#variable(name);
-    variable.readings.set(token, { key: record.value, client });
-    this.#inReading.set(variable, name);
+    this.#endReading(m, name, token); // if it is asked again
+    const reading = { name, token, key: record.value, client };
+    this.#variable(name).readings.set(token, reading);
+    this.#readings.add(client, reading);
     return { ...record, token };
   }
 
@@ -135,7 +144,6 @@ export class Variables implements Extension {
    */
   #letGoUnread(m: SchedulerMachine, name: Key, variable: Variable, key: Key | null): void {
     const { value, readings } = variable;
-    if (readings.size === 0) this.#inReading.delete(variable);
     if (value === null && readings.size === 0) {
       letAllGo(m, "variable", name);
       return this.#dropEmpty(name, variable);
