@@ -332,3 +332,16 @@ Deno.test("MultiLocks keeps a lock for a request that gets it just when its time
   ]);
   assertEquals(fixture.answers.get(acquire("next", ["b"], 0)), false);
 });
+
+Deno.test("MultiLocks does not take a request for an earlier one with its id", () => {
+  const fixture = new ExtensionFixture();
+  const acquire = (id: string, lock: string, timeout: number | null) =>
+    fixture.answer("multi_lock_acquire", { locks: [lock], id, num_locks: 1, timeout });
+  acquire("holder", "a", null);
+  acquire("again", "a", 1);
+  for (const id of ["again", "holder"]) fixture.ask("multi_lock_release", { id });
+  assertEquals(acquire("again", "b", null), true);
+  fixture.pass(1);
+  fixture.ask("multi_lock_release", { id: "again" });
+  assertEquals(acquire("next", "b", 0), true);
+});

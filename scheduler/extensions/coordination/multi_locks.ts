@@ -89,7 +89,8 @@ export class MultiLocks implements Extension {
   }
 
   #leave(m: SchedulerMachine, request: Request): void {
-    if (!this.#byId.delete(request.id)) return; // it gave up, and its time runs out later
+    if (this.#byId.get(request.id) !== request) return; // it gave up, and its time runs out later
+    this.#byId.delete(request.id);
     this.#byClient.delete(ownerOf(request.id), request);
     for (const lock of request.locks) {
       const queue = this.#queues.get(lock);
