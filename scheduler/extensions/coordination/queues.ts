@@ -123,6 +123,7 @@ export class Queues implements Extension {
       if (!queue.getting.has(ask)) return LATER; // it was answered
       return wait(m, ask, timeout, () => {
         this.#forget(getting);
+        this.#serve(m, queue); // others may have stood behind a batch
         throw new RequestError("TimeoutError", "");
       });
     },

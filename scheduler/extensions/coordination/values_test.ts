@@ -449,3 +449,12 @@ Deno.test("Variables keeps no task for a request that comes after its client has
   fixture.say(ALICE, { op: "variable_delete", name });
   assertEquals(fixture.wanters("x"), [ALICE]);
 });
+
+Deno.test("Queues serves those behind a wait for a batch when that is given up", () => {
+  const fixture = new ExtensionFixture();
+  fixture.ask("queue_create", { name, maxsize: 0 });
+  const [batch = -1, one = -1] = [2, false].map((batch) => fixture.ask("queue_get", { name, batch }));
+  fixture.ask("queue_put", { name, data: 1 });
+  fixture.handle({ op: "forget", ask: batch });
+  assertEquals(fixture.answers.get(one), { type: "msgpack", value: 1 });
+});
