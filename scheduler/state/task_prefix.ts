@@ -41,8 +41,8 @@ export class TaskPrefix {
   /** @param durationAverage Seconds that a task takes, -1 if unknown. */
   constructor(name: string, durationAverage: number, unknown: number = UNKNOWN_SECONDS) {
     this.name = name;
-    this.durationAverage = durationAverage;
-    this.unknown = unknown;
+    this.durationAverage = Math.min(durationAverage, SECONDS_MAX);
+    this.unknown = Math.min(unknown, SECONDS_MAX);
   }
 
   /** Expected seconds of a task (`_get_prefix_duration`). */

@@ -63,3 +63,16 @@ Deno.test("To place a task, the scheduler does not look at the durations of all 
   }
   assert(looks < 50 * count, `${looks / count} looks for each task`);
 });
+
+Deno.test("Workload has a sum after tasks that were configured to take for ever", () => {
+  const workload = new Workload();
+  const prefixes = Array.from(
+    { length: 100 },
+    (_, i) => new TaskPrefix("f", i % 2 ? Infinity : -1, Infinity),
+  );
+  for (const prefix of prefixes) workload.add(prefix);
+  for (const prefix of prefixes.slice(50)) workload.remove(prefix);
+  for (let i = 0; i < 40; i++) workload.add(new TaskPrefix("g", 1));
+  for (const prefix of prefixes.slice(0, 50)) workload.remove(prefix);
+  assertEquals(workload.seconds, 40);
+});
