@@ -4,6 +4,8 @@
  * @module
  */
 
+import { onAbort } from "./abort.ts";
+
 /** A clock that can wait. Times to wait are in milliseconds. */
 export interface Clock {
   /** Milliseconds since some fixed moment; never goes back. For measuring how long something took. */
@@ -47,15 +49,15 @@ export const systemClock: Clock = {
   sleep(milliseconds: number, signal?: AbortSignal): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     if (signal?.aborted === true) return Promise.reject(signal.reason);
-    const onAbort = () => {
+    const stop: (() => void) | undefined = signal && onAbort(signal, () => {
+      stop?.();
       clearTimeout(timer);
-      reject(signal?.reason);
-    };
+      reject(signal.reason);
+    });
     const timer = setTimeout(() => {
-      signal?.removeEventListener("abort", onAbort);
+      stop?.();
       resolve();
     }, Math.min(milliseconds, TIMER_MAX_MS));
-    signal?.addEventListener("abort", onAbort, { once: true });
     return promise;
   },
   timer(milliseconds: number, callback: () => void): () => void {

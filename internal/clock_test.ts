@@ -1,4 +1,5 @@
 import { assertEquals, assertRejects } from "@std/assert";
+import { getEventListeners } from "node:events";
 import { systemClock } from "./clock.ts";
 
 Deno.test("systemClock does not run out at once when it should after very long, or never", async () => {
@@ -14,4 +15,19 @@ Deno.test("systemClock does not run out at once when it should after very long, 
     cancel();
     assertEquals(ranOut, false);
   }
+});
+
+Deno.test("systemClock has one listener for all who sleep with one signal, and none afterwards", async () => {
+  const controller = new AbortController();
+  const { signal } = controller;
+  const listeners = () => getEventListeners(signal, "abort").length;
+  const sleepers = (milliseconds: number) => [1, 2, 3].map(() => systemClock.sleep(milliseconds, signal));
+  const short = sleepers(0);
+  const during = listeners();
+  await Promise.all(short);
+  assertEquals([during, listeners()], [1, 0]);
+  const long = sleepers(Infinity);
+  controller.abort(new TypeError("woken"));
+  await Promise.all(long.map((slept) => assertRejects(() => slept, TypeError, "woken")));
+  assertEquals(listeners(), 0);
 });
