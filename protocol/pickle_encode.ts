@@ -14,7 +14,8 @@ const DEPTH_MAX = 100;
 
 /**
  * Pickles null, booleans, numbers, bigints, strings, `Uint8Array`, arrays, plain objects and Maps (as dict),
- * and the descriptions of `pickle.ts`.
+ * and the descriptions of `pickle.ts`. An object that occurs again is written once, and is one object in
+ * Python, too.
  *
  * @throws {SerializationError} If `value` contains another type.
  */
@@ -31,8 +32,10 @@ const CHUNK_BYTES = 1024;
 /** So many are collected at most: as numbers they take eight times the room, and arrays have a limit. */
 const COLLECTED_MAX = 2 ** 16;
 
-/** Bytes that grow at their end. */
+/** The bytes of a pickle, which grow at their end. */
 class ByteWriter {
+  /** The objects that were written, and their places in the memo of the reader. */
+  readonly memo = new Map<object, number>();
   #chunks: Uint8Array[] = [];
   #last: number[] = [];
 
@@ -86,15 +89,27 @@ function write(out: ByteWriter, value: unknown, depth: number): void {
       out.push(0x4e);
       return;
     case "object":
-      return writeObject(out, value, depth + 1);
+      return value === null ? out.push(0x4e) : writeOnce(out, value, depth + 1);
     default:
       throw new SerializationError(`Cannot write a pickle: a ${typeof value} is no data`);
   }
 }
 
-function writeObject(out: ByteWriter, value: object | null, depth: number): void {
-  if (value === null) out.push(0x4e);
-  else if (value instanceof Uint8Array) {
+/** An object gets its place when it is complete, so one that contains itself is too deep. */
+function writeOnce(out: ByteWriter, value: object, depth: number): void {
+  const place = out.memo.get(value);
+  if (place === undefined) {
+    writeObject(out, value, depth);
+    out.memo.set(value, out.memo.size);
+    out.push(0x94); // MEMOIZE
+  } else {
+    out.push(0x6a); // LONG_BINGET
+    writeUint32(out, place);
+  }
+}
+
+function writeObject(out: ByteWriter, value: object, depth: number): void {
+  if (value instanceof Uint8Array) {
     out.push(0x42); // BINBYTES
     writeUint32(out, value.byteLength);
     out.add(value);
@@ -115,7 +130,7 @@ function writeObject(out: ByteWriter, value: object | null, depth: number): void
     out.push(0x51); // BINPERSID
   } else if (value instanceof PyObject) {
     write(out, value.callable, depth);
-    write(out, new PyTuple(value.args), depth);
+    writeObject(out, new PyTuple(value.args), depth + 1);
     out.push(0x52); // REDUCE
     if (value.state !== undefined) {
       write(out, value.state, depth);

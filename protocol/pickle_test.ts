@@ -300,5 +300,5 @@ Deno.test("encodePickle writes texts of any length, tuples, calls with state, an
 Deno.test("encodePickle writes more small parts than an array can have elements", () => {
   const texts = new Array<string>(150_000).fill("x".repeat(1000));
   const pickle = encodePickle(texts);
-  assertEquals([pickle.length, pickle.at(-3)], [6 + 1005 * texts.length, 0x78]);
+  assertEquals([pickle.length, pickle.at(-4)], [7 + 1005 * texts.length, 0x78]);
 });

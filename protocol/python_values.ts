@@ -155,18 +155,30 @@ const FROM_BUFFER = new PyGlobal("numpy", "frombuffer");
 /**
  * Returns `value` as `encodePickle` takes it: plain data, `Uint8Array` as bytes, other typed arrays as
  * numpy's, `Map` as dict, `Set` as set, `Date` as
- * datetime of UTC. Descriptions of Python objects in it are left as they are.
+ * datetime of UTC. Descriptions of Python objects in it are left as they are. An object that occurs again is
+ * converted once.
  *
  * @param path Name of the value in errors.
  * @throws {SerializationError} If Python has no equivalent of a part; the error has its path.
  */
-export function valueForPython(value: unknown, path: string, depth = 0): unknown {
+export function valueForPython(value: unknown, path: string): unknown {
+  return partForPython(value, path, 0, new Map());
+}
+
+/** @param done What was converted, and to what. */
+function partForPython(value: unknown, path: string, depth: number, done: Map<object, unknown>): unknown {
   if (depth > DEPTH_MAX) throw notForPython(path, `is nested deeper than ${DEPTH_MAX}, or contains itself`);
-  const inside = (part: unknown, step: string) => valueForPython(part, `${path}${step}`, depth + 1);
   if (typeof value === "function" || typeof value === "symbol") {
     throw notForPython(path, `is a ${typeof value}`);
   }
   if (typeof value !== "object" || value === null || value instanceof PyObject) return value;
+  let converted = done.get(value);
+  if (converted === undefined) done.set(value, converted = objectForPython(value, path, depth, done));
+  return converted;
+}
+
+function objectForPython(value: object, path: string, depth: number, done: Map<object, unknown>): unknown {
+  const inside = (part: unknown, step: string) => partForPython(part, `${path}${step}`, depth + 1, done);
   if (ArrayBuffer.isView(value)) return viewForPython(value, path);
   if (hasLooseNames(value)) {
     throw notForPython(path, "has properties beside its elements, or names that are symbols");

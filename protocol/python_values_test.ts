@@ -185,3 +185,27 @@ Deno.test("plainFromPython refuses calls of numpy's that don't describe a number
     assertThrows(() => plainFromPython(odd), SerializationError, `Python's class "${pythonNameOf(odd)}"`);
   }
 });
+
+Deno.test("an object that occurs many times is pickled once for Python, and stays one object", () => {
+  const pickled = (value: unknown) => encodePickle(valueForPython(value, "value"));
+  const numbers = Array.from({ length: 1000 }, (_, i) => i);
+  const parts = [numbers, { numbers }, new Set(numbers), new Uint8Array(5000), new Float64Array(1000)];
+  for (const part of parts) {
+    const rows = Array.from({ length: 100 }, (_, i) => ({ i, part }));
+    const pickle = pickled(rows);
+    assert(pickle.length < pickled(part).length + 30 * rows.length, `${pickle.length} bytes`);
+    const read = plainFromPython(decodePickle(pickle), pickle.length) as typeof rows;
+    assertEquals(read, rows);
+    assertStrictEquals(read[0]?.part, read[99]?.part);
+  }
+  let doubled: unknown = 1;
+  for (let i = 0; i < 60; i++) doubled = [doubled, doubled];
+  assert(pickled(doubled).length < 1000);
+});
+
+Deno.test("an array is a list for Python, and a tuple where the same one is a key", () => {
+  const pair = [1, 2];
+  const read = decodePickle(encodePickle(valueForPython([pair, new Set([pair]), pair], "value")));
+  const [list, set, again] = read as [unknown, PyObject, unknown];
+  assertEquals([list, set.args, again], [pair, [[new PyTuple(pair)]], pair]);
+});
