@@ -147,6 +147,10 @@ function writeObject(out: ByteWriter, value: object, depth: number): void {
   }
 }
 
+/** For all floats: a new buffer takes ten times as long as the rest. */
+const floatBytes = new Uint8Array(8);
+const floatView = new DataView(floatBytes.buffer);
+
 function writeNumber(out: ByteWriter, value: number): void {
   if (Number.isSafeInteger(value) && !Object.is(value, -0)) {
     if (value >= 0 && value < 0x100) out.push(0x4b, value); // BININT1
@@ -156,10 +160,9 @@ function writeNumber(out: ByteWriter, value: number): void {
     } else writeLong(out, BigInt(value));
     return;
   }
-  const bytes = new Uint8Array(8);
-  new DataView(bytes.buffer).setFloat64(0, value);
+  floatView.setFloat64(0, value);
   out.push(0x47); // BINFLOAT
-  out.add(bytes);
+  out.add(floatBytes);
 }
 
 function writeLong(out: ByteWriter, value: bigint): void {
@@ -172,7 +175,15 @@ function writeLong(out: ByteWriter, value: bigint): void {
   for (let i = 0; i < count; i++) out.push(Number((value >> BigInt(8 * i)) & 0xffn));
 }
 
+/** Most names are so. `TextEncoder` takes a microsecond for each. */
+const SHORT_ASCII = /^[ -~]{0,255}$/;
+
 function writeString(out: ByteWriter, value: string): void {
+  if (SHORT_ASCII.test(value)) {
+    out.push(0x8c, value.length); // SHORT_BINUNICODE
+    for (let i = 0; i < value.length; i++) out.push(value.charCodeAt(i));
+    return;
+  }
   const bytes = encodePythonText(value);
   if (bytes.length < 0x100) out.push(0x8c, bytes.length); // SHORT_BINUNICODE
   else {
