@@ -75,6 +75,8 @@ export class PyObject {
 export const PERSISTENT: PyGlobal = new PyGlobal("pickle", "persistent_id");
 
 const LONG_BYTES_MAX = 4096;
+/** An integer of so many bytes, such as a time in milliseconds, is exact without the way over a bigint. */
+const SAFE_LONG_BYTES = 6;
 /** Characters of the name of a module or of its member: a pickle can refer to one many times. */
 const NAME_MAX = 1000;
 
@@ -390,6 +392,12 @@ class PickleReader {
   #long(count: number): number | bigint {
     if (count > LONG_BYTES_MAX) fail(`an integer has ${count} bytes`);
     if (count === 0) return 0;
+    if (count <= SAFE_LONG_BYTES) {
+      const at = this.#take(count);
+      let number = this.#view.getInt8(at + count - 1);
+      for (let i = count - 2; i >= 0; i--) number = number * 0x100 + this.#view.getUint8(at + i);
+      return number;
+    }
     const value = BigInt.asIntN(8 * count, BigInt(`0x${toHex(this.#binary(count).toReversed())}`));
     const number = Number(value);
     return Number.isSafeInteger(number) ? number : value;

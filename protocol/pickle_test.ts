@@ -302,3 +302,11 @@ Deno.test("encodePickle writes more small parts than an array can have elements"
   const pickle = encodePickle(texts);
   assertEquals([pickle.length, pickle.at(-4)], [7 + 1005 * texts.length, 0x78]);
 });
+
+Deno.test("integers around each number of bytes are read as they were written", () => {
+  for (let bits = 7n; bits < 72n; bits += 8n) {
+    for (const value of [2n ** bits - 1n, 2n ** bits, -(2n ** bits), -(2n ** bits) - 1n]) {
+      assertEquals(decodePickle(encodePickle(value)), bits < 53n ? Number(value) : value);
+    }
+  }
+});
