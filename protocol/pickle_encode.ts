@@ -36,6 +36,10 @@ const COLLECTED_MAX = 2 ** 16;
 class ByteWriter {
   /** The objects that were written, and their places in the memo of the reader. */
   readonly memo = new Map<object, number>();
+  /** For each place, the levels that its object has below itself. */
+  readonly heights: number[] = [];
+  /** The greatest depth so far in the object that is being written. */
+  deepest = 0;
   #chunks: Uint8Array[] = [];
   #last: number[] = [];
 
@@ -71,10 +75,15 @@ export function pickleBytesTuple(items: readonly Uint8Array[]): Uint8Array[] {
   return [Uint8Array.of(0x80, 4, 0x28), ...parts, Uint8Array.of(0x74, 0x2e)]; // PROTO, MARK; TUPLE, STOP
 }
 
-function write(out: ByteWriter, value: unknown, depth: number): void {
+function reach(out: ByteWriter, depth: number): void {
   if (depth > DEPTH_MAX) {
     throw new SerializationError(`Cannot write a pickle: nested deeper than ${DEPTH_MAX}`);
   }
+  if (depth > out.deepest) out.deepest = depth;
+}
+
+function write(out: ByteWriter, value: unknown, depth: number): void {
+  reach(out, depth);
   switch (typeof value) {
     case "boolean":
       out.push(value ? 0x88 : 0x89);
@@ -89,20 +98,28 @@ function write(out: ByteWriter, value: unknown, depth: number): void {
       out.push(0x4e);
       return;
     case "object":
-      return value === null ? out.push(0x4e) : writeOnce(out, value, depth + 1);
+      return value === null ? out.push(0x4e) : writeOnce(out, value, depth);
     default:
       throw new SerializationError(`Cannot write a pickle: a ${typeof value} is no data`);
   }
 }
 
-/** An object gets its place when it is complete, so one that contains itself is too deep. */
+/**
+ * An object gets its place when it is complete, so one that contains itself is too deep. Its levels count
+ * wherever it occurs: Dask walks through values by recursion, and pickles their items one by one.
+ */
 function writeOnce(out: ByteWriter, value: object, depth: number): void {
   const place = out.memo.get(value);
   if (place === undefined) {
-    writeObject(out, value, depth);
+    const { deepest } = out;
+    out.deepest = depth;
+    writeObject(out, value, depth + 1);
     out.memo.set(value, out.memo.size);
+    out.heights.push(out.deepest - depth);
+    reach(out, deepest);
     out.push(0x94); // MEMOIZE
   } else {
+    reach(out, depth + (out.heights[place] ?? 0));
     out.push(0x6a); // LONG_BINGET
     writeUint32(out, place);
   }

@@ -310,3 +310,12 @@ Deno.test("integers around each number of bytes are read as they were written", 
     }
   }
 });
+
+Deno.test("encodePickle counts the depth of an object wherever it occurs", () => {
+  const nested = (depth: number, inner: unknown): unknown => depth === 0 ? inner : [nested(depth - 1, inner)];
+  const part = nested(50, 1);
+  const holder = [part];
+  const value = (depth: number) => [nested(99, 1), part, holder, nested(depth, holder)];
+  assertEquals(decodePickle(encodePickle(value(48))), value(48));
+  assertThrows(() => encodePickle(value(49)), SerializationError, "nested deeper than 100");
+});
