@@ -147,8 +147,13 @@ function writeObject(out: ByteWriter, value: object, depth: number): void {
     out.push(0x51); // BINPERSID
   } else if (value instanceof PyObject) {
     write(out, value.callable, depth);
-    writeObject(out, new PyTuple(value.args), depth + 1);
-    out.push(0x52); // REDUCE
+    out.push(0x28); // MARK
+    for (const arg of value.args) {
+      // Calls copy or unpack their bytes. In the memo, those would stay until the whole pickle is read.
+      if (arg instanceof Uint8Array) writeObject(out, arg, depth + 1);
+      else write(out, arg, depth + 1);
+    }
+    out.push(0x74, 0x52); // TUPLE, REDUCE
     if (value.state !== undefined) {
       write(out, value.state, depth);
       out.push(0x62); // BUILD

@@ -209,3 +209,8 @@ Deno.test("an array is a list for Python, and a tuple where the same one is a ke
   const [list, set, again] = read as [unknown, PyObject, unknown];
   assertEquals([list, set.args, again], [pair, [[new PyTuple(pair)]], pair]);
 });
+
+Deno.test("Python is not told to keep the bytes from which it copies an array", () => {
+  const pickle = encodePickle(valueForPython(Int8Array.of(1, 2, 3, 0x7f), "value"));
+  assertEquals(pickle[pickle.indexOf(0x7f) + 1], 0x74); // TUPLE, and no MEMOIZE
+});
