@@ -142,7 +142,7 @@ function unreadable(type: string, detail: string): SerializationError {
  *
  * @throws {SerializationError} If JavaScript has no equivalent of the array.
  */
-export function numpyValue(callable: string, args: readonly unknown[]): unknown {
+export function numpyValue(callable: string, { args, state }: PyObject): unknown {
   switch (callable) {
     case "numpy._core.multiarray.scalar":
     case "numpy.core.multiarray.scalar": {
@@ -155,13 +155,15 @@ export function numpyValue(callable: string, args: readonly unknown[]): unknown 
       return isSafe ? Number(value) : value;
     }
     case "numpy._core.numeric._frombuffer":
-    case "numpy.core.numeric._frombuffer": {
-      const [bytes, type, shape] = args;
-      const dtype = dtypeIn(type);
-      if (dtype === undefined || !(bytes instanceof Uint8Array) || !(shape instanceof PyTuple)) {
-        return undefined;
-      }
-      return shape.items.length === 1 ? arrayOf(dtype, Number(shape.items[0]), bytes) : undefined;
+    case "numpy.core.numeric._frombuffer":
+      return pickledArray(args[0], args[1], args[2]);
+    // In protocol 4, which Dask's own scheduler asks for, and for arrays that are not contiguous.
+    case "numpy._core.multiarray._reconstruct":
+    case "numpy.core.multiarray._reconstruct": {
+      const isArray = args[0] instanceof PyGlobal && args[0].path === "numpy.ndarray";
+      if (!isArray || !(state instanceof PyTuple)) return undefined;
+      const [, shape, type, , bytes] = state.items;
+      return pickledArray(bytes, type, shape);
     }
     case "numpy.frombuffer": { // as this package writes it
       const [buffer, dtype] = args;
@@ -176,6 +178,12 @@ export function numpyValue(callable: string, args: readonly unknown[]): unknown 
     default:
       return undefined;
   }
+}
+
+function pickledArray(bytes: unknown, type: unknown, shape: unknown): ArrayBufferView | undefined {
+  const dtype = dtypeIn(type);
+  if (dtype === undefined || !(bytes instanceof Uint8Array) || !(shape instanceof PyTuple)) return undefined;
+  return shape.items.length === 1 ? arrayOf(dtype, Number(shape.items[0]), bytes) : undefined;
 }
 
 function arrayOf(dtype: string, length: number, bytes: Uint8Array): ArrayBufferView {

@@ -141,7 +141,7 @@ class Converter {
         return Array.isArray(first) ? this.#set(object, new Set(first), depth + 1) : undefined;
       default:
         return this.#known?.(pythonNameOf(object), object.args) ??
-          numpyValue(pythonNameOf(object), object.args) ??
+          numpyValue(pythonNameOf(object), object) ??
           dateValue(pythonNameOf(object), object.args);
     }
   }

@@ -214,3 +214,23 @@ Deno.test("Python is not told to keep the bytes from which it copies an array", 
   const pickle = encodePickle(valueForPython(Int8Array.of(1, 2, 3, 0x7f), "value"));
   assertEquals(pickle[pickle.indexOf(0x7f) + 1], 0x74); // TUPLE, and no MEMOIZE
 });
+
+Deno.test("plainFromPython reads arrays of numpy in protocol 4, which Dask's own scheduler asks for", () => {
+  const dtype = new PyObject(new PyGlobal("numpy", "dtype"), ["i2"], new PyTuple([3, "<", null]));
+  const array = (name: string, shape: readonly number[], data: unknown) =>
+    new PyObject(
+      new PyGlobal("numpy._core.multiarray", "_reconstruct"),
+      [new PyGlobal("numpy", name), new PyTuple([0]), Uint8Array.of(0x62)],
+      new PyTuple([1, new PyTuple(shape), dtype, false, data]),
+    );
+  const bytes = Uint8Array.of(1, 0, 2, 0);
+  assertEquals(plainFromPython(array("ndarray", [2], bytes)), Int16Array.of(1, 2));
+  assertEquals(plainFromPython(array("ndarray", [0], new Uint8Array())), new Int16Array());
+  const others = [
+    array("recarray", [2], bytes),
+    array("ndarray", [2, 1], bytes),
+    array("ndarray", [3], bytes),
+    array("ndarray", [2], [1, 2]),
+  ];
+  for (const other of others) assertThrows(() => plainFromPython(other), SerializationError);
+});
