@@ -4,11 +4,13 @@
  * @module
  */
 
+import { KeyTable } from "../../../internal/key_table.ts";
 import type { ClientId } from "../../../messages/common.ts";
 
 /** Items by their client. Those whose client is not known are kept together. */
 export class ByClient<Item> {
-  readonly #items = new Map<string, Set<Item>>();
+  /** In a `Map`, a client that is taken out and put in again would lengthen its chain each time. */
+  readonly #items = new KeyTable<string, Set<Item>>();
 
   /** Notes an item. Idempotent. */
   add(client: ClientId | undefined, item: Item): void {
@@ -29,7 +31,7 @@ export class ByClient<Item> {
   }
 }
 
-/** It is no number, which peers could choose so that they collide (`internal/text_map.ts`). */
+/** No client can have the name of those that are not known. */
 function nameOf(client: ClientId | undefined): string {
   return client === undefined ? "" : `${client}/`;
 }

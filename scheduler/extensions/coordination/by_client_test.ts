@@ -14,6 +14,17 @@ Deno.test("ByClient keeps the items of each client apart, and from those of none
   assertEquals([ALICE, BOB, undefined].map((client) => items.of(client)), [[0, 3], [], [2]]);
 });
 
+Deno.test("ByClient stays quick for a client that takes and gives back among many others", () => {
+  const count = 270_000; // it takes minutes in a Map
+  const items = new ByClient<number>();
+  for (let i = 0; i < count; i++) items.add(`client-${i}` as ClientId, i);
+  for (let i = 0; i < count; i++) {
+    items.add(ALICE, i);
+    items.delete(ALICE, i);
+  }
+  assertEquals(items.of(ALICE), []);
+});
+
 Deno.test("A client leaves without a look at what all others have or wait for", () => {
   const count = 20_000; // it takes minutes with such looks
   const fixture = new ExtensionFixture({ validate: false });
