@@ -48,7 +48,7 @@ function rowsOf(
 ): unknown {
   const parts = frames.map((frame) => typeof frame === "number" ? large[frame] as Uint8Array : frame);
   const expression = decodePickle(joinBytes(parts)) as PyObject;
-  const [tasks] = expression.args as readonly [ReadonlyMap<Key, PyObject>];
+  const [, tasks] = expression.args as readonly [unknown, ReadonlyMap<Key, PyObject>];
   const common = annotations === null ? undefined : annotationsOf(decodePickle(annotations));
   const rows: unknown[] = [];
   const wanted = new Set(keys);
