@@ -1,7 +1,9 @@
 /** Clusters whose workers have processes of their own. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { getLogger } from "../config/logging.ts";
 import { Config, DistributedError, LocalCluster } from "../mod.ts";
+import { captureLog } from "../testing/logs.ts";
 import { isAlive, programCommand, runToEnd, TestProcess, untilEnded } from "../testing/processes.ts";
 
 const MOD = new URL("../mod.ts", import.meta.url).href;
@@ -38,6 +40,14 @@ Deno.test("LocalCluster with processes replaces a worker whose process a task ha
   assert(error instanceof DistributedError, String(error));
   assertEquals(await client.submit((x: number) => x + 1, 1).result(), 2);
   assertEquals([...cluster.workers.keys()], ["0"]);
+});
+
+Deno.test("LocalCluster with processes silences the log of its program only until it is closed", async () => {
+  const printed = () => captureLog(() => getLogger("distributed.worker").info("a line")).length;
+  await using cluster = await LocalCluster.start({ nWorkers: 1, processes: true, silenceLogs: "critical" });
+  assertEquals(printed(), 0);
+  await cluster.close();
+  assertEquals(printed(), 1);
 });
 
 Deno.test("LocalCluster with processes is refused without --allow-run, and over inproc", async () => {

@@ -63,6 +63,7 @@ export class Nanny implements AsyncDisposable {
     if (address !== undefined) checkArgument("Nanny.start", "address", address, SCHEDULER);
     checkOptions("Nanny.start", options, NANNY_OPTIONS);
     needsDeno("Nanny.start");
+    announceConfig(options.config ?? currentConfig(), "worker");
     return new Nanny(await startNanny(address, options));
   }
 
@@ -145,7 +146,8 @@ export class Nanny implements AsyncDisposable {
 showAs(Nanny.prototype, ({ name, workerAddress, pid }) => ({ name, worker: workerAddress, pid }));
 
 /**
- * Same as {@linkcode Nanny.start}, for options that were checked.
+ * Same as {@linkcode Nanny.start}, for options that were checked. It leaves the log of this program as it is:
+ * a cluster gives its nannies levels that are meant for their processes.
  *
  * @param ahead A process that was started with these options before the scheduler was known. It is ended
  * here if it gets no task.
@@ -160,7 +162,6 @@ export async function startNanny(
   // These refuse before a process is started.
   lifetimeOf(options, config);
   supervisorOptions(options, config);
-  announceConfig(config, "worker");
   applyErrorLength(config);
   await using first = ahead ?? await WaitingProcess.start(address, options, config);
   loaded = await whileSeeding(import("./shell.ts"), options.security, config);

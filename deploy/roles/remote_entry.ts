@@ -5,6 +5,7 @@
  * @module
  */
 
+import { announceConfig } from "../../config/load.ts";
 import { silenceLogs } from "../../config/logging.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
 import { mayHaveNanny } from "../../nanny/may_have_nanny.ts";
@@ -26,6 +27,7 @@ async function startRole(
   if (role.role === "scheduler") return await Scheduler.start({ ...role.options, security, config });
   const options = { ...role.options, security, signal };
   if (!await mayHaveNanny()) return await Worker.start(role.scheduler, { ...options, config });
+  announceConfig(config, "worker");
   const nanny = await startNanny(role.scheduler, {
     ...options,
     config: quietConfig(config, silenceLogs),
