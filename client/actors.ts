@@ -232,8 +232,7 @@ export class RemoteActor {
         if (this.#waiting.size > 0) await this.#send(worker, this.#takeWaiting());
       } catch (cause) {
         const reason = isReleased(this.#future) ? this.#disposed() : cause;
-        this.#waiting.at(0)?.reject(reason);
-        this.#waiting.drop(); // the next one may find it made again
+        this.#waiting.shift()?.reject(reason); // the next one may find it made again
       }
     }
     this.#isSending = false;

@@ -35,6 +35,13 @@ export class Fifo<T> implements Iterable<T> {
     this.#items.splice(this.#start + index, 0, item);
   }
 
+  /** Removes the oldest item and returns it, if there is one. */
+  shift(): T | undefined {
+    const item = this.at(0);
+    this.drop();
+    return item;
+  }
+
   /** Removes the oldest items. */
   drop(count = 1): void {
     const start = Math.min(this.#start + count, this.#items.length);

@@ -10,6 +10,8 @@ Deno.test("Fifo does as an array does", () => {
     } else if (i % 7 < 5) {
       fifo.push(i);
       array.push(i);
+    } else if (i % 3 === 0) {
+      assertEquals(fifo.shift(), array.shift());
     } else {
       const count = i % 100 === 96 ? 1000 : i % 4;
       fifo.drop(count);

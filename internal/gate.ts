@@ -83,8 +83,7 @@ export class Gate {
 
   #admit(): void {
     while (this.#waiting > 0 && this.#inside < this.#width) {
-      const settle = this.#line.at(0)?.settle;
-      this.#line.drop();
+      const settle = this.#line.shift()?.settle;
       if (settle === undefined) continue;
       this.#inside++;
       settle();

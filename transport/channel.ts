@@ -76,11 +76,8 @@ export class Channel implements ByteStream {
   read(room?: Uint8Array): Promise<Uint8Array | null> {
     this.#room = undefined;
     if (this.#error !== undefined) return Promise.reject(this.#error);
-    const chunk = this.#unread.at(0);
-    if (chunk !== undefined) {
-      this.#unread.drop();
-      return Promise.resolve(this.#handOut(chunk));
-    }
+    const chunk = this.#unread.shift();
+    if (chunk !== undefined) return Promise.resolve(this.#handOut(chunk));
     if (this.#broken !== undefined) return Promise.reject(this.#broken);
     if (this.#stage === "over") return Promise.resolve(null);
     this.#room = room;

@@ -244,10 +244,8 @@ class Ends<T> implements Disposable {
 
   /** Returns the next one that ended, if there is one. */
   take(): Future<T> | undefined {
-    const future = this.#queue.at(0);
-    if (future === undefined) return undefined;
-    this.#queue.drop();
-    this.#taken++;
+    const future = this.#queue.shift();
+    if (future !== undefined) this.#taken++;
     return future;
   }
 

@@ -158,8 +158,7 @@ class News<T> implements Subscription<T> {
   }
 
   next(): Promise<IteratorResult<TopicEntry<T>>> {
-    const value = this.#entries.at(0);
-    this.#entries.drop();
+    const value = this.#entries.shift();
     if (value !== undefined) return Promise.resolve({ value, done: false });
     if (this.#end === null) return Promise.resolve({ value: undefined, done: true });
     if (this.#end !== undefined) return Promise.reject(this.#end);
@@ -184,8 +183,7 @@ class News<T> implements Subscription<T> {
   }
 
   #add(topic: string, value: TopicEntry<T>): void {
-    const read = this.#reads.at(0);
-    this.#reads.drop();
+    const read = this.#reads.shift();
     if (read !== undefined) return read.resolve({ value, done: false });
     this.#entries.push(value);
     if (this.#entries.size <= WAITING_MAX) return;
