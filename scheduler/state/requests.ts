@@ -112,7 +112,7 @@ export class OpenRequests {
   readonly #open = new Map<number, OpenRequest>();
   /** Those that have a deadline. */
   readonly #timed = new Heap<OpenRequest>((a, b) => (a.deadline - b.deadline || a.ask - b.ask) < 0);
-  /** No deadline is earlier; there may be none at this time. */
+  /** No deadline is earlier. It stays when its request is answered, so that the timer is not set anew. */
   #next = Infinity;
 
   /** Number of requests that wait. */

@@ -86,7 +86,7 @@ export class Semaphores implements Extension {
   /** Ids of leases that have ended by time, and that their clients have not given back. */
   readonly #lapsed = new WeakMap<ClientState, Set<string>>();
   readonly #ended = new EndedEarly();
-  /** No lease ends earlier. */
+  /** No lease ends earlier. It stays when its lease is given back, so that the timer is not set anew. */
   #deadline = Infinity;
 
   /** Handlers of requests, by operation. */
