@@ -100,6 +100,28 @@ Deno.test("deserializeValue makes one copy of what a pickle refers to many times
   assertThrows(() => deserializeValue(texts), SerializationError, "it says the same again and again");
 });
 
+/** Pickles a dtype of bytes. */
+const DTYPE = "cnumpy\ndtype\n\x8c\x02u1\x85R(K\x03\x8c\x01|tb";
+
+Deno.test("deserializeValue makes no more arrays of numpy than a pickle has bytes for", () => {
+  // PUT 0: the function, PUT 1: its arguments.
+  const call = `cnumpy.core.numeric\n_frombuffer\n\x940(C\x64${"x".repeat(100)}${DTYPE}K\x64\x85t\x940`;
+  const arrays = (count: number) => deserializeValue(pickled(call, "(", "h\0h\x01R".repeat(count), "t"));
+  assertEquals(arrays(1), [new Uint8Array(100).fill(0x78)]);
+  assertThrows(() => arrays(100), SerializationError, "it says the same again and again");
+  const outOfBand = pickle(`cnumpy.core.numeric\n_frombuffer\n(\x97${DTYPE}K\xff\x85tR`);
+  const buffer = new Uint8Array(0xff);
+  assertEquals(deserializeValue(new Serialized({ serializer: "pickle" }, [outOfBand, buffer])), buffer);
+});
+
+Deno.test("deserializeValue takes only a number for the length of an array of numpy", () => {
+  const array = (length: string) =>
+    deserializeValue(pickled(`cnumpy.core.numeric\n_frombuffer\n(C\x01x${DTYPE}${length}\x85tR`));
+  assertEquals(array("K\x01"), Uint8Array.of(0x78));
+  // To make a number of a list, JavaScript writes it out, however often it has the same lists in it.
+  assertThrows(() => array("]K\x01a"), SerializationError);
+});
+
 Deno.test("decodePickle takes only text for names", () => {
   const endless = pickle(ENDLESS, "h\0", "\x93"); // STACK_GLOBAL
   assertThrows(() => decodePickle(endless), SerializationError, "a name is no text");

@@ -183,7 +183,8 @@ export function numpyValue(callable: string, { args, state }: PyObject): unknown
 function pickledArray(bytes: unknown, type: unknown, shape: unknown): ArrayBufferView | undefined {
   const dtype = dtypeIn(type);
   if (dtype === undefined || !(bytes instanceof Uint8Array) || !(shape instanceof PyTuple)) return undefined;
-  return shape.items.length === 1 ? arrayOf(dtype, Number(shape.items[0]), bytes) : undefined;
+  const [length] = shape.items;
+  return shape.items.length === 1 && typeof length === "number" ? arrayOf(dtype, length, bytes) : undefined;
 }
 
 function arrayOf(dtype: string, length: number, bytes: Uint8Array): ArrayBufferView {

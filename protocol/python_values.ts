@@ -21,7 +21,8 @@ const DEPTH_MAX = 500;
 /**
  * Converts a decoded pickle: tuples become arrays; dicts become plain objects if all keys are strings.
  *
- * @param pickleBytes Length of the pickle. What it holds can't be more: each item took a byte.
+ * @param pickleBytes Length of the pickle and its buffers. What it holds can't be more: each item took a
+ * byte.
  * @param known Converts further objects. Default: there are none.
  * @throws {SerializationError} If it contains anything but Python's simple builtins; the message names the
  * class.
@@ -141,9 +142,15 @@ class Converter {
         return Array.isArray(first) ? this.#set(object, new Set(first), depth + 1) : undefined;
       default:
         return this.#known?.(pythonNameOf(object), object.args) ??
-          numpyValue(pythonNameOf(object), object) ??
+          this.#numpy(object) ??
           dateValue(pythonNameOf(object), object.args);
     }
+  }
+
+  #numpy(object: PyObject): unknown {
+    const value = numpyValue(pythonNameOf(object), object);
+    if (ArrayBuffer.isView(value)) this.#count(value.byteLength); // many could be copies of the same bytes
+    return value;
   }
 }
 

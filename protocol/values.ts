@@ -178,7 +178,8 @@ function fromPickle(
 ): unknown {
   const value = decodePickle(pickle, buffers);
   const packed = packedIn(value);
-  return packed === undefined ? plainFromPython(value, pickle.byteLength, known) : decodeMsgpack(packed);
+  if (packed !== undefined) return decodeMsgpack(packed);
+  return plainFromPython(value, buffers.reduce((sum, { length }) => sum + length, pickle.length), known);
 }
 
 /** Returns the MessagePack that {@linkcode payloadForPython} wrapped; undefined if it is something else. */
