@@ -84,6 +84,9 @@ class Guest {
       while (Deno.statSync(untilWritten).size === 0);
     });
   }
+  die(): void {
+    Deno.kill(Deno.pid, "SIGKILL");
+  }
   exit(): void {
     Deno.exit(1);
   }
@@ -152,6 +155,16 @@ Deno.test("An actor with permissions shares no process", async () => {
   using later = await cluster.client.actor(Guest);
   assertNotEquals(await strict.room(), await plain.room());
   assertEquals(await later.room(), await plain.room());
+});
+
+Deno.test("Calls of actors say why their process ended, though it named no culprit", async () => {
+  await using cluster = await startSharing("processes");
+  using culprit = await cluster.client.actor(Guest);
+  using neighbour = await cluster.client.actor(Guest);
+  const why = "or somebody killed it. Actors share it, so another one may be the cause";
+  const waiting = assertRejects(() => neighbour.addWhenOpen(), ActorLostError, why);
+  await culprit.entered();
+  await Promise.all([waiting, assertRejects(() => culprit.die(), ActorLostError, why)]);
 });
 
 for (const executor of ["threads", "processes"] as const) {

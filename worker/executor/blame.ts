@@ -69,6 +69,14 @@ export function blame<T extends Suspect>(
   return [];
 }
 
+/** Returns the reason for an end, as it is told to the tasks that fail for it. */
+export function withDoubt(
+  reason: string,
+  { isIrreplaceable }: { readonly isIrreplaceable: boolean },
+): string {
+  return isIrreplaceable ? `${reason}. Actors share it, so another one may be the cause` : reason;
+}
+
 /** Returns tasks in the order in which they begin again: beside one that has seceded, none is alone. */
 export function secededLast<T extends Suspect>(tasks: readonly T[]): T[] {
   return tasks.toSorted((left, right) => Number(left.hasSeceded) - Number(right.hasSeceded));

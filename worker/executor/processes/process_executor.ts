@@ -11,7 +11,7 @@ import { bytesText } from "../../../internal/units.ts";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import { areSame, excessOf, type Permissions, permissionsText } from "../../../messages/permissions.ts";
 import { BaseExecutor } from "../base_executor.ts";
-import { blame, secededLast } from "../blame.ts";
+import { blame, secededLast, withDoubt } from "../blame.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -413,7 +413,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       } else if (stopReason === "timeout") {
         failures.push(this.#failure(entry, process.number, timeoutError(key, timeout)));
       } else if (guilty.has(entry)) {
-        failures.push(this.#failure(entry, process.number, reason));
+        failures.push(this.#failure(entry, process.number, withDoubt(reason, this.#options.rules)));
       } else if (entry.isWithdrawn) {
         this.giveBack(entry);
       } else {
@@ -429,6 +429,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   /** Returns the tasks that fail for the end of their process. */
   #blame(entries: readonly Entry[], end: ProcessEnd): readonly Entry[] {
     if (!end.wasReady) return []; // they wait for the next one, and fail if none can start
+    if (this.#keepsState) return entries; // they may have begun, and a new process lacks what they need
     if (end.culprit !== undefined) return [end.culprit];
     if (entries.some((entry) => entry.stopReason !== undefined)) return []; // it was ended for that one
     // One that was just handed over may have found its process dead.

@@ -8,7 +8,7 @@ import { getLogger } from "../../../config/logging.ts";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import type { Profile, Profiled } from "../../../messages/profile.ts";
 import { BaseExecutor } from "../base_executor.ts";
-import { blame, secededLast } from "../blame.ts";
+import { blame, secededLast, withDoubt } from "../blame.ts";
 import type {
   ExecutionOutcome,
   ExecutionRequest,
@@ -380,9 +380,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   #ended(entry: Entry, thread: ExecutorThread, reason: string, { error }: ThreadEnd): ExecutionOutcome {
-    const { isIrreplaceable } = this.#threadOptions.rules;
-    const doubt = isIrreplaceable ? ". Actors share it, so another one may be the cause" : "";
-    const text = `Cannot finish task "${entry.request.key}": ${reason}${doubt}`;
+    const text = `Cannot finish task "${entry.request.key}": ${withDoubt(reason, this.#threadOptions.rules)}`;
     return this.#failure(entry, thread, new ThreadEndedError(text, { cause: error }));
   }
 
