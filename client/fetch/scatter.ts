@@ -281,8 +281,8 @@ export class Scatterer {
    */
   #disown(key: Key): void {
     const host = this.#host;
+    if (host.isPython) return this.#onDask.disown(key); // no later call uses the key
     const asked = host.future(host.desire(key));
-    if (host.isPython) return asked.release(); // this client does not use the key again
     const release = () => {
       host.future(host.desire(key)).release();
       asked.release();
@@ -295,6 +295,7 @@ export class Scatterer {
     try {
       await this.#host.waitFor([stateOf(future)], { signal });
     } catch (error) {
+      if (this.#host.isPython) this.#onDask.release(stateOf(future).key); // another call may still store it
       future.release();
       throw error;
     }

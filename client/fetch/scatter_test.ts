@@ -47,7 +47,7 @@ interface Request extends PromiseWithResolvers<void> {
 }
 
 /** A client of Dask's own scheduler. */
-function onDask() {
+function onDask(parts: Partial<ScatterHost> = {}) {
   const requests: Request[] = [];
   const session = { futures: 0, releases: 0, isClosed: false };
   const platform = { ...systemPlatform, isSimulated: true };
@@ -60,7 +60,7 @@ function onDask() {
     },
     deadline: ({ signal }: ScatterOptions) => ({ signal, [Symbol.dispose]: () => {} }),
     runningWorkers: () => Promise.resolve([WORKER]),
-    desire: () => ({ status: "finished", ended: true }),
+    desire: (key: string) => ({ key, status: "finished", ended: true }),
     future(state: KeyState) {
       session.futures++;
       const drop = () => --session.futures === 0 && session.releases++;
@@ -74,6 +74,7 @@ function onDask() {
         return request.promise;
       },
     },
+    ...parts,
   } as unknown as ScatterHost;
   const news = async () => {
     await nextTurn(); // requests begin in microtasks, which have all run by then
@@ -117,5 +118,31 @@ Deno.test("Scatterer releases a value that was given up only when no other call 
   const future = await kept;
   assertEquals(session.releases, 0);
   future.release();
+  assertEquals(session.releases, 1);
+});
+
+Deno.test("Scatterer keeps a value for another call when one that went alone gives up", async () => {
+  const { scatterer, session, news } = onDask();
+  const givenUp = scatterer.scatter(1, { broadcast: true });
+  const kept = scatterer.scatter(1, { workers: [WORKER] });
+  const [first, second] = await news();
+  first?.reject(new Error("no need"));
+  await assertRejects(() => givenUp, Error, "no need");
+  assertEquals([session.futures, session.releases], [0, 0]); // to ask for an unknown key releases it, too
+  second?.reject(new Error("no need"));
+  await assertRejects(() => kept, Error, "no need");
+  assertEquals([session.futures, session.releases], [0, 1]);
+});
+
+Deno.test("Scatterer keeps a value for another call when one gives up its wait for the report", async () => {
+  const reports = [() => Promise.reject(new Error("no need"))];
+  const { scatterer, session, news } = onDask({ waitFor: () => reports.pop()?.() ?? Promise.resolve() });
+  const givenUp = scatterer.scatter(1, { broadcast: true });
+  const kept = scatterer.scatter(1, { workers: [WORKER] });
+  const [first, second] = await news();
+  first?.resolve();
+  await assertRejects(() => givenUp, Error, "no need");
+  second?.resolve();
+  (await kept).release();
   assertEquals(session.releases, 1);
 });

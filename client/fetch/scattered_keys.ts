@@ -31,6 +31,8 @@ interface Storing {
   calls: number;
   /** Keeps the key from being released until all of them have ended. */
   hold: Future<unknown> | undefined;
+  /** Whether a request failed that may have stored it. */
+  isDisowned: boolean;
 }
 
 /** Chooses the keys of a client's values. Most maps are by the key that was made from a value. */
@@ -65,6 +67,7 @@ export class ScatteredKeys {
       if (isLast) {
         storing.hold?.release();
         this.#underWay.delete(storing.key);
+        if (storing.isDisowned) this.release(storing.key);
       }
       // A failure releases the key, so no later call may join.
       const isOver = isLast || future === undefined;
@@ -79,12 +82,22 @@ export class ScatteredKeys {
     else storing.hold ??= this.#hold(key);
   }
 
+  /**
+   * The same for a value that may not be stored. It gets no hold meanwhile: the client releases a key that
+   * the scheduler says it does not know, and by then another call may have stored it.
+   */
+  disown(key: Key): void {
+    const storing = this.#underWay.get(key);
+    if (storing === undefined) this.release(key);
+    else storing.isDisowned = true;
+  }
+
   /** Chooses the key for calls that store one value at the same time. */
   #begin(hashed: Key, name: string): Storing {
     const last = this.#last.get(hashed) ?? (this.#hasForgotten ? hashed : undefined);
     const held = last !== undefined && this.#host.get(last)?.status === "finished" ? last : undefined;
     const key = last === undefined ? hashed : held ?? keyOf(name, randomToken(this.#host.platform.ids));
-    const storing = this.#underWay.get(key) ?? { key, calls: 0, hold: undefined };
+    const storing = this.#underWay.get(key) ?? { key, calls: 0, hold: undefined, isDisowned: false };
     if (held !== undefined) storing.hold ??= this.#hold(held);
     this.#underWay.set(key, storing);
     this.#storing.set(hashed, storing);
