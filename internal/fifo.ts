@@ -30,11 +30,6 @@ export class Fifo<T> implements Iterable<T> {
     return this.#items.slice(this.#start + start, this.#start + end) as T[];
   }
 
-  /** Puts an item before the one that has this index now. That takes long, as all behind it move. */
-  insert(index: number, item: T): void {
-    this.#items.splice(this.#start + index, 0, item);
-  }
-
   /** Removes the oldest item and returns it, if there is one. */
   shift(): T | undefined {
     const item = this.at(0);

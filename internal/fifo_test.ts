@@ -4,10 +4,7 @@ import { Fifo } from "./fifo.ts";
 Deno.test("Fifo does as an array does", () => {
   const [fifo, array] = [new Fifo<number>(), [] as number[]];
   for (let i = 0; i < 500; i++) {
-    if (i % 11 === 10) {
-      fifo.insert(i % 3, i);
-      array.splice(i % 3, 0, i);
-    } else if (i % 7 < 5) {
+    if (i % 7 < 5) {
       fifo.push(i);
       array.push(i);
     } else if (i % 3 === 0) {

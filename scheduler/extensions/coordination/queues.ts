@@ -6,6 +6,7 @@
  */
 
 import { Fifo } from "../../../internal/fifo.ts";
+import { Heap, type HeapItem } from "../../../internal/heap.ts";
 import { TextMap } from "../../../internal/text_map.ts";
 import type { Key } from "../../../messages/common.ts";
 import type { SharedRecord } from "../../../messages/coordination.ts";
@@ -32,7 +33,7 @@ interface Getting {
 }
 
 /** Something in a queue. */
-interface Item {
+interface Item extends HeapItem {
   /** What it is. */
   readonly stored: Stored;
   /** Grows with each item, so that one that comes back stands where it was. */
@@ -51,7 +52,10 @@ class Queue {
   readonly most: number;
   /** Number of objects in programs that use it. */
   users = 0;
-  readonly items: Fifo<Item> = new Fifo();
+  /** Items that were never taken out. */
+  readonly #fresh = new Fifo<Item>();
+  /** Items that came back, in any order. They were first once, so they are older than all fresh ones. */
+  readonly #back = new Heap<Item>((left, right) => left.number < right.number);
   /** Number of items that ever were in it. */
   #count = 0;
   /** Requests that wait for items, by the number of the answer. */
@@ -67,20 +71,33 @@ class Queue {
     this.most = most;
   }
 
+  /** Number of items. */
+  get size(): number {
+    return this.#back.size + this.#fresh.size;
+  }
+
+  /** The oldest item. */
+  get first(): Item | undefined {
+    return this.#back.peek() ?? this.#fresh.at(0);
+  }
+
   get isFull(): boolean {
-    return this.most > 0 && this.items.size >= this.most;
+    return this.most > 0 && this.size >= this.most;
   }
 
   /** Adds an item. */
   add(stored: Stored): void {
-    this.items.push({ stored, number: this.#count++ });
+    this.#fresh.push({ heapIndex: -1, stored, number: this.#count++ });
+  }
+
+  /** Takes out the oldest item. */
+  shift(): Item | undefined {
+    return this.#back.pop() ?? this.#fresh.shift();
   }
 
   /** Takes an item back that did not arrive: it stands before those that came after it. */
   takeBack(item: Item): void {
-    let at = 0;
-    while ((this.items.at(at)?.number ?? Infinity) < item.number) at++;
-    this.items.insert(at, item);
+    this.#back.push(item);
   }
 }
 
@@ -109,7 +126,7 @@ export class Queues implements Extension {
       const queue = this.#queue(name);
       if (this.#ended.take(token)) return null; // nobody waits for it
       if (token !== undefined) checkOwner(m, token);
-      if (batch === true) return this.#take(m, queue, queue.items.size);
+      if (batch === true) return this.#take(m, queue, queue.size);
       if (batch !== false && timeout !== null) {
         throw new RequestError(
           "ValueError",
@@ -127,7 +144,7 @@ export class Queues implements Extension {
         throw new RequestError("TimeoutError", "");
       });
     },
-    queue_qsize: (_m, { name }) => this.#queue(name).items.size,
+    queue_qsize: (_m, { name }) => this.#queue(name).size,
   };
 
   /** Handlers of clients' messages, by operation. */
@@ -156,8 +173,7 @@ export class Queues implements Extension {
   clientLeft(m: SchedulerMachine, { id: client }: ClientState): void {
     for (const getting of this.#getting.of(client)) this.#endWait(m, getting);
     const lost = this.#sent.of(client);
-    // The newest first, so that the place of each is found at once.
-    for (const { queue, token } of lost.toReversed()) this.#returnItem(queue, token);
+    for (const { queue, token } of lost) this.#returnItem(queue, token);
     for (const { queue } of lost) this.#serve(m, queue);
   }
 
@@ -263,9 +279,9 @@ export class Queues implements Extension {
       const { ask, taken, token } = getting;
       const count = taken === "one" ? 1 : taken;
       // A list can be longer than the queue may be, so it takes what others would put there.
-      if (queue.items.size + queue.putting.size < count) return;
+      if (queue.size + queue.putting.size < count) return;
       this.#forget(getting);
-      const item = queue.items.at(0);
+      const item = queue.first;
       if (token !== undefined && taken === "one" && item !== undefined) {
         this.#noteSent({ queue, token, item });
       }
@@ -277,9 +293,9 @@ export class Queues implements Extension {
   #take(m: SchedulerMachine, queue: Queue, count: number): SharedRecord[] {
     const records: SharedRecord[] = [];
     while (records.length < count) {
-      const items = queue.items.slice(0, count - records.length);
-      queue.items.drop(items.length);
-      for (const item of items) records.push(recordOf(m, item.stored));
+      for (let left = Math.min(count - records.length, queue.size); left > 0; left--) {
+        records.push(recordOf(m, (queue.shift() as Item).stored));
+      }
       this.#refill(m, queue);
     }
     return records;

@@ -1,4 +1,5 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
+import { Fifo } from "../../../internal/fifo.ts";
 import type { Address, ClientId } from "../../../messages/common.ts";
 import { EnumMember } from "../../../protocol/serialized.ts";
 import { A, ALICE, B, BOB } from "../../../testing/scheduler_fixture.ts";
@@ -139,6 +140,30 @@ Deno.test("Queues puts items back that did not arrive, in their order", () => {
   ended(`${ALICE}/c`, false);
   fixture.handle({ op: "remove-client", client: BOB });
   assertEquals(values(get(), get(), get(), get()), [1, 3, 4, 5]);
+});
+
+Deno.test("Queues puts an item back without a look at those that came back before", () => {
+  const fixture = new ExtensionFixture();
+  fixture.ask("queue_create", { name });
+  const numbers = Array.from({ length: 1000 }, (_, i) => i);
+  for (const data of [...numbers, "fresh"]) fixture.ask("queue_put", { name, data });
+  for (const i of numbers) fixture.ask("queue_get", { name, token: `${ALICE}/${i}` });
+  const { at } = Fifo.prototype;
+  let looks = 0;
+  Fifo.prototype.at = function (index) {
+    looks++;
+    return at.call(this, index);
+  };
+  try {
+    for (const i of numbers) {
+      fixture.say(ALICE, { op: "queue-get-ended", name, token: `${ALICE}/${7 * i % 1000}`, got: false });
+    }
+  } finally {
+    Fifo.prototype.at = at;
+  }
+  assert(looks <= numbers.length, `${looks} looks`);
+  const records = fixture.answer("queue_get", { name, batch: true }) as { readonly value: unknown }[];
+  assertEquals(records.map(({ value }) => value), [...numbers, "fresh"]);
 });
 
 Deno.test("Queues gives nothing to requests that have ended, or whose client is gone", () => {
