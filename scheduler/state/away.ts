@@ -27,19 +27,10 @@ export function clientAway(m: SchedulerMachine, { client }: ClientAway): Afterwa
   assert(cs.awayUntil === null, "The link of a client breaks twice");
   cs.awaySince = m.now;
   cs.awayUntil = m.now + cs.session.seconds;
-  m.away.add(cs);
-  m.awayAt = null;
   m.tell({ event: "client-away", client, seconds: cs.session.seconds });
-  makeRoom(m, cs.session.host);
-}
-
-/** A host that opens links and breaks them can't have more kept than it could have with all links open. */
-function makeRoom(m: SchedulerMachine, host: string): void {
-  const ofHost = [...m.away].filter(({ session }) => session?.host === host);
-  for (const cs of ofHost.slice(0, Math.max(ofHost.length - m.awayPerHost, 0))) {
-    assert(cs.awayUntil !== null, "A client is among those that are away, and its link is up");
-    cs.awayUntil = m.now; // those that went first
-  }
+  // A host that opens links and breaks them can't have more kept than it could have with all links open.
+  const ofHost = m.away.add(cs, cs.session.host);
+  if (ofHost.size > m.awayPerHost) m.away.giveUp(ofHost.values().next().value as ClientState, m.now);
 }
 
 /**
@@ -57,12 +48,11 @@ export function resumeClient(m: SchedulerMachine, stimulus: ResumeClient): void 
     return m.answer(ask, { op: "resume-client", heard: 0, refusal });
   }
   assert(m.away.has(cs) === (cs.awayUntil !== null), "A client is back that was both away and there");
+  m.away.delete(cs);
   cs.awayUntil = null;
   cs.lastSeen = m.now;
   cs.returns++;
   cs.mayOnlyLook = mayOnlyLook;
-  m.away.delete(cs);
-  m.awayAt = null;
   // What followed on the old link was lost, and is said again.
   cs.heard = cs.told = cs.done;
   m.answer(ask, { op: "resume-client", heard: cs.done });
@@ -88,19 +78,9 @@ function statusOf({ state }: TaskState): StillWanted["status"] {
   return state === State.ERRED ? "error" : "pending";
 }
 
-/** Time at which the next client has been away for too long; `Infinity` if none is away. */
-export function awayDeadline(m: SchedulerMachine): number { // hot: per batch
-  if (m.awayAt !== null) return m.awayAt;
-  let next = Infinity;
-  for (const { awayUntil } of m.away) next = Math.min(next, awayUntil ?? Infinity);
-  assert(!Number.isNaN(next), "A client is waited for until no time");
-  return m.awayAt = next;
-}
-
 /** Returns the clients that have been away for too long. */
 export function clientsGone(m: SchedulerMachine, now: number): readonly ClientState[] { // hot: per batch
-  if (now < awayDeadline(m)) return NONE;
-  return [...m.away].filter(({ awayUntil }) => awayUntil !== null && awayUntil <= now);
+  return now < m.away.deadline ? NONE : m.away.due(now);
 }
 
 /**
@@ -110,6 +90,7 @@ export function clientsGone(m: SchedulerMachine, now: number): readonly ClientSt
 export function letGo(m: SchedulerMachine, cs: ClientState, now: number): Afterwards {
   assert(cs.awayUntil !== null, "A client is given up whose link is up");
   m.begin(`client-gone-${now}`, now);
+  m.away.giveUp(cs, now);
   cs.session = null; // too late to come back
   const keys: Key[] = [];
   for (const { key } of cs.wantsWhat) {

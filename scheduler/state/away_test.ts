@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { ClientId, Key } from "../../messages/common.ts";
 import type { ClientReport } from "../../messages/scheduler_client.ts";
 import { A, ALICE, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
@@ -171,6 +171,43 @@ Deno.test("Clients that are away cost the others no time", () => {
   Reflect.deleteProperty(away, Symbol.iterator);
   carol.state.tick(carol.now + SESSION.seconds);
   assertEquals(carol.state.hasClient(CAROL), false);
+});
+
+Deno.test("A client goes away, comes back or is let go of without a look at all that are away", () => {
+  const carol = new Carol();
+  const others = Array.from({ length: 500 }, (_, i) => `client-${i}` as ClientId);
+  let looks = 0;
+  for (const [i, client] of others.entries()) {
+    carol.join(client, { ...SESSION, seconds: 1000 - 2 * i });
+    let awayUntil: number | null = null;
+    Object.defineProperty(carol.state.clients.get(client), "awayUntil", {
+      get: () => (looks++, awayUntil),
+      set: (time) => awayUntil = time,
+    });
+  }
+  for (const client of others) carol.state.handle([{ op: "client-away", client }], carol.now);
+  const start = carol.now;
+  for (const [i, client] of others.toReversed().entries()) {
+    carol.state.handle([{ op: "client-away", client: CAROL }], carol.now);
+    carol.back();
+    assertEquals(carol.state.hasClient(client), true);
+    carol.state.tick(carol.now = start + 2 * (i + 1));
+    assertEquals(carol.state.hasClient(client), false);
+  }
+  assert(looks < 200 * others.length, `${looks} looks`);
+});
+
+Deno.test("Clients that are back, or were let go of, take no room of their host", () => {
+  const carol = new Carol({ awayPerHost: 2 });
+  const [dan, eve, fay] = ["dan", "eve", "fay"] as ClientId[] as [ClientId, ClientId, ClientId];
+  for (const client of [dan, fay]) carol.join(client);
+  carol.join(eve, { ...SESSION, seconds: 1 });
+  for (const client of [dan, CAROL]) carol.leave(client);
+  carol.back();
+  carol.leave(eve);
+  carol.state.tick(carol.now);
+  carol.leave(fay);
+  assertEquals([CAROL, dan, eve, fay].filter((client) => !carol.state.hasClient(client)), [eve]);
 });
 
 Deno.test("A client's returns are counted, by which extensions know that it may have missed something", () => {

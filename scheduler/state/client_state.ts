@@ -45,6 +45,8 @@ export class ClientState {
   awayUntil: number | null = null;
   /** While its link is broken: since when. */
   awaySince = 0;
+  /** Its place among those that are away. Owned by `AwayClients`. */
+  heapIndex = -1;
   /** Functions of which it was told that a key of theirs has another one. */
   readonly redefined: Set<FunctionHash> = new Set();
   /** Functions of which it was told that its options have no effect; null stands for those of Python. */

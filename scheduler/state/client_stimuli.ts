@@ -46,7 +46,7 @@ export function removeClient(m: SchedulerMachine, id: ClientId, saidGoodbye = fa
   assert(!cs.hasLeft, "A client has left, and is still registered");
   assert(m.away.has(cs) === (cs.awayUntil !== null), "A client leaves that is both away and there");
   m.clients.delete(id);
-  if (m.away.delete(cs)) m.awayAt = null;
+  m.away.delete(cs);
   m.stranded.graphs.delete(cs);
   if (!cs.isHolder) {
     m.tell({ event: "client-removed", client: id });

@@ -43,7 +43,6 @@ function setBack(m: SchedulerMachine, seconds: number): void {
   m.requests.setBack(seconds);
   m.pauses.setBack(seconds);
   m.extensions.setBack(seconds);
-  m.awayAt = null;
   for (const cs of m.away) {
     cs.awaySince -= seconds;
     if (cs.awayUntil !== null) cs.awayUntil -= seconds;

@@ -13,6 +13,7 @@ import { TextMap, TextSet } from "../../internal/text_map.ts";
 import { FRACTION, keepSpecimen } from "../../internal/specimens.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import { type RunSpec, type Runtime, runtimeOf } from "../../messages/run_spec.ts";
+import { AwayClients } from "./away_clients.ts";
 import type { ClientState } from "./client_state.ts";
 import type { Answer, SchedulerEvent } from "./effects.ts";
 import { type Extension, Extensions } from "./extension.ts";
@@ -177,10 +178,8 @@ export class SchedulerMachine {
   readonly workers: Map<Address, WorkerState> = new TextMap();
   /** Registered clients. */
   readonly clients: Map<ClientId, ClientState> = new TextMap();
-  /** Clients whose link broke, and that may come back; those that went first are first. */
-  readonly away: Set<ClientState> = new Set();
-  /** When the next of them has been away for too long; null if that has to be looked up. */
-  awayAt: number | null = null;
+  /** Clients whose link broke, and that may come back. */
+  readonly away: AwayClients = new AwayClients();
   /** Groups of tasks. */
   readonly groups: TaskGroups;
   /** Extensions of the machine. */

@@ -12,7 +12,7 @@ import type { Address, ClientId, Key } from "../../messages/common.ts";
 import type { Versions } from "../../messages/facts.ts";
 import type { WaitingFacts } from "../../messages/facts.ts";
 import type { Runtime } from "../../messages/run_spec.ts";
-import { awayDeadline, clientsGone, letGo } from "./away.ts";
+import { clientsGone, letGo } from "./away.ts";
 import { joinCancellations } from "./client_stimuli.ts";
 import { noteTime } from "./clock.ts";
 import { dump } from "./dump.ts";
@@ -116,7 +116,7 @@ export class SchedulerState {
       silenceDeadline(m),
       retirementDeadline(m),
       waitDeadline(m),
-      awayDeadline(m),
+      m.away.deadline,
       m.pauses.deadline,
       m.requests.deadline,
       m.extensions.deadline,
