@@ -27,7 +27,8 @@ const GATES = new WeakMap<SharedHost, Map<string, Gate>>();
  */
 function leaseSeconds(config: Config): number | null {
   const key = "distributed.scheduler.locks.lease-timeout";
-  return config.get(key) === "inf" ? null : config.seconds(key) ?? null;
+  const seconds = config.get(key) === "inf" ? 0 : config.seconds(key) ?? 0;
+  return seconds > 0 ? seconds : null; // 0 is none, as in Dask
 }
 
 /**

@@ -30,7 +30,7 @@ Deno.test("Semaphore: the configuration says when a lease ends that is not renew
   const key = "distributed.scheduler.locks.lease-timeout";
   assertEquals(await leaseOf({}), [30, 6000]);
   assertEquals(await leaseOf({ [key]: "1 minute" }), [60, 12_000]);
-  for (const never of ["inf", null]) assertEquals(await leaseOf({ [key]: never }), [null]);
+  for (const never of ["inf", null, 0, "0s"]) assertEquals(await leaseOf({ [key]: never }), [null]);
 });
 
 Deno.test("Semaphore gives a lease back that may have come when nobody waited for it any more", async () => {

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { ClientId, Key } from "../../../messages/common.ts";
 import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
 import { ALICE, BOB } from "../../../testing/scheduler_fixture.ts";
@@ -317,6 +317,17 @@ Deno.test("Semaphores tells who registers if leases end earlier than it asks for
     fixture.answer("semaphore_register", { name, max_leases: 1, lease_timeout: seconds });
   assertEquals([30, 30, 5, 600, null].map(register("s")), [null, null, null, 30, 30]);
   assertEquals([null, 30].map(register("endless")), [null, null]);
+});
+
+Deno.test("Semaphores takes a lease time-out of 0 for none, as Dask does", () => {
+  const fixture = new ExtensionFixture();
+  const register = (seconds: number) =>
+    fixture.answer("semaphore_register", { name: "s", max_leases: 2, lease_timeout: seconds });
+  assertEquals([0, 30].map(register), [null, null]);
+  for (const lease_id of [`${ALICE}/a`, "python"]) fixture.ask("semaphore_acquire", { name: "s", lease_id });
+  fixture.pass(1000);
+  assertEquals(fixture.answer("semaphore_value", { name: "s" }), 2);
+  assert(fixture.machine.extensions.deadline > fixture.now, "a tick is always due");
 });
 
 Deno.test("MultiLocks keeps a lock for a request that gets it just when its time is over", () => {

@@ -91,7 +91,8 @@ export class Semaphores implements Extension {
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
-    semaphore_register: (_m, { name, max_leases: most, lease_timeout: leaseSeconds }) => {
+    semaphore_register: (_m, { name, max_leases: most, lease_timeout: given }) => {
+      const leaseSeconds = given !== null && given > 0 ? given : null; // 0 is none, as in Dask
       const known = this.#byName.get(name);
       if (known === undefined) {
         this.#byName.set(name, {
