@@ -98,9 +98,13 @@ export class MemoryManager implements Extension {
 
 function dropCopies(m: SchedulerMachine): void {
   const orders = new Map<WorkerState, TaskState[]>();
+  // What is dropped counts at once: else the same worker would drop all its copies, and another keep all.
+  const dropped = new Map<WorkerState, number>();
+  const used = (ws: WorkerState) => memoryUsed(ws, m.memoryMeasure) - (dropped.get(ws) ?? 0);
   for (const ts of m.copied) {
     if (ts.whoHas.size < 2) m.copied.delete(ts);
-    for (const ws of ts.isActor ? [] : needless(m, ts)) {
+    for (const ws of ts.isActor ? [] : needless(m, ts, used)) {
+      dropped.set(ws, (dropped.get(ws) ?? 0) + ts.size);
       const own = orders.get(ws);
       if (own === undefined) orders.set(ws, [ts]);
       else own.push(ts);
@@ -113,13 +117,12 @@ function dropCopies(m: SchedulerMachine): void {
 }
 
 /** Returns the holders that can drop a result, those that use most memory first. */
-function needless(m: SchedulerMachine, ts: TaskState): WorkerState[] {
+function needless(m: SchedulerMachine, ts: TaskState, used: (ws: WorkerState) => number): WorkerState[] {
   /** Workers that use it, and tasks that may yet be given to any worker. */
   const users = new Set<WorkerState | TaskState>();
   for (const dts of ts.waiters) users.add(dts.processingOn ?? m.followers.get(dts) ?? dts);
   const count = ts.whoHas.size - Math.max(users.size, 1);
   if (count <= 0) return [];
-  const used = (ws: WorkerState) => memoryUsed(ws, m.memoryMeasure);
   const free = [...ts.whoHas].filter((ws) => !users.has(ws));
   free.sort((a, b) =>
     Number(a.status === "running") - Number(b.status === "running") || used(b) - used(a) ||
