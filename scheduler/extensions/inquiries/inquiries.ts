@@ -18,6 +18,7 @@ import { scheduleUnrunnable } from "../../state/membership.ts";
 import { totalOccupancy, updateOverclaimed } from "../../state/placement.ts";
 import { RequestError } from "../../state/requests.ts";
 import { workersToClose } from "../../state/retire.ts";
+import { State } from "../../state/task_state.ts";
 import { explain } from "./explain.ts";
 
 /** Seconds in which all work should be done, unless a request says otherwise. */
@@ -108,11 +109,9 @@ function wantedWorkers(m: SchedulerMachine, seconds: number): number {
   const workers = [...m.workers.values()];
   const threads = sum(workers, ({ nthreads }) => nthreads);
   const waiting = m.queuedCount;
-  let work = 0;
-  for (const pool of m.pools) {
-    work += totalOccupancy(m, pool);
-    for (const ts of pool.unrunnable) work += ts.group.prefix.duration;
-    work += pool.queued.size * (pool.queued.peek()?.group.prefix.duration ?? 0);
+  let work = sum(m.pools, (pool) => totalOccupancy(m, pool));
+  for (const { counts, prefix } of m.groups.values()) {
+    work += ((counts[State.QUEUED] ?? 0) + (counts[State.NO_WORKER] ?? 0)) * prefix.duration;
   }
   const tasks = waiting + sum(workers, ({ processing }) => processing.size);
   const cores = Math.min(Math.ceil(work / seconds), tasks);

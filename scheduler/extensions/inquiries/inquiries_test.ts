@@ -117,3 +117,16 @@ Deno.test("Inquiries keeps a worker that makes the tasks of a graph, and counts 
   assertEquals(answers(), [0, [B], [B], true]);
   fixture.handle({ op: "making-graphs", worker: A, isMaking: false }); // its request ends after it
 });
+
+Deno.test("Inquiries counts each queued task with the duration of its own function", () => {
+  const wanted = (...counts: readonly (readonly [name: string, count: number])[]) => {
+    const fixture = new ExtensionFixture({ defaultTaskDurations: { long: 50, short: 0.125 } });
+    for (const [name, length] of counts) {
+      const rows = Array.from({ length }, (_, i) => [`${name}-${i}`, [], name] as const);
+      fixture.handle({ op: "client-messages", client: ALICE, messages: [updateGraph(rows)] });
+    }
+    return fixture.answer("adaptive_target");
+  };
+  // 20 × 50 s and 400 × 0.125 s are to be done in 5 s.
+  assertEquals([wanted(["long", 20], ["short", 400]), wanted(["short", 400], ["long", 20])], [210, 210]);
+});
