@@ -115,7 +115,9 @@ function wantedWorkers(m: SchedulerMachine, seconds: number): number {
   }
   const tasks = waiting + sum(workers, ({ processing }) => processing.size);
   const cores = Math.min(Math.ceil(work / seconds), tasks);
-  const byWork = workers.length === 0 ? cores : Math.ceil(cores / threads * workers.length);
+  // Workers whose threads are all held by cancelled tasks do none of the work.
+  const withoutThreads = cores > 0 ? workers.length + cores : 0;
+  const byWork = threads === 0 ? withoutThreads : Math.ceil(cores / threads * workers.length);
   const limit = sum(workers, ({ memoryLimit }) => memoryLimit);
   const isFull = limit > 0 && sum(workers, ({ nbytes }) => nbytes) > MEMORY_SHARE * limit;
   const wanted = Math.max(

@@ -130,3 +130,12 @@ Deno.test("Inquiries counts each queued task with the duration of its own functi
   // 20 × 50 s and 400 × 0.125 s are to be done in 5 s.
   assertEquals([wanted(["long", 20], ["short", 400]), wanted(["short", 400], ["long", 20])], [210, 210]);
 });
+
+Deno.test("Inquiries wants a finite number of workers if cancelled tasks hold all threads", () => {
+  const fixture = new ExtensionFixture();
+  const none = { op: "worker-threads", nthreads: 0, stimulus_id: "s" } as const;
+  for (const worker of [A, B]) fixture.handle({ op: "worker-messages", worker, messages: [none] });
+  assertEquals(fixture.answer("adaptive_target"), 0);
+  fixture.handle({ op: "client-messages", client: ALICE, messages: [updateGraph([["x"]])] });
+  assertEquals(fixture.answer("adaptive_target"), 3);
+});
