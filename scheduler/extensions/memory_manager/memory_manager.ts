@@ -9,11 +9,10 @@
 import type { Extension, RequestHandlers } from "../../state/extension.ts";
 import type { SchedulerMachine } from "../../state/machine.ts";
 import { memoryUsed } from "../../state/memory.ts";
-import { dropReplicas } from "../../state/replicas.ts";
+import { dropReplicas, removeReplica } from "../../state/replicas.ts";
 import { emptyWorker, stays } from "../../state/retire.ts";
 import type { TaskState } from "../../state/task_state.ts";
 import type { WorkerState } from "../../state/worker_state.ts";
-import { loseCopy } from "../../state/worker_stimuli.ts";
 
 /** Policies of the manager. */
 export interface MemoryPolicies {
@@ -111,7 +110,9 @@ function dropCopies(m: SchedulerMachine): void {
     }
   }
   for (const [ws, tasks] of orders) {
-    for (const ts of tasks) loseCopy(m, ws, ts.key);
+    // Other copies stay, and no task on this worker needs these: nothing has to be fetched or computed again.
+    for (const ts of tasks) removeReplica(ts, ws);
+    m.hasReplicaNews = true;
     dropReplicas(m, ws, tasks.map(({ key }) => key));
   }
 }
@@ -120,7 +121,10 @@ function dropCopies(m: SchedulerMachine): void {
 function needless(m: SchedulerMachine, ts: TaskState, used: (ws: WorkerState) => number): WorkerState[] {
   /** Workers that use it, and tasks that may yet be given to any worker. */
   const users = new Set<WorkerState | TaskState>();
-  for (const dts of ts.waiters) users.add(dts.processingOn ?? m.followers.get(dts) ?? dts);
+  for (const dts of ts.waiters) {
+    users.add(dts.processingOn ?? m.followers.get(dts) ?? dts);
+    if (users.size >= ts.whoHas.size) break;
+  }
   const count = ts.whoHas.size - Math.max(users.size, 1);
   if (count <= 0) return [];
   const free = [...ts.whoHas].filter((ws) => !users.has(ws));

@@ -1,6 +1,8 @@
 import { assertEquals } from "@std/assert";
+import type { Address, Key } from "../../../messages/common.ts";
 import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
 import { A, ALICE, B, METRICS } from "../../../testing/scheduler_fixture.ts";
+import { updateGraph } from "../../../testing/scheduler_simulation.ts";
 
 /** Alice has given each value, of 100 bytes, to all workers. */
 function broadcast(fixture: ExtensionFixture, keys: readonly string[]): void {
@@ -21,4 +23,36 @@ Deno.test("MemoryManager counts what it has dropped, so that no worker is left w
     fixture.ask("amm_handler", { method: "run_once" });
     assertEquals(Array.from(fixture.machine.workers.values(), ({ hasWhat }) => hasWhat.size), [5, 5]);
   }
+});
+
+/** Returns how often one look of the manager asks where a task that waits for "x" runs. */
+function looksAtWaiters(fixture: ExtensionFixture): number {
+  let count = 0;
+  for (const ts of fixture.machine.tasks.get("x" as Key)?.waiters ?? []) {
+    const { processingOn } = ts;
+    Object.defineProperty(ts, "processingOn", { get: () => (count++, processingOn) });
+  }
+  fixture.state.validateState = () => {};
+  fixture.ask("amm_handler", { method: "run_once" });
+  return count;
+}
+
+Deno.test("MemoryManager looks at the tasks that use a result once, however many copies it drops", () => {
+  const fixture = new ExtensionFixture();
+  for (let i = 0; i < 10; i++) fixture.addWorker(`tls://10.0.1.${i}:1000` as Address);
+  broadcast(fixture, ["x"]);
+  const graph = updateGraph(Array.from({ length: 100 }, (_, i) => [`y-${i}`, ["x"]]), { workers: [A] });
+  fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
+  assertEquals(looksAtWaiters(fixture), 100);
+  assertEquals(fixture.machine.tasks.get("x" as Key)?.whoHas.list.map(({ address }) => address), [A]);
+});
+
+Deno.test("MemoryManager looks at no more tasks when it has seen that all copies are needed", () => {
+  const fixture = new ExtensionFixture();
+  broadcast(fixture, ["x"]);
+  const rows = Array.from({ length: 100 }, (_, i) => [`y-${i}`, ["x", "first", "second"], "g"] as const);
+  const graph = updateGraph([["first"], ["second"], ...rows]);
+  fixture.handle({ op: "client-messages", client: ALICE, messages: [graph] });
+  assertEquals(looksAtWaiters(fixture), 2);
+  assertEquals(fixture.machine.tasks.get("x" as Key)?.whoHas.size, 2);
 });
