@@ -5,6 +5,7 @@ import type { WorkerStreamMessage } from "../../../messages/worker_scheduler.ts"
 import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
 import { A, ALICE, B, BOB } from "../../../testing/scheduler_fixture.ts";
 import { taskErred, taskFinished, updateGraph } from "../../../testing/scheduler_simulation.ts";
+import { TaskState } from "../../state/task_state.ts";
 import type { ProgressReport } from "./progress.ts";
 import type { NewRuns } from "./task_stream.ts";
 
@@ -150,6 +151,29 @@ Deno.test("Progress counts tasks until all are done", () => {
   assertEquals(fixture.machine.watched.size, 0);
   fixture.askItself({ op: "progress_end", id: plain ?? -1 });
   assertEquals(fixture.askItself({ op: "progress_read", id: plain ?? -1 }), `KeyError: ${plain}`);
+});
+
+Deno.test("Progress counts by group as tasks end, and does not walk through them for a report", () => {
+  const fixture = new ExtensionFixture();
+  submit(fixture, ["x-1"], ["x-2"], ["y", ["x-1", "x-2"], "g"]);
+  finish(fixture, "x-1");
+  const id = fixture.askItself({ op: "progress_begin", keys: ["y" as Key], complete: true, by: "prefix" });
+  const read = () => fixture.askItself({ op: "progress_read", id: id as number }) as ProgressReport;
+  const first = read();
+  finish(fixture, "x-2");
+  fixture.state.validateState = () => {};
+  let looks = 0;
+  const { has } = Set.prototype;
+  Set.prototype.has = function (value) {
+    if (value instanceof TaskState) looks++;
+    return has.call(this, value);
+  };
+  try {
+    const remaining = [first, read()].map((report) => ({ ...report.remaining as object }));
+    assertEquals([remaining, looks], [[{ x: 1, y: 1 }, { x: 0, y: 1 }], 0]);
+  } finally {
+    Set.prototype.has = has;
+  }
 });
 
 Deno.test("Progress ends with the first task that fails, or is cancelled", () => {

@@ -39,6 +39,10 @@ interface Watch {
   readonly wanted: ReadonlySet<TaskState>;
   /** Those that are not done. */
   readonly left: Set<TaskState>;
+  /** Number of tasks in each group. */
+  readonly all: Readonly<Record<string, number>>;
+  /** Number of those that are not done. */
+  readonly remaining: Record<string, number>;
   end: Pick<ProgressReport, "status" | "key" | "exception"> | null;
   /** Number of the request that waits for the end. */
   waiter: number | null;
@@ -110,21 +114,20 @@ function begin(
   const open = complete ? needed(tasks, false) : { found: new Set(found), failed };
   const left = open.found;
   for (const ts of tasks) found.add(ts);
-  const watch: Watch = {
-    by,
-    groups: new Map(Array.from(found, (ts) => [ts, groupOf(ts, by)])),
-    wanted: new Set(tasks),
-    left,
-    end: null,
-    waiter: null,
-  };
-  for (const ts of found) m.watch(ts);
   // An input may have failed when it was computed again, after the tasks here had used it.
   const first = [...open.failed].find((ts) => found.has(ts));
-  if (first !== undefined) {
-    for (const ts of failed) if (found.has(ts)) left.add(ts);
-    note(m, watch, first);
-  } else if (left.size === 0) end(m, watch, { status: "finished" });
+  if (first !== undefined) { for (const ts of failed) if (found.has(ts)) left.add(ts); }
+  const groups = new Map(Array.from(found, (ts) => [ts, groupOf(ts, by)]));
+  const all: Record<string, number> = Object.create(null);
+  const remaining: Record<string, number> = Object.create(null);
+  for (const [ts, group] of groups) {
+    all[group] = (all[group] ?? 0) + 1;
+    remaining[group] = (remaining[group] ?? 0) + (left.has(ts) ? 1 : 0);
+  }
+  const watch: Watch = { by, groups, wanted: new Set(tasks), left, all, remaining, end: null, waiter: null };
+  for (const ts of found) m.watch(ts);
+  if (first !== undefined) note(m, watch, first);
+  else if (left.size === 0) end(m, watch, { status: "finished" });
   return watch;
 }
 
@@ -156,7 +159,8 @@ function note(m: SchedulerMachine, watch: Watch, ts: TaskState): void {
     const { key } = watch.groups.has(culprit) && !watch.left.has(culprit) ? culprit : ts;
     end(m, watch, { status: "error", key, exception: ts.failure?.exception ?? null });
   } else if (ts.state === State.MEMORY) {
-    watch.left.delete(ts);
+    const group = watch.groups.get(ts) ?? "";
+    if (watch.left.delete(ts)) watch.remaining[group] = (watch.remaining[group] ?? 0) - 1;
     if (watch.left.size === 0) end(m, watch, { status: "finished" });
   } else if (ts.state === State.FORGOTTEN && watch.left.has(ts)) {
     end(m, watch, { status: "error", key: ts.key, exception: null });
@@ -170,16 +174,10 @@ function end(m: SchedulerMachine, watch: Watch, how: NonNullable<Watch["end"]>):
   for (const ts of watch.groups.keys()) m.unwatch(ts);
 }
 
-function reportOf({ by, groups, left, end }: Watch): ProgressReport {
+function reportOf({ by, groups, left, all, remaining, end }: Watch): ProgressReport {
   const state = end ?? { status: null };
   if (by === null) return { all: groups.size, remaining: left.size, ...state };
-  const all: Record<string, number> = Object.create(null);
-  const remaining: Record<string, number> = Object.create(null);
-  for (const [ts, group] of groups) {
-    all[group] = (all[group] ?? 0) + 1;
-    remaining[group] = (remaining[group] ?? 0) + (left.has(ts) ? 1 : 0);
-  }
-  return { all, remaining, ...state };
+  return { all, remaining: Object.assign(Object.create(null), remaining), ...state };
 }
 
 /** The name of a group. That of a span is a tuple of its name and its id. */
