@@ -91,8 +91,9 @@ export async function* follow(
     }
   }
   using pause = new OutcomePause(host, states);
+  const named = Map.groupBy(states, ({ key }) => nameOf(key));
   for (;;) {
-    const report = checked(host, ownReport(states));
+    const report = checked(host, ownReport(named));
     yield report;
     if (report.status !== "running") return undefined;
     await pause.sleep(clock, intervalMs, signal);
@@ -131,15 +132,17 @@ function parseReport(message: unknown): ProgressReport {
 }
 
 /** What the client knows itself: of the tasks that it asked for, and not of what they need. */
-function ownReport(states: readonly KeyState[]): ProgressReport {
-  const byName: Record<string, { all: number; done: number }> = Object.create(null);
+function ownReport(named: ReadonlyMap<string, readonly KeyState[]>): ProgressReport {
+  const byName: Record<string, TaskCounts> = Object.create(null);
   let [isRunning, failed] = [false, undefined as Key | undefined];
-  for (const { key, status, ended } of states) {
-    const counts = byName[nameOf(key)] ??= { all: 0, done: 0 };
-    counts.all++;
-    if (status === "finished") counts.done++;
-    else if (ended) failed ??= key;
-    else isRunning = true;
+  for (const [name, states] of named) {
+    let done = 0;
+    for (const state of states) {
+      if (state.status === "finished") done++;
+      else if (state.ended) failed ??= state.key;
+      else isRunning = true;
+    }
+    byName[name] = { all: states.length, done };
   }
   if (failed !== undefined) return reportOf(byName, "error", failed);
   return reportOf(byName, isRunning ? "running" : "finished");
