@@ -303,6 +303,37 @@ Deno.test("encodePickle writes more small parts than an array can have elements"
   assertEquals([pickle.length, pickle.at(-4)], [7 + 1005 * texts.length, 0x78]);
 });
 
+Deno.test("encodePickle writes each kind of value wherever a block of its bytes ends", () => {
+  const texts = ["a", "\u00e9", "\u20ac".repeat(85), "\u20ac".repeat(86), "\ud800", "\u20ac".repeat(2 ** 14)];
+  const bytes = [3, 2 ** 14, 2 ** 14 + 1].map((length) => new Uint8Array(length).fill(7));
+  for (const value of [0.5, 200, -70_000, 2 ** 40, 2n ** 70n, ...texts, ...bytes]) {
+    for (let count = 2 ** 16 - 16; count <= 2 ** 16; count++) {
+      const read = decodePickle(encodePickle([...new Array(count).fill(null), value, 1])) as unknown[];
+      assertEquals(read.slice(count), [value, 1]);
+    }
+  }
+});
+
+Deno.test("encodePickle shares no bytes with other pickles: earlier, failed, or made by a getter", () => {
+  const first = encodePickle("first");
+  assertThrows(() => encodePickle(["failed", new Uint8Array(100_000), () => 1]), SerializationError);
+  const outer = encodePickle({
+    get inner() {
+      return encodePickle("first");
+    },
+  });
+  assertEquals(decodePickle(outer), new Map([["inner", first]]));
+  assertEquals([decodePickle(first), first.buffer.byteLength], ["first", first.length]);
+});
+
+Deno.test("encodePickle writes a large number as it writes the same bigint", () => {
+  for (const limit of [2 ** 32, 2 ** 39, 2 ** 47, 2 ** 53 - 2]) {
+    for (const value of [limit - 1, limit, -limit, -limit - 1]) {
+      assertEquals(encodePickle(value), encodePickle(BigInt(value)), String(value));
+    }
+  }
+});
+
 Deno.test("integers around each number of bytes are read as they were written", () => {
   for (let bits = 7n; bits < 72n; bits += 8n) {
     for (const value of [2n ** bits - 1n, 2n ** bits, -(2n ** bits), -(2n ** bits) - 1n]) {
