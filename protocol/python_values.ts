@@ -169,50 +169,104 @@ const FROM_BUFFER = new PyGlobal("numpy", "frombuffer");
  * @throws {SerializationError} If Python has no equivalent of a part; the error has its path.
  */
 export function valueForPython(value: unknown, path: string): unknown {
-  return partForPython(value, path, 0, new Map());
+  return new ForPython(path).convert(value);
 }
 
-/** @param done What was converted, and to what. */
-function partForPython(value: unknown, path: string, depth: number, done: Map<object, unknown>): unknown {
-  if (depth > DEPTH_MAX) throw notForPython(path, `is nested deeper than ${DEPTH_MAX}, or contains itself`);
-  if (typeof value === "function" || typeof value === "symbol") {
-    throw notForPython(path, `is a ${typeof value}`);
-  }
-  if (typeof value !== "object" || value === null || value instanceof PyObject) return value;
-  let converted = done.get(value);
-  if (converted === undefined) done.set(value, converted = objectForPython(value, path, depth, done));
-  return converted;
-}
+class ForPython {
+  /** What was converted, and to what. */
+  readonly #done = new Map<object, unknown>();
+  readonly #name: string;
+  /** Indexes and names that lead to the part at hand. Only an error makes a path of them. */
+  readonly #steps: (number | string)[] = [];
 
-function objectForPython(value: object, path: string, depth: number, done: Map<object, unknown>): unknown {
-  const inside = (part: unknown, step: string) => partForPython(part, `${path}${step}`, depth + 1, done);
-  if (ArrayBuffer.isView(value)) return viewForPython(value, path);
-  if (hasLooseNames(value)) {
-    throw notForPython(path, "has properties beside its elements, or names that are symbols");
+  constructor(name: string) {
+    this.#name = name;
   }
-  const prototype = Object.getPrototypeOf(value) as object | null;
-  if (Array.isArray(value)) {
-    if (!Array.isArray(prototype)) throw notForPython(path, "is an instance of a class");
-    return Array.from(value, (item, i) => inside(item, `[${i}]`));
+
+  convert(value: unknown): unknown { // hot: per value
+    if (this.#steps.length > DEPTH_MAX) {
+      throw this.#refusal(`is nested deeper than ${DEPTH_MAX}, or contains itself`);
+    }
+    if (typeof value === "function" || typeof value === "symbol") throw this.#refusal(`is a ${typeof value}`);
+    if (typeof value !== "object" || value === null || value instanceof PyObject) return value;
+    let converted = this.#done.get(value);
+    if (converted === undefined) this.#done.set(value, converted = this.#object(value));
+    return converted;
   }
-  if (value instanceof Map) {
-    return new Map(
-      Array.from(value, ([key, entry], i) => [hashable(key, `${path}[${i}]`), inside(entry, `[${i}]`)]),
+
+  #inside(part: unknown, step: number | string): unknown {
+    this.#steps.push(step);
+    const converted = this.convert(part);
+    this.#steps.pop();
+    return converted;
+  }
+
+  #object(value: object): unknown {
+    if (ArrayBuffer.isView(value)) return this.#view(value);
+    if (hasLooseNames(value)) {
+      throw this.#refusal("has properties beside its elements, or names that are symbols");
+    }
+    const prototype = Object.getPrototypeOf(value) as object | null;
+    if (Array.isArray(value)) {
+      if (!Array.isArray(prototype)) throw this.#refusal("is an instance of a class");
+      const list = new Array<unknown>(value.length);
+      for (let i = 0; i < list.length; i++) list[i] = this.#inside(value[i], i);
+      return list;
+    }
+    if (value instanceof Map) {
+      return new Map(
+        Array.from(value, ([key, entry], i) => [this.#hashable(key, i), this.#inside(entry, i)]),
+      );
+    }
+    if (value instanceof Set) {
+      return new PyObject(SET, [Array.from(value, (item, i) => this.#hashable(item, i))]);
+    }
+    if (value instanceof Date && !Number.isNaN(value.getTime())) {
+      const year = value.getUTCFullYear();
+      if (year < 1 || year > 9999) throw this.#refusal("is a Date outside of the years 1 to 9999");
+      return new PyObject(DATETIME, [value.toISOString().replace("Z", "+00:00")]);
+    }
+    if (!isPlainPrototype(prototype)) {
+      const advice = adviceFor(value);
+      throw this.#refusal(`is an instance of a class${advice === undefined ? "" : ` (${advice})`}`);
+    }
+    const record: Record<string, unknown> = { ...value }; // so `__proto__` is a name like any other
+    for (const name of Object.keys(record)) record[name] = this.#inside(record[name], name);
+    return record;
+  }
+
+  /** Returns the key of a dict, or a member of a set: Python takes no lists and dicts there, but tuples. */
+  #hashable(value: unknown, index: number): unknown {
+    this.#steps.push(index);
+    let converted: unknown;
+    if (Array.isArray(value) && this.#steps.length <= DEPTH_MAX) {
+      converted = new PyTuple(Array.from(value, (item, i) => this.#hashable(item, i)));
+    } else if (value instanceof Date || value instanceof Uint8Array) converted = this.#object(value);
+    else if (typeof value !== "object" || value === null) converted = this.convert(value);
+    else throw this.#refusal("is an object in a Set, or the key of a Map, where Python takes none");
+    this.#steps.pop();
+    return converted;
+  }
+
+  #view(view: ArrayBufferView): unknown {
+    if (nameOn(view) !== undefined) throw this.#refusal("has properties besides its elements");
+    const name = isBuiltinView(view) ? viewName(view) : "";
+    const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
+    if (name === "Uint8Array") return bytes;
+    const dtype = dtypeOf(name);
+    if (dtype === undefined) throw this.#refusal("is a view that numpy does not know");
+    return new PyObject(FROM_BUFFER, [new PyObject(BYTEARRAY, [bytes]), dtype]); // read-only with `bytes`
+  }
+
+  #refusal(why: string): SerializationError {
+    const path = this.#name +
+      this.#steps.map((step) => typeof step === "number" ? `[${step}]` : `.${step}`).join("");
+    return new SerializationError(
+      `Cannot pass "${shownPath(path)}" to Python: it ${why}; ` +
+        "plain data, Date, Map, Set and typed arrays can be passed",
+      path,
     );
   }
-  if (value instanceof Set) {
-    return new PyObject(SET, [Array.from(value, (item, i) => hashable(item, `${path}[${i}]`))]);
-  }
-  if (value instanceof Date && !Number.isNaN(value.getTime())) {
-    const year = value.getUTCFullYear();
-    if (year < 1 || year > 9999) throw notForPython(path, "is a Date outside of the years 1 to 9999");
-    return new PyObject(DATETIME, [value.toISOString().replace("Z", "+00:00")]);
-  }
-  if (!isPlainPrototype(prototype)) {
-    const advice = adviceFor(value);
-    throw notForPython(path, `is an instance of a class${advice === undefined ? "" : ` (${advice})`}`);
-  }
-  return new Map(Object.entries(value).map(([name, entry]) => [name, inside(entry, `.${name}`)]));
 }
 
 /** Whether an object that can be passed has names that get lost: symbols, or properties beside elements. */
@@ -226,36 +280,6 @@ function hasLooseNames(value: object): boolean {
     if (last !== undefined && stepTo(last) !== `[${last}]`) return true;
   } else if (!isContainer && !isPlainPrototype(Object.getPrototypeOf(value) as object | null)) return false;
   return Object.getOwnPropertySymbols(value).length > 0;
-}
-
-/** Returns the key of a dict, or a member of a set: Python takes no lists and dicts there, but tuples. */
-function hashable(value: unknown, path: string, depth = 0): unknown {
-  if (Array.isArray(value) && depth < DEPTH_MAX) {
-    return new PyTuple(Array.from(value, (item, i) => hashable(item, `${path}[${i}]`, depth + 1)));
-  }
-  const isPlain = typeof value !== "object" || value === null || value instanceof Date ||
-    value instanceof Uint8Array;
-  if (isPlain) return valueForPython(value, path);
-  throw notForPython(path, "is an object in a Set, or the key of a Map, where Python takes none");
-}
-
-function viewForPython(view: ArrayBufferView, path: string): unknown {
-  if (nameOn(view) !== undefined) throw notForPython(path, "has properties besides its elements");
-  const name = isBuiltinView(view) ? viewName(view) : "";
-  const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
-  if (name === "Uint8Array") return bytes;
-  const dtype = dtypeOf(name);
-  if (dtype === undefined) throw notForPython(path, "is a view that numpy does not know");
-  return new PyObject(FROM_BUFFER, [new PyObject(BYTEARRAY, [bytes]), dtype]); // read-only with `bytes`
-}
-
-function notForPython(path: string, why: string): SerializationError {
-  return new SerializationError(
-    `Cannot pass "${
-      shownPath(path)
-    }" to Python: it ${why}; plain data, Date, Map, Set and typed arrays can be passed`,
-    path,
-  );
 }
 
 /** Returns a key as Python has it: it can be a tuple. */

@@ -115,6 +115,13 @@ Deno.test("valueForPython takes what Python has, too, and it comes back the same
   assertEquals(times.map(({ args }) => args[args.length - 1]), ["1970-01-01T00:00:00.005+00:00", "<f4"]);
 });
 
+Deno.test("valueForPython copies records and arrays, so that later changes are not sent", () => {
+  const value = { row: { n: 1 }, list: [1] };
+  const converted = valueForPython(value, "value");
+  value.row.n = value.list[0] = 2;
+  assertEquals(plainFromPython(decodePickle(encodePickle(converted))), { row: { n: 1 }, list: [1] });
+});
+
 Deno.test("valueForPython names the place of what Python has not", () => {
   const loop: unknown[] = [];
   loop.push(loop);
@@ -135,6 +142,10 @@ Deno.test("valueForPython names the place of what Python has not", () => {
     [[{ [Symbol("s")]: 1 }], "x[0]"],
     [new Map([[new Map(), 1]]), "x[0]"],
     [new Set([["a", {}]]), "x[0][1]"],
+    [
+      { a: [new Set([[1]])], b: new Map([[1, 2], [3, { c: Symbol("s") }]] as [number, unknown][]) },
+      "x.b[1].c",
+    ],
   ];
   for (const [value, path] of wrong) {
     assertEquals(assertThrows(() => valueForPython(value, "x"), SerializationError).path, path);
