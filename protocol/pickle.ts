@@ -15,6 +15,7 @@
  */
 
 import { toHex } from "../internal/bytes.ts";
+import { KnownStrings, READ_BYTES } from "./known_strings.ts";
 import { decodePythonText } from "./python_text.ts";
 import { SerializationError } from "./serialized.ts";
 
@@ -55,10 +56,10 @@ export class PyObject {
   readonly args: readonly unknown[];
   /** Argument of `__setstate__`; undefined if there is none. */
   state: unknown = undefined;
-  /** Items that would be appended or added. */
-  readonly items: unknown[] = [];
-  /** Entries that would be set, as on a dict. */
-  readonly entries: Map<unknown, unknown> = new Map();
+  /** Items that would be appended or added; undefined if there are none, as in most objects. */
+  items: unknown[] | undefined = undefined;
+  /** Entries that would be set, as on a dict; undefined if there are none. */
+  entries: Map<unknown, unknown> | undefined = undefined;
 
   /** Describes a call. */
   constructor(callable: unknown, args: readonly unknown[], state?: unknown) {
@@ -79,6 +80,9 @@ const LONG_BYTES_MAX = 4096;
 const SAFE_LONG_BYTES = 6;
 /** Characters of the name of a module or of its member: a pickle can refer to one many times. */
 const NAME_MAX = 1000;
+
+/** Reads short texts: `TextDecoder` takes several times as long for them. */
+const strings = new KnownStrings();
 
 /** Returns what is kept for a key of a dict, or a member of a set; undefined leaves it out. It may throw. */
 export type KeyFilter = (key: unknown) => unknown;
@@ -109,7 +113,10 @@ class PickleReader {
   #buffer = 0;
   #stack: unknown[] = [];
   #marks: number[] = [];
-  #memo = new Map<number, unknown>();
+  /** The memo, as far as its places were filled in order, as Python does. */
+  readonly #memo: unknown[] = [];
+  /** Its other places. With gaps in an array, a peer could make V8 rebuild that again and again. */
+  readonly #scattered = new Map<number, unknown>();
 
   constructor(bytes: Uint8Array, buffers: readonly Uint8Array[], keep: KeyFilter) {
     this.#bytes = bytes;
@@ -191,7 +198,7 @@ class PickleReader {
       case 0x32: // DUP
         return this.#push(this.#top());
       case 0x94: // MEMOIZE
-        return this.#put(this.#memo.size);
+        return this.#put(this.#memo.length + this.#scattered.size);
       case 0x71: // BINPUT
         return this.#put(this.#uint8());
       case 0x72: // LONG_BINPUT
@@ -260,7 +267,7 @@ class PickleReader {
           if ((this.#keywords += keywords.size) > this.#bytes.length) {
             fail("it says the same again and again");
           }
-          for (const [key, value] of keywords) object.entries.set(key, value);
+          for (const [key, value] of keywords) (object.entries ??= new Map()).set(key, value);
         }
         return this.#push(object);
       }
@@ -317,13 +324,16 @@ class PickleReader {
   #put(index: number): true {
     // Python counts from 0. Among all numbers, a peer can choose many whose hashes collide.
     if (index > Math.max(this.#bytes.length, 0xffff)) fail(`its memo has no place ${index}`);
-    this.#memo.set(index, this.#top());
+    const isNext = index === this.#memo.length && this.#scattered.size === 0;
+    if (isNext || index < this.#memo.length) this.#memo[index] = this.#top();
+    else this.#scattered.set(index, this.#top());
     return true;
   }
 
   #get(index: number): true {
-    if (!this.#memo.has(index)) fail(`nothing was kept as ${index}`);
-    return this.#push(this.#memo.get(index));
+    if (index < this.#memo.length) return this.#push(this.#memo[index]);
+    if (!this.#scattered.has(index)) fail(`nothing was kept as ${index}`);
+    return this.#push(this.#scattered.get(index));
   }
 
   #add(items: readonly unknown[]): true {
@@ -334,7 +344,7 @@ class PickleReader {
         if (member !== undefined) container.add(member);
       }
     } else {
-      const list = container instanceof PyObject ? container.items : container;
+      const list = container instanceof PyObject ? container.items ??= [] : container;
       if (!Array.isArray(list)) fail("something is added to what is no list");
       for (const item of items) list.push(item);
     }
@@ -343,7 +353,7 @@ class PickleReader {
 
   #set(items: readonly unknown[]): true {
     const container = this.#top();
-    const entries = container instanceof PyObject ? container.entries : container;
+    const entries = container instanceof PyObject ? container.entries ??= new Map() : container;
     if (!(entries instanceof Map)) fail("something is set in what is no dict");
     for (let i = 0; i + 1 < items.length; i += 2) {
       const key = this.#keep(items[i]);
@@ -378,7 +388,9 @@ class PickleReader {
   }
 
   #text(count: number): string {
-    return decodePythonText(this.#binary(count));
+    const at = this.#take(count);
+    const known = count > READ_BYTES ? undefined : strings.read(this.#bytes, at, count);
+    return known ?? decodePythonText(this.#bytes.subarray(at, at + count));
   }
 
   #line(): string {

@@ -192,12 +192,23 @@ Deno.test("decodePickle reads every opcode of protocols 2 to 5 that builtins and
 Deno.test("decodePickle keeps what would be added to, set on, and given to an object", () => {
   const call = "cm\nC\n)R";
   const filled = decodePickle(pickle(call, "K", 1, "a", "(K", 2, "e", "K", 3, "K", 4, "s.")) as PyObject;
-  assertEquals([filled.items, [...filled.entries]], [[1, 2], [[3, 4]]]);
+  assertEquals([filled.items, filled.entries], [[1, 2], new Map([[3, 4]])]);
   const keywords = decodePickle(pickle("cm\nC\n", "K", 1, 0x85, "}K", 2, "K", 3, "s", 0x92, ".")) as PyObject;
-  assertEquals([keywords.args, [...keywords.entries]], [[1], [[2, 3]]]);
+  assertEquals([keywords.args, keywords.entries], [[1], new Map([[2, 3]])]);
   const none = decodePickle(pickle("cm\nC\n", ")N", 0x92, ".")) as PyObject;
-  assertEquals([none.args, none.entries.size], [[], 0]);
+  assertEquals([none.args, none.items, none.entries], [[], undefined, undefined]);
   assertEquals(decodePickle(pickle("cm\nC\n", "K", 5, "R.")), new PyObject(new PyGlobal("m", "C"), [5]));
+});
+
+Deno.test("decodePickle finds the places of its memo in whatever order they were filled", () => {
+  const put = (
+    value: number,
+    place?: number,
+  ) => ["K", value, ...place === undefined ? [0x94] : ["q", place], "0"];
+  const puts = [put(10), put(11, 2), put(12, 1), put(13), put(14, 0), put(15, 2), put(16)];
+  const gets = [0, 1, 2, 3, 4].flatMap((place) => ["h", place]);
+  assertEquals(decodePickle(pickle(...puts.flat(), "(", ...gets, "l.")), [14, 12, 15, 13, 16]);
+  assertThrows(() => decodePickle(pickle(...put(1, 1), "h", 0, ".")), SerializationError, "nothing was kept");
 });
 
 Deno.test("decodePickle takes out-of-band buffers in their order", () => {
