@@ -122,6 +122,23 @@ Deno.test("SpecCluster waits for a worker that registers after its function has 
   assertEquals([starts, Object.values(workers).map(({ name }) => name).sort()], [2, ["0", "1"]]);
 });
 
+Deno.test("SpecCluster.scale moves the results of a worker whose start has not ended", async () => {
+  const roles = new Roles();
+  const worker: StartWorker = async (address, start) => {
+    const role = await roles.worker(address, start);
+    await new Promise((resolve) => start.signal.addEventListener("abort", resolve));
+    return role;
+  };
+  const workers = { first: roles.worker };
+  await using cluster = await SpecCluster.start({ scheduler: roles.scheduler, worker, workers, security });
+  await using client = await cluster.connectClient();
+  cluster.adapt({ minimum: 2 });
+  await client.waitForWorkers(2);
+  const value = await client.scatter(new Uint8Array(1e5), { workers: ["0"] });
+  await cluster.scale(1);
+  assertEquals([roles.log.at(-1), (await value.result()).length], ["0 ends", 1e5]);
+});
+
 Deno.test("SpecCluster tells of a worker that ends before it registers", async () => {
   const { scheduler } = new Roles();
   const ended = { address: "", finished: Promise.resolve(), close: () => Promise.resolve() };

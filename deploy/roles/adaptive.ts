@@ -107,7 +107,7 @@ export interface AdaptiveCluster {
   /** Measures time between looks. */
   readonly clock: Clock;
   /** Answers questions about the load. */
-  readonly control: Pick<SchedulerControl, "adaptiveTarget" | "load" | "workersToClose">;
+  readonly control: Pick<SchedulerControl, "adaptiveTarget" | "load" | "statuses" | "workersToClose">;
   /** Returns the workers that were not told to leave. */
   readonly staying: () => readonly Member[];
   /** Begins to start workers. */
@@ -167,6 +167,10 @@ export class AdaptiveLoop implements Adaptive {
     const { workers, graphs } = await control.load(signal);
     const staying = this.#cluster.staying();
     const starting = new Set(staying.flatMap((member) => member.isStarting ? [member.name] : []));
+    // A worker can be at work long before its start has ended. As in Dask, the scheduler's word counts.
+    if (starting.size > 0 && workers > staying.length - starting.size) {
+      for (const name of (await control.statuses(signal)).keys()) starting.delete(name);
+    }
     const running = staying.length - starting.size;
     // A graph that only Python can turn into tasks asks for one more worker, again and again. If one of this
     // cluster's can't do it, none can.
@@ -186,7 +190,12 @@ export class AdaptiveLoop implements Adaptive {
     if (start > 0) this.#start(start, staying.length);
     if (close.length === 0) return;
     logger.info(`Retiring workers ${close.join(", ")}`);
-    await orAborted(this.#cluster.close(staying.filter(({ name }) => close.includes(name))), signal);
+    const present: Member[] = [];
+    for (const member of staying.filter(({ name }) => close.includes(name))) {
+      if (member.isStarting && starting.has(member.name)) void member.close();
+      else present.push(member);
+    }
+    if (present.length > 0) await orAborted(this.#cluster.close(present), signal);
   }
 
   #start(count: number, running: number): void {

@@ -27,6 +27,7 @@ async function sizes(looks: number, answer: (running: number) => Answers): Promi
     control: {
       adaptiveTarget: () => Promise.resolve(answer(members.length).target),
       load: () => Promise.resolve({ graphs: 0, ...answer(members.length) }),
+      statuses: () => Promise.resolve(new Map()),
       workersToClose: () => Promise.resolve([]),
     },
     staying: () => members,

@@ -310,9 +310,9 @@ export class ClusterRoles {
   }
 
   async #empty(leaving: readonly Member[]): Promise<void> {
-    const names = leaving.flatMap((member) => member.isStarting ? [] : [member.name]);
     try {
-      if (names.length > 0) await this.#control.retire(names, true);
+      // One that is starting may have registered. The scheduler ignores names that it does not know.
+      await this.#control.retire(leaving.map(({ name }) => name), true);
     } finally {
       await Promise.all(leaving.map((member) => member.close()));
     }
@@ -320,14 +320,10 @@ export class ClusterRoles {
 
   /** Closes workers of an adaptive cluster. Those whose results no other worker can take go on. */
   async #closeSpared(members: readonly Member[]): Promise<void> {
-    const [starting, running] = [
-      members.filter(({ isStarting }) => isStarting),
-      members.filter(({ isStarting }) => !isStarting),
-    ];
-    for (const member of starting) void member.close();
-    if (running.length === 0) return;
-    const safe = await this.#control.retire(running.map(({ name }) => name));
-    await Promise.all(running.filter(({ name }) => safe.has(name)).map((member) => member.close()));
+    const safe = await this.#control.retire(members.map(({ name }) => name));
+    const emptied = members.filter(({ name }) => safe.has(name));
+    // A start that is given up may take long to end, and the next look must not wait for that.
+    await Promise.all(emptied.map((member) => member.isStarting ? void member.close() : member.close()));
   }
 
   async #close(): Promise<void> {

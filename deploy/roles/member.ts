@@ -49,7 +49,7 @@ export class Member {
     this.started.catch(() => options.onEnd(this));
   }
 
-  /** Whether it has not registered yet. */
+  /** Whether its start has not ended. The scheduler may know it already. */
   get isStarting(): boolean {
     return this.#role === undefined;
   }

@@ -45,6 +45,8 @@ export class AdaptiveCluster implements AsyncDisposable {
   closed = 0;
   /** Highest number of workers at a time. */
   most = 0;
+  /** Seconds from a worker's registration to the end of its start. */
+  lag = 0;
   readonly #setting: Setting;
   readonly #scheduler: SchedulerMember;
   readonly #role: Role;
@@ -138,6 +140,7 @@ export class AdaptiveCluster implements AsyncDisposable {
     while (!member.isRunning) await clock.sleep(10);
     this.#running.add(member);
     this.most = Math.max(this.most, this.size + 1);
+    if (this.lag > 0) await clock.sleep(1000 * this.lag, signal).catch(() => {}); // it is closed below
     const close = async () => {
       this.closed++;
       member.leave(false);

@@ -54,3 +54,16 @@ Deno.test("An adaptive cluster replaces workers that die, and all tasks end well
     assert(cluster.started >= 12 - 1, `seed ${seed}: ${cluster.started} workers were started`);
   }
 });
+
+Deno.test("An adaptive cluster keeps workers that are at work before their start has ended", async () => {
+  await using cluster = await AdaptiveCluster.start(1, { maximum: 4 });
+  cluster.lag = 1000;
+  cluster.submit(8, 10);
+  await cluster.pass(10);
+  assertEquals([cluster.started, cluster.closed], [4, 0]);
+  // When they are spare, their results are moved first.
+  await cluster.until(() => cluster.isDone && cluster.closed === 3);
+  await cluster.pass(1);
+  assertEquals([cluster.isDone, cluster.started, cluster.closed], [true, 4, 3]);
+  await cluster.fetchAll();
+});
