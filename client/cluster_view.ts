@@ -489,13 +489,15 @@ function secondsOf(time: Date | undefined): number | null {
 }
 
 /** Which runs are asked for, as Dask's schedulers take it. */
-type TaskStreamRequest = Readonly<Record<"start" | "stop" | "count" | "start_index", number | null>>;
+type TaskStreamRequest =
+  & Readonly<Record<"start" | "stop" | "count" | "start_index", number | null>>
+  & { readonly stop_index?: number };
 
 /** Asks a scheduler for runs of tasks. */
 export async function taskRuns(
   session: Session,
   request: TaskStreamRequest,
-  options?: WaitOptions,
+  options?: DeadlineOptions,
 ): Promise<readonly TaskRun[]> {
   const operation = SCHEDULER_OPERATIONS.get_task_stream as unknown as Operation<
     TaskStreamRequest,

@@ -105,6 +105,7 @@ export const DIAGNOSTICS = {
       stop: momentOf(message, "stop"),
       count: optionalNumber(message, "count"),
       start_index: optionalNumber(message, "start_index"),
+      stop_index: optionalNumber(message, "stop_index"),
     }), converted("a list of runs", (value) => factsByTask<TaskRecord>(value, "key"))),
     access: OBSERVE,
   },

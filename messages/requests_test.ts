@@ -79,6 +79,7 @@ const ON_ERROR = or("raise", kind(same("raise", "return", "return_pickle", "igno
 /** A request that is passed on. */
 const REQUEST = kind(same({ op: "identity", more: 1 }), [ABSENT, null, {}, { op: 1 }]);
 const EXCLUDE = kind([...same(["tasks"]), [new Set(["tasks", 1]), ["tasks"]], [ABSENT, []]]);
+const NULLABLE = or(null, NUMBER);
 const MOMENT = kind([[1.5, { at: 1.5 }], ["5 s", { ago: 5 }], [ABSENT, null]], [true, "soon", NaN]);
 const CANT_FEED = {
   kind: "refused",
@@ -155,7 +156,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
       name: kind(same("w"), [ABSENT, null, long(1001)]),
       now: NUMBER,
       resources: kind([...same({ gpu: 1 }), [{ gpu: "1" }, {}]], [ABSENT, 1]),
-      memory_limit: or(null, NUMBER),
+      memory_limit: NULLABLE,
       local_directory: orElse("", NAME),
       services: kind([...same({ web: 80 }), [ABSENT, {}], [5, {}]]),
       nanny: orElse(null, NAME),
@@ -223,7 +224,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
     kind(same({}, { a: { type: "Worker" } }), [null, { a: 1 }]),
   ],
   wait_for_workers: [
-    { n: WHOLE, workers: NAMES, timeout: or(null, NUMBER), typescript: flag(false) },
+    { n: WHOLE, workers: NAMES, timeout: NULLABLE, typescript: flag(false) },
     kind(same(null, [], ["tcp://h:1"]), ["OK", [1], {}]),
   ],
   restart: [{ timeout: PATIENCE, wait_for_workers: flag(true) }, NOTHING],
@@ -317,7 +318,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
 
   // What watches a cluster for a while
   get_task_stream: [
-    { start: MOMENT, stop: MOMENT, count: or(null, NUMBER), start_index: or(null, NUMBER) },
+    { start: MOMENT, stop: MOMENT, count: NULLABLE, start_index: NULLABLE, stop_index: NULLABLE },
     kind([...same([{ key: "x", nbytes: 1 }], []), [[{ key: ["x", 0] }], [{ key: X0 }]]], [null, [1], [{}]]),
   ],
   get_task_stream_index: [{}, COUNT],
@@ -409,7 +410,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   events: [{ topic: or(null, NAME) }, UNREAD],
 
   // What changes where tasks and results are
-  replicate: [{ keys: KEYS, n: or(null, NUMBER), workers: NAMES, delete: flag(true) }, UNREAD],
+  replicate: [{ keys: KEYS, n: NULLABLE, workers: NAMES, delete: flag(true) }, UNREAD],
   rebalance: [{ keys: or(null, KEYS), workers: NAMES }, UNREAD],
   amm_handler: [{ method: kind(same("start", "stop", "run_once", "running"), [ABSENT, "end"]) }, UNREAD],
   set_resources: [
@@ -426,15 +427,12 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
   shuffle_barrier: [{ id: NAME, run_id: NUMBER, consistent: flag(true) }, NOTHING],
 
   // What workers and nannies are asked for
-  broadcast: [
-    { msg: REQUEST, workers: NAMES, hosts: NAMES, nanny: flag(false), on_error: ON_ERROR },
-    UNREAD,
-  ],
+  broadcast: [{ msg: REQUEST, workers: NAMES, hosts: NAMES, nanny: flag(false), on_error: ON_ERROR }, UNREAD],
   proxy: [{ msg: REQUEST, worker: NAME }, UNREAD],
   versions: [{ packages: EXCLUDE }, UNREAD],
-  worker_logs: [{ n: or(null, NUMBER), workers: NAMES, nanny: flag(false) }, UNREAD],
-  logs: [{ n: or(null, NUMBER) }, UNREAD],
-  get_logs: [{ n: or(null, NUMBER) }, UNREAD],
+  worker_logs: [{ n: NULLABLE, workers: NAMES, nanny: flag(false) }, UNREAD],
+  logs: [{ n: NULLABLE }, UNREAD],
+  get_logs: [{ n: NULLABLE }, UNREAD],
   call_stack: [
     { keys: or(null, KEYS) },
     kind([...same({}, { a: { x: ["f"] } }), [{ a: new Map([[["x", 0], ["f"]]]) }, { a: { [X0]: ["f"] } }]], [
@@ -480,7 +478,7 @@ const SCHEDULER: Rows<typeof SCHEDULER_OPERATIONS> = {
 const WORKER: Rows<typeof WORKER_OPERATIONS> = {
   close: [{}, TEXT],
   echo: [{ data: ANYTHING }, UNREAD],
-  get_logs: [{ n: or(null, NUMBER) }, UNREAD],
+  get_logs: [{ n: NULLABLE }, UNREAD],
   identity: [{}, kind(same({ type: "Worker" }), [null, { type: "Scheduler" }])],
   links: [{}, LINKS],
   ping: [{}, kind(same(new Uint8Array(4)), ["pong", null])],
@@ -541,7 +539,7 @@ const control = (op: string) => ({ timeout: PATIENCE, reason: orElse(`nanny-${op
 const NANNY: Rows<typeof NANNY_OPERATIONS> = {
   close: [{}, TEXT],
   echo: [{ data: ANYTHING }, UNREAD],
-  get_logs: [{ n: or(null, NUMBER) }, kind(same([], [["INFO", "a line"]]), [null, "a line"])],
+  get_logs: [{ n: NULLABLE }, kind(same([], [["INFO", "a line"]]), [null, "a line"])],
   identity: [{}, kind(same({ type: "Nanny" }), [null, { type: "Worker" }])],
   links: [{}, LINKS],
   kill: [control("kill"), NOTHING],

@@ -9,6 +9,7 @@ import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { Client } from "../client.ts";
 import { sessionOf, type TaskRun, taskRuns } from "../cluster_view.ts";
+import type { Session } from "../session.ts";
 import { WATCH_OPTIONS, type WatchOptions } from "./which_client.ts";
 
 /** Runs of tasks from its beginning to its end. */
@@ -16,6 +17,13 @@ export interface TaskStream extends AsyncDisposable {
   /** Returns the runs that ended since it began; once it has ended, always the same ones. */
   runs(options?: WaitOptions): Promise<readonly TaskRun[]>;
 }
+
+/** Values of a message that a run can take: the scheduler keeps 100 steps of 9. */
+const RUN_VALUES = 1000;
+/** Values that a message may have with any configuration. */
+const VALUES_MIN = 100_000;
+
+const { get_task_stream_index: INDEX } = SCHEDULER_OPERATIONS;
 
 const OPTIONS: Kinds<WatchOptions> = WATCH_OPTIONS;
 
@@ -38,19 +46,36 @@ export async function getTaskStream(options: WatchOptions = {}): Promise<TaskStr
   checkOptions("getTaskStream", options, OPTIONS);
   const { client = Client.current, ...wait } = options;
   const session = sessionOf(client);
-  const { get_task_stream_index: index } = SCHEDULER_OPERATIONS;
   // A number, not a time: the clocks of this program and of the workers may differ.
-  const start_index = await session.ask(index, {}, wait, index.op);
-  const ask = (waiting?: WaitOptions) =>
-    taskRuns(session, { start: null, stop: null, count: null, start_index }, waiting);
+  const first = await session.ask(INDEX, {}, wait, INDEX.op);
   let ended: Promise<readonly TaskRun[]> | undefined;
   return {
     runs(waiting) {
       checkOptions("TaskStream.runs", waiting, WAIT_OPTIONS);
-      return ended ?? ask(waiting);
+      return ended ?? runsFrom(session, first, waiting);
     },
     async [Symbol.asyncDispose]() {
-      await (ended ??= ask());
+      await (ended ??= runsFrom(session, first));
     },
   };
+}
+
+/**
+ * Returns the runs from number `first` on. They can be too many for one message, so they come in pages. The
+ * latest come first: the scheduler forgets the oldest meanwhile, which must leave no gap.
+ */
+async function runsFrom(session: Session, first: number, options?: WaitOptions): Promise<readonly TaskRun[]> {
+  const request = { start: null, stop: null, count: null, start_index: first };
+  if (session.isPython) return await taskRuns(session, request, options); // it has no pages
+  using deadline = session.deadline(options, "get_task_stream");
+  const values = session.config.wholeNumber("distributed.comm.limits.message-values") ?? VALUES_MIN;
+  const size = Math.floor(values / RUN_VALUES);
+  const pages: (readonly TaskRun[])[] = [];
+  for (let end = await session.ask(INDEX, {}, deadline, INDEX.op); end > first; end -= size) {
+    const range = { start_index: Math.max(end - size, first), stop_index: end };
+    const page = await taskRuns(session, { ...request, ...range }, deadline);
+    pages.push(page);
+    if (page.length < size) break;
+  }
+  return pages.reverse().flat();
 }

@@ -1,7 +1,15 @@
 /** What a program can watch for a while: task streams, memory, reports. */
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { getTaskStream, MemorySampler, performanceReport } from "../../mod.ts";
+import {
+  Client,
+  Config,
+  getTaskStream,
+  MemorySampler,
+  performanceReport,
+  Scheduler,
+  Worker,
+} from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
 Deno.test("getTaskStream has the runs between its begin and its end", async () => {
@@ -27,6 +35,18 @@ Deno.test("getTaskStream has the runs between its begin and its end", async () =
   ]);
   assertEquals((await client.getTaskStream(undefined, { count: 1 })).length, 1);
   assertEquals(await client.getTaskStream(undefined, { stop: new Date(0) }), []);
+});
+
+Deno.test("getTaskStream has all runs in order, also if they are too many for one message", async () => {
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
+  await using _worker = await Worker.start(scheduler.address, { nthreads: 1 });
+  const config = new Config().with({ "distributed.comm.limits.message-values": 100_000 });
+  await using client = await Client.connect(scheduler.address, { config });
+  const stream = await getTaskStream({ client });
+  await client.gather(client.map((x: number) => x, Array(4050).keys()));
+  const runs = await stream.runs();
+  assertEquals([runs.length, new Set(runs.map(({ key }) => key)).size], [4050, 4050]);
+  assertEquals(runs.slice(-250), await client.getTaskStream(undefined, { count: 250 }));
 });
 
 Deno.test("performanceMetrics tells for what workers spent their time", async () => {

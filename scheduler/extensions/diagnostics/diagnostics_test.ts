@@ -39,6 +39,7 @@ Deno.test("TaskStream remembers runs from the first question on, the latest ones
   fixture.compute("c", "d");
   assertEquals([stream(), fixture.answer("get_task_stream_index")], [["b", "c", "d"], 4]);
   assertEquals([stream({ start_index: 3 }), stream({ start_index: 4 })], [["d"], []]);
+  assertEquals(stream({ start_index: 0, stop_index: 3 }), ["b", "c"]);
   assertEquals([stream({ count: 2 }), stream({ start: 0, count: 2 })], [["c", "d"], ["b", "c"]]);
 });
 

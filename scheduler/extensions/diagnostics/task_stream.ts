@@ -44,9 +44,9 @@ export class TaskStream implements Extension {
 
   /** Handlers of requests, by operation. */
   readonly requests: RequestHandlers = {
-    get_task_stream: (m, { start, stop, count, start_index: first }) => {
+    get_task_stream: (m, { start, stop, count, start_index: first, stop_index: end }) => {
       this.#isOn = true;
-      if (first !== null) return this.#between(first, this.#count);
+      if (first !== null) return this.#between(first, end ?? this.#count);
       const from = start === null ? null : this.#after(timeOf(m, start));
       const to = stop === null ? null : this.#after(timeOf(m, stop));
       if (count === null || (from !== null && to !== null)) {
