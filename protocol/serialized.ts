@@ -82,11 +82,16 @@ export class Pickled {
   readonly header: SerializedHeader;
   /** Out-of-band buffers, in order. */
   readonly frames: readonly Uint8Array[];
+  /** Bytes of the pickle and its buffers. */
+  readonly totalBytes: number;
 
   /** Joins a header and its frames. */
   constructor(header: SerializedHeader, frames: readonly Uint8Array[]) {
     this.header = header;
     this.frames = frames;
+    const pickle = header["pickled-obj"];
+    this.totalBytes = pickle instanceof Uint8Array ? pickle.byteLength : 0;
+    for (const frame of frames) this.totalBytes += frame.byteLength;
   }
 }
 

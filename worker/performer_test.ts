@@ -6,7 +6,7 @@ import type { RunSpec } from "../messages/run_spec.ts";
 import type { ComputeTask } from "../messages/scheduler_worker.ts";
 import { serializeValue } from "../protocol/values.ts";
 import { decodeError } from "../protocol/remote_error.ts";
-import { Serialized } from "../protocol/serialized.ts";
+import { Pickled } from "../protocol/serialized.ts";
 import type { ExecutionRequest, Executor } from "./executor/executor.ts";
 import { LaterStore } from "../testing/later_store.ts";
 import { MemoryStore } from "./memory/memory_store.ts";
@@ -185,7 +185,7 @@ Deno.test("Performer fails a task of another runtime in words, and goes on", asy
   const sent: SchedulerMessage[] = [];
   await using scope = new Scope();
   const performer = performerOf(new MemoryStore(), UNUSED, scope, sent);
-  const foreign = new Serialized({ serializer: "pickle" }, [new Uint8Array([0x80, 5, 0x2e])]);
+  const foreign = new Pickled({ serializer: "pickle" }, [new Uint8Array([0x80, 5, 0x2e])]);
   performer.handle([compute("load-1" as Key, foreign)]);
   const [message] = sent;
   assert(message?.op === "task-erred" && sent.length === 1);

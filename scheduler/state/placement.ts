@@ -22,6 +22,11 @@ export const MANY_WORKERS = 20;
 const MAX_SHORT_TASKS_PER_THREAD = 256;
 /** The same for a Python worker, which needs half a millisecond for the shortest task. */
 const MAX_PYTHON_TASKS_PER_THREAD = 32;
+/**
+ * Maximum bytes of tasks that a Python worker gets ahead. It begins none until it has read them all. So with
+ * more it would look stuck, and they would be sent to the next worker, with the same end.
+ */
+const PYTHON_AHEAD_BYTES = 4 * 2 ** 20;
 /** After a result of so many bytes, Python workers get the tasks of its group by Dask's rule. */
 const LARGE_BYTES = 2 ** 20;
 /** So they do if a task has more dependents: these would be looked through again and again. */
@@ -119,8 +124,9 @@ function pythonTasksPerThread(m: SchedulerMachine, ws: WorkerState, next: TaskSt
   if (counts[State.MEMORY] === 0 || largestBytes >= LARGE_BYTES || dependents.size > FEW_DEPENDENTS) return 0;
   // As in Dask, chains end before further ones begin.
   if (dependents.list.some(({ dependencies }) => dependencies.size === 1)) return 0;
+  const most = Math.min(MAX_PYTHON_TASKS_PER_THREAD, PYTHON_AHEAD_BYTES / next.argumentBytes / ws.nthreads);
   // One that was full gets many tasks at once later. They are neighbours, whose results are used together.
-  return ws.pool.notFull.has(ws) ? MAX_PYTHON_TASKS_PER_THREAD : MAX_PYTHON_TASKS_PER_THREAD / 2;
+  return ws.pool.notFull.has(ws) ? most : most / 2;
 }
 
 /** Updates whether a worker is idle, saturated, full or crowded. Called after its load changed. */

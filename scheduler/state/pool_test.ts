@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../internal/assert.ts";
 import type { Key } from "../../messages/common.ts";
-import { Serialized } from "../../protocol/serialized.ts";
+import { Pickled } from "../../protocol/serialized.ts";
 import { A, ALICE, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { taskFinished, updateGraph } from "../../testing/scheduler_simulation.ts";
 import { wantTask } from "./graph.ts";
@@ -11,7 +11,7 @@ import { State, type TaskState } from "./task_state.ts";
 import { fillSlots, runTransitions } from "./transitions.ts";
 import { WorkerState } from "./worker_state.ts";
 
-const PICKLE = new Serialized({ serializer: "pickle" }, [new Uint8Array([0x80, 5, 0x2e])]);
+const PICKLE = new Pickled({ serializer: "pickle" }, [new Uint8Array([0x80, 5, 0x2e])]);
 const PYTHON = "tls://10.0.0.9:9009" as typeof A;
 
 /** A task for workers of Python, which no client of this package can submit yet. */

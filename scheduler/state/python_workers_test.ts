@@ -1,5 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../messages/common.ts";
+import type { PythonRow } from "../../messages/python_graph.ts";
 import { canonicalForm } from "../../protocol/keys.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { pythonGraph, taskErred, taskFinished } from "../../testing/scheduler_simulation.ts";
@@ -182,6 +183,20 @@ Deno.test("A Python worker gets more tasks than by Dask's rule if they are short
     return tasksIn(fixture.finish(first[0] ?? "", nbytes, seconds)).length;
   };
   assertEquals([sentAfter(8, 0.001), sentAfter(2 ** 20, 0.001), sentAfter(8, 0.1)], [62, 1, 1]);
+});
+
+Deno.test("A Python worker gets only a few MiB of tasks ahead, in their pickles or in buffers", () => {
+  const sentOf = (large: Partial<PythonRow>) => {
+    const fixture = new Fixture([A]);
+    const names = Array.from({ length: 200 }, (_, i) => `x-${i}`);
+    const rows = pythonGraph(names.map((key) => [key]), names).rows.map((row) => ({ ...row, ...large }));
+    const [first = ""] = tasksIn(fixture.submit([], names, { rows }));
+    fixture.finish(first);
+    return fixture.state.workers.get(A)?.processing.size;
+  };
+  const sizes = [2 ** 10, 2 ** 18, 2 ** 22].map((size) => new Uint8Array(size));
+  assertEquals(sizes.map((task) => sentOf({ task })), [64, 16, 3]);
+  assertEquals(sizes.map((buffer) => sentOf({ buffers: [buffer] })), [64, 16, 3]);
 });
 
 Deno.test("A Python worker that is full of short tasks gets the next ones when half are done", () => {

@@ -14,7 +14,7 @@ import {
   type TaskArguments,
 } from "../../messages/run_spec.ts";
 import type { FrameText } from "../../protocol/frame_text.ts";
-import type { Serialized } from "../../protocol/serialized.ts";
+import { Pickled } from "../../protocol/serialized.ts";
 import { assert } from "../../internal/assert.ts";
 import { hasSameBytes } from "../../internal/bytes.ts";
 import { NO_STATE } from "../../internal/recommendations.ts";
@@ -225,11 +225,11 @@ export class TaskState extends DetailedTask {
       : [hash, this.#work as TaskArguments, this.references];
   }
 
-  /** Bytes of the arguments; Infinity if they can't be told. */
+  /** Bytes of the arguments; for a task of Python, those of its pickle with its buffers. */
   get argumentBytes(): number { // hot: per task
     const work = this.#work;
     if (work instanceof Uint8Array) return work.byteLength;
-    return this.group.function === null ? Infinity : (work as Serialized).nbytes;
+    return work instanceof Pickled ? work.totalBytes : work?.nbytes ?? 0;
   }
 
   /** Its rank, as it is sent. */
