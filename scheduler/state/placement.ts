@@ -23,10 +23,10 @@ const MAX_SHORT_TASKS_PER_THREAD = 256;
 /** The same for a Python worker, which needs half a millisecond for the shortest task. */
 const MAX_PYTHON_TASKS_PER_THREAD = 32;
 /**
- * Maximum bytes of tasks that a Python worker gets ahead. It begins none until it has read them all. So with
- * more it would look stuck, and they would be sent to the next worker, with the same end.
+ * Maximum bytes of tasks that a worker gets ahead. It begins none of a batch until it has read them all. So
+ * with more it would look stuck, and they would be sent to the next worker, with the same end.
  */
-const PYTHON_AHEAD_BYTES = 4 * 2 ** 20;
+const AHEAD_BYTES = 4 * 2 ** 20;
 /** After a result of so many bytes, Python workers get the tasks of its group by Dask's rule. */
 const LARGE_BYTES = 2 ** 20;
 /** So they do if a task has more dependents: these would be looked through again and again. */
@@ -95,10 +95,10 @@ export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: T
   if (busy < Math.max(Math.ceil(m.workerSaturation * nthreads), 1)) return false;
   // All tasks of a worker that died are suspects. If they stayed together, all would fail for one.
   if (candidate !== undefined && candidate.suspicious > 0) return true;
-  const most = ws.pool.runtime === "python"
-    ? pythonTasksPerThread(m, ws, candidate ?? ws.pool.queued.peek())
-    : MAX_SHORT_TASKS_PER_THREAD;
+  const next = candidate ?? ws.pool.queued.peek();
+  const most = ws.pool.runtime === "python" ? pythonTasksPerThread(m, ws, next) : MAX_SHORT_TASKS_PER_THREAD;
   if (busy >= nthreads * most) return true;
+  if (next !== undefined && busy * next.argumentBytes >= AHEAD_BYTES) return true;
   return ws.prefixCounts.fills(nthreads, m.workerQueueTime);
 }
 
@@ -124,9 +124,8 @@ function pythonTasksPerThread(m: SchedulerMachine, ws: WorkerState, next: TaskSt
   if (counts[State.MEMORY] === 0 || largestBytes >= LARGE_BYTES || dependents.size > FEW_DEPENDENTS) return 0;
   // As in Dask, chains end before further ones begin.
   if (dependents.list.some(({ dependencies }) => dependencies.size === 1)) return 0;
-  const most = Math.min(MAX_PYTHON_TASKS_PER_THREAD, PYTHON_AHEAD_BYTES / next.argumentBytes / ws.nthreads);
   // One that was full gets many tasks at once later. They are neighbours, whose results are used together.
-  return ws.pool.notFull.has(ws) ? most : most / 2;
+  return ws.pool.notFull.has(ws) ? MAX_PYTHON_TASKS_PER_THREAD : MAX_PYTHON_TASKS_PER_THREAD / 2;
 }
 
 /** Updates whether a worker is idle, saturated, full or crowded. Called after its load changed. */

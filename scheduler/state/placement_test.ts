@@ -54,6 +54,26 @@ Deno.test("SchedulerState sends tasks of unknown duration by Dask's rule, and ma
   assertEquals(worker?.processing.size, 512, "never more than 256 a thread");
 });
 
+Deno.test("SchedulerState sends only a few MiB of short tasks ahead, from the queue or as they arrive", () => {
+  const sentOf = (bytes: number, isKnown: boolean) => {
+    const fixture = new SchedulerFixture();
+    fixture.addWorker(A, 1);
+    fixture.client(ALICE, updateGraph([["t-first"]]));
+    if (isKnown) fixture.finish("t-first", 8, 0);
+    const [graph, args] = [manyTasks(300), new Uint8Array(bytes)];
+    const groups = graph.groups.map((group) => ({
+      ...group,
+      tasks: group.tasks.map(([key]) => [key, args, []] as const),
+    }));
+    fixture.client(ALICE, { ...graph, groups });
+    if (!isKnown) fixture.finish("t-first", 8, 0);
+    return fixture.state.workers.get(A)?.processing.size;
+  };
+  for (const isKnown of [false, true]) {
+    assertEquals([2 ** 10, 2 ** 18, 2 ** 23].map((bytes) => sentOf(bytes, isKnown)), [256, 16, 2]);
+  }
+});
+
 Deno.test("SchedulerState sends long tasks one by one, and short ones beside a long one for the other threads", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A, 2);

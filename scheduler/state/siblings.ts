@@ -18,6 +18,8 @@ const BATCH_SECONDS = 100e-6;
 const HANDLING_SECONDS = 20e-6;
 /** Number of workers that share the tasks at least, if there are so many of both. */
 const WORKERS_MIN = 20;
+/** Arguments with more bytes take longer to send than a batch does. */
+const LARGE_BYTES = 64 * 1024;
 
 /** Returns the worker whose batch has room for `ts` beside its siblings; null if one has to be chosen. */
 export function joinSiblings(m: SchedulerMachine, ts: TaskState): WorkerState | null { // hot: per task
@@ -43,7 +45,7 @@ export function leadSiblings(m: SchedulerMachine, ts: TaskState, ws: WorkerState
 
 /** An actor stays where it is made. A task whose worker died may be the reason, and take others with it. */
 function goesAlone(ts: TaskState): boolean { // hot: per task
-  return ts.isActor || ts.suspicious > 0;
+  return ts.isActor || ts.suspicious > 0 || ts.argumentBytes > LARGE_BYTES;
 }
 
 /**
