@@ -77,6 +77,12 @@ def fail(x):
     raise ValueError(x)
 
 
+async def chunks(client, count, start):
+    values = [noise(i, 2**20) for i in range(count)]
+    start()
+    return all(first == 7 for first in await client.gather(client.map(lambda chunk: chunk[0], values)))
+
+
 async def errors(client, count, start):
     return all(await asyncio.gather(*[future.exception() for future in client.map(fail, distinct(count))]))
 

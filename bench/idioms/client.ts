@@ -71,6 +71,12 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     const values = await client.gather(indices(count).map((i) => client.submit(find, table, i)));
     return values.every((x, i) => x === entries[i]?.[1]);
   },
+  async chunks(client, count, start) {
+    const chunks = indices(count).map((i) => noise(i, 2 ** 20));
+    start();
+    const firsts = await client.gather(client.map((chunk: Uint8Array) => chunk[0], chunks));
+    return firsts.every((first) => first === 7);
+  },
   async errors(client, count) {
     const fail = (x: number) => {
       throw new RangeError(String(x));
