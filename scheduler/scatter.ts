@@ -56,7 +56,7 @@ export interface ScatterHost {
 /** Stores values on workers. */
 export class ScatterRelay {
   readonly #host: ScatterHost;
-  /** Number of requests so far: each begins with the next worker. */
+  /** Number of values so far: each begins with the next worker. */
   #turn = 0;
   /** For each worker that is being given values, whether it was retired meanwhile. */
   readonly #giving = new Set<{ readonly worker: Address; isRetired: boolean }>();
@@ -91,7 +91,8 @@ export class ScatterRelay {
       performer.clientSays(client, [{ op: "client-desires-keys", keys }]);
       return keys;
     }
-    const turn = this.#turn++;
+    const turn = this.#turn;
+    this.#turn += keys.length;
     const runtime = typescript ? "deno" : undefined;
     const wanted = { count: 1, among: workers, timeout: Math.min(timeout, WAIT_MAX), runtime } as const;
     const running = await performer.waitForWorkers(wanted, signal);

@@ -190,3 +190,9 @@ Deno.test("ScatterRelay gives a value to another worker if its own has left whil
   });
   assertEquals(await workers.scatter("x", "y"), [[OTHER], [OTHER]]);
 });
+
+Deno.test("ScatterRelay goes on with the worker after the last one that got a value", async () => {
+  const workers = new TwoWorkers(() => {});
+  const holders = [await workers.scatter("a", "b"), await workers.scatter("c"), await workers.scatter("d")];
+  assertEquals(holders.flat(2), [WORKER, OTHER, WORKER, OTHER]);
+});
