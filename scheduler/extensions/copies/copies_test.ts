@@ -276,8 +276,7 @@ Deno.test("Copies spreads copies evenly, and does not compare all workers for ea
 /** A holds so many values, and B is to have copies. Returns their keys and the number of the answer. */
 function replicateMany(fixture: ExtensionFixture, length: number): [string[], number] {
   const keys = Array.from({ length }, (_, i) => `x${i}`);
-  const each = (value: unknown) => Object.fromEntries(keys.map((key) => [key, value]));
-  fixture.say(ALICE, { op: "update-data", who_has: each([A]), nbytes: each(1), client: ALICE });
+  hold(fixture, A, keys, 1);
   return [keys, fixture.ask("replicate", { keys })];
 }
 
@@ -358,4 +357,22 @@ Deno.test("The memory manager leaves a copy on a worker that stays, whoever uses
     fixture.answer("amm_handler", { method: "run_once" });
     assertEquals(holders(fixture, "x"), isUsed ? [A, B] : [B]);
   }
+});
+
+/** A worker holds values of this size. */
+function hold(fixture: ExtensionFixture, worker: Address, keys: readonly string[], nbytes: number): void {
+  const each = (value: unknown) => Object.fromEntries(keys.map((key) => [key, value]));
+  fixture.say(ALICE, { op: "update-data", who_has: each([worker]), nbytes: each(nbytes), client: ALICE });
+}
+
+Deno.test("Copies relieves all full workers alike if there is not room for all that they could give", () => {
+  const fixture = new ExtensionFixture({ rebalance: { ...LIMITS.rebalance, recipientMax: 0.1 } });
+  const [taker, tooFull] = ["tls://10.0.1.1:1", "tls://10.0.1.2:1"] as [Address, Address];
+  for (const address of [taker, tooFull]) fixture.addWorker(address);
+  for (const [worker, length] of [[A, 9], [B, 9], [tooFull, 1]] as const) {
+    hold(fixture, worker, Array.from({ length }, (_, i) => `${worker}-${i}`), 100);
+  }
+  fixture.ask("rebalance");
+  const moved = fixture.commands.flatMap((command) => command.split(" ").slice(2));
+  assertEquals([A, B].map((worker) => moved.filter((key) => key.startsWith(worker)).length), [2, 2]);
 });

@@ -6,6 +6,7 @@
  */
 
 import type { Key } from "../../../messages/common.ts";
+import { Heap, type HeapItem } from "../../../internal/heap.ts";
 import { sum } from "../../../internal/sum.ts";
 import type { MemoryMeasure } from "../../../messages/diagnostics.ts";
 import { memoryUsed } from "../../state/memory.ts";
@@ -42,6 +43,11 @@ interface Balance {
   least: number;
 }
 
+interface Sender extends Balance, HeapItem {
+  /** Its movable results that were not looked at yet, roughly the oldest first. */
+  readonly left: Iterator<TaskState, undefined>;
+}
+
 /** Returns moves from workers that hold more than the mean to those that hold less. */
 export function planMoves(
   workers: readonly WorkerState[],
@@ -50,37 +56,46 @@ export function planMoves(
 ): Move[] {
   const used = workers.map((ws) => memoryUsed(ws, limits.measure));
   const mean = Math.floor(sum(used, (bytes) => bytes) / Math.max(workers.length, 1));
-  const senders: Balance[] = [];
+  const senders = new Heap<Sender>((left, right) => left.most > right.most);
   const recipients: Balance[] = [];
   for (const [i, ws] of workers.entries()) {
     const [nbytes = 0, limit] = [used[i], ws.memoryLimit];
     const half = Math.floor(limits.gap / 2 * limit);
     if (ws.hasWhat.size > 0 && nbytes >= mean + half && nbytes >= limits.senderMin * limit) {
-      senders.push({ ws, most: nbytes - mean, least: nbytes - mean - half });
+      const left = Iterator.from(ws.hasWhat).filter(({ key }) => movable === null || movable.has(key));
+      senders.push({ heapIndex: -1, ws, most: nbytes - mean, least: nbytes - mean - half, left });
     } else if (nbytes < mean - half && (limit === 0 || nbytes < limits.recipientMax * limit)) {
       recipients.push({ ws, most: mean - nbytes, least: mean - nbytes - half });
     }
   }
   const moves: Move[] = [];
-  recipients.sort(byMost);
-  for (const sender of senders.sort(byMost)) {
-    for (const task of sender.ws.hasWhat) { // roughly the oldest first
-      if (sender.least <= 0) break;
-      // A larger one would make a recipient of the sender, and come back.
-      if (task.size > sender.most || (movable !== null && !movable.has(task.key))) continue;
-      const index = recipients.findIndex(({ ws }) => !task.whoHas.has(ws));
-      const recipient = recipients[index];
-      if (recipient === undefined || task.size > recipient.most) continue; // later ones take even less
-      moves.push({ task, from: sender.ws, to: recipient.ws });
-      for (const balance of [sender, recipient]) {
-        balance.most -= task.size;
-        balance.least -= task.size;
-      }
-      recipients.splice(index, 1);
-      if (recipient.least > 0) recipients.splice(placeOf(recipient, recipients), 0, recipient);
-    }
+  recipients.sort((left, right) => right.most - left.most);
+  // Always from the fullest: the recipients may have no room left before all senders are at the mean.
+  while (recipients.length > 0) {
+    const sender = senders.pop();
+    if (sender === undefined) break;
+    const task = sender.left.next().value;
+    if (task === undefined || sender.least <= 0) continue;
+    const to = give(task, sender, recipients);
+    if (to !== undefined) moves.push({ task, from: sender.ws, to });
+    senders.push(sender);
   }
   return moves;
+}
+
+/** Counts a result for the recipient that has most room, and returns that; undefined if the result stays. */
+function give(task: TaskState, sender: Balance, recipients: Balance[]): WorkerState | undefined {
+  if (task.size > sender.most) return undefined; // it would make a recipient of the sender, and come back
+  const index = recipients.findIndex(({ ws }) => !task.whoHas.has(ws));
+  const recipient = recipients[index];
+  if (recipient === undefined || task.size > recipient.most) return undefined; // later ones take even less
+  for (const balance of [sender, recipient]) {
+    balance.most -= task.size;
+    balance.least -= task.size;
+  }
+  recipients.splice(index, 1);
+  if (recipient.least > 0) recipients.splice(placeOf(recipient, recipients), 0, recipient);
+  return recipient.ws;
 }
 
 /** Returns where a recipient belongs among sorted ones. To sort them for each move would take seconds. */
@@ -92,8 +107,4 @@ function placeOf({ most }: Balance, sorted: readonly Balance[]): number {
     else high = middle;
   }
   return low;
-}
-
-function byMost(left: Balance, right: Balance): number {
-  return right.most - left.most;
 }
