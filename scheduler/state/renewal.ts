@@ -8,7 +8,7 @@
 const SECONDS = 2;
 /** For each so many missing copies, the next request waits one renewal. */
 export const COPIES_PER_RENEWAL = 5000;
-/** The most renewals that it waits. `replicate` gives up after 15 without a new copy. */
+/** The most renewals that it waits. `replicate` may give up after 15 without a new copy. */
 const RENEWALS_MAX = 10;
 
 /**

@@ -21,11 +21,12 @@ import type { WorkerState } from "../../state/worker_state.ts";
 import { loseCopy } from "../../state/worker_stimuli.ts";
 import { planMoves, type RebalanceLimits } from "./rebalance.ts";
 
-/** Seconds without a new copy after which the missing ones are given up. */
+/** Seconds without a new copy after which the missing ones are given up, plus more for each MB. */
 const PATIENCE = 30;
+/** A holder sends to many at once, so each gets only a part of what the network carries. */
+const PATIENCE_PER_MB = 1;
 /** With more missing copies than this, an order looks at all of them only at its renewals. */
 const FEW = 1000;
-const LATE = `no copy came within ${PATIENCE} s. See the logs of the workers, or try again`;
 
 /** Copies that are being made for one request. */
 interface Order {
@@ -40,6 +41,8 @@ interface Order {
   readonly failed: Map<TaskState, string>;
   /** Results that may be done since the last look: their last copy came, or a receiver has failed. */
   readonly tried: Set<TaskState>;
+  /** Seconds that it waits for the next copy, which may be of its largest result. */
+  readonly patience: number;
   /** When the missing copies are given up, in seconds since the epoch. */
   until: number;
   /** When they are asked for again. */
@@ -139,7 +142,7 @@ export class Copies implements Extension {
     for (const order of this.#orders.values()) {
       const receivers = order.receivers.get(ts);
       if (receivers === undefined) continue;
-      if (receivers.delete(ws)) order.until = m.now + PATIENCE;
+      if (receivers.delete(ws)) order.until = m.now + order.patience;
       if (receivers.size === 0 || order.refused.has(ts)) order.tried.add(ts);
     }
   }
@@ -168,6 +171,8 @@ export class Copies implements Extension {
     success: Order["success"],
   ): unknown {
     if (receivers.size === 0) return success;
+    const largest = receivers.keys().reduce((most, { size }) => Math.max(most, size), 0);
+    const patience = PATIENCE + Math.floor(PATIENCE_PER_MB * largest / 1e6);
     const order: Order = {
       ask,
       receivers,
@@ -175,7 +180,8 @@ export class Copies implements Extension {
       refused: new Map(),
       failed: new Map(),
       tried: new Set(),
-      until: m.now + PATIENCE,
+      patience,
+      until: m.now + patience,
       renewal: Renewal.after(m.now),
       success,
     };
@@ -193,7 +199,7 @@ export class Copies implements Extension {
     for (const ts of tasks) {
       const receivers = order.receivers.get(ts) as Set<WorkerState>;
       for (const ws of receivers) {
-        if (ts.whoHas.has(ws)) order.until = m.now + PATIENCE;
+        if (ts.whoHas.has(ws)) order.until = m.now + order.patience;
         if (ts.whoHas.has(ws) || m.workers.get(ws.address) !== ws) receivers.delete(ws);
       }
       const isThere = receivers.size === 0;
@@ -206,10 +212,11 @@ export class Copies implements Extension {
     if (order.receivers.size === 0) this.#end(m, order);
   }
 
-  #end(m: SchedulerMachine, { ask, receivers, failed, success }: Order): void {
+  #end(m: SchedulerMachine, { ask, receivers, failed, patience, success }: Order): void {
     this.#orders.delete(ask);
     const keys = [...failed.keys(), ...receivers.keys()].map(({ key }) => key);
-    const [reason = LATE] = failed.values();
+    const late = `no copy came within ${patience} s. See the logs of the workers, or try again`;
+    const [reason = late] = failed.values();
     m.reply(ask, keys.length === 0 ? success : { ...failure(keys), reason });
   }
 }

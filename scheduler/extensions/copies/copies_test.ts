@@ -376,3 +376,16 @@ Deno.test("Copies relieves all full workers alike if there is not room for all t
   const moved = fixture.commands.flatMap((command) => command.split(" ").slice(2));
   assertEquals([A, B].map((worker) => moved.filter((key) => key.startsWith(worker)).length), [2, 2]);
 });
+
+Deno.test("Copies waits longer for a large result, which takes longer to come", () => {
+  const fixture = new ExtensionFixture();
+  hold(fixture, A, ["x", "y"], 100e6);
+  const ask = fixture.ask("replicate", { keys: ["x", "y"] });
+  for (let i = 0; i < 60; i++) fixture.pass(2);
+  fetched(fixture, "x");
+  for (let i = 0; i < 64; i++) fixture.pass(2);
+  assertEquals(fixture.answers.has(ask), false);
+  fixture.pass(2);
+  const reason = LATE.replace("30 s", "130 s");
+  assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys: ["y"], reason });
+});
