@@ -33,6 +33,8 @@ interface Order {
   readonly ask: number;
   /** Workers that fetch each result. */
   readonly receivers: Map<TaskState, Set<WorkerState>>;
+  /** Bytes that each of them was to fetch at first. */
+  readonly bytes: ReadonlyMap<WorkerState, number>;
   /** Workers that drop each result when it is elsewhere. */
   readonly senders: Map<TaskState, Set<WorkerState>>;
   /** Receivers that tried to fetch each result, in vain. */
@@ -54,6 +56,8 @@ interface Order {
 /** Makes copies of results. */
 export class Copies implements Extension {
   readonly #orders = new Map<number, Order>();
+  /** Bytes that open orders have for each worker. Else all requests of a moment would choose the same. */
+  readonly #coming = new Map<WorkerState, number>();
   readonly #limits: RebalanceLimits;
 
   /** @param limits When memory counts as used unevenly. */
@@ -73,21 +77,26 @@ export class Copies implements Extension {
       const receivers = new Map<TaskState, Set<WorkerState>>();
       const pools = m.pools.map((pool) => {
         const members = workers.values().filter((ws) => ws.pool === pool);
-        return { pool, candidates: new Receivers(members, ({ nbytes }) => nbytes) };
+        return { pool, candidates: new Receivers(members, (ws) => ws.nbytes + (this.#coming.get(ws) ?? 0)) };
       });
       for (const ts of new Set(tasks as TaskState[])) {
         const holders = [...ts.whoHas].filter((ws) => workers.has(ws));
         if (holders.length > count && isDeleting) drop(m, ts, holders.sort(byLoad).slice(count));
         const [maker] = ts.whoHas; // a worker of its language can use it best
-        const chosen: WorkerState[] = [];
+        const chosen = new Set<WorkerState>();
+        const fits = (ws: WorkerState) => workers.has(ws) && !ts.whoHas.has(ws) && !chosen.has(ws);
+        const lacking = () => count - holders.length - chosen.size;
+        for (const order of this.#orders.values()) { // those that get it anyway
+          if (lacking() <= 0) break;
+          for (const ws of order.receivers.get(ts) ?? []) if (lacking() > 0 && fits(ws)) chosen.add(ws);
+        }
         const ownFirst = pools.toSorted((a, b) =>
           Number(b.pool === maker?.pool) - Number(a.pool === maker?.pool)
         );
         for (const { candidates } of ownFirst) {
-          const lacking = count - holders.length - chosen.length;
-          for (const ws of candidates.choose(lacking, ts.size, (ws) => !ts.whoHas.has(ws))) chosen.push(ws);
+          for (const ws of candidates.choose(lacking(), ts.size, fits)) chosen.add(ws);
         }
-        if (chosen.length > 0) receivers.set(ts, new Set(chosen));
+        if (chosen.size > 0) receivers.set(ts, chosen);
       }
       return this.#order(m, ask, { receivers, senders: new Map() }, null);
     },
@@ -173,9 +182,13 @@ export class Copies implements Extension {
     if (receivers.size === 0) return success;
     const largest = receivers.keys().reduce((most, { size }) => Math.max(most, size), 0);
     const patience = PATIENCE + Math.floor(PATIENCE_PER_MB * largest / 1e6);
+    const bytes = new Map<WorkerState, number>();
+    for (const [ts, workers] of receivers) for (const ws of workers) addBytes(bytes, ws, ts.size);
+    for (const [ws, amount] of bytes) addBytes(this.#coming, ws, amount);
     const order: Order = {
       ask,
       receivers,
+      bytes,
       senders,
       refused: new Map(),
       failed: new Map(),
@@ -190,7 +203,7 @@ export class Copies implements Extension {
       "action": senders.size > 0 ? "rebalance" : "replicate",
       "key-count": receivers.size,
     });
-    m.requests.add(ask, Infinity, () => this.#orders.delete(ask));
+    m.requests.add(ask, Infinity, () => this.#forget(ask));
     request(m, order);
     return LATER;
   }
@@ -213,12 +226,24 @@ export class Copies implements Extension {
   }
 
   #end(m: SchedulerMachine, { ask, receivers, failed, patience, success }: Order): void {
-    this.#orders.delete(ask);
+    this.#forget(ask);
     const keys = [...failed.keys(), ...receivers.keys()].map(({ key }) => key);
     const late = `no copy came within ${patience} s. See the logs of the workers, or try again`;
     const [reason = late] = failed.values();
     m.reply(ask, keys.length === 0 ? success : { ...failure(keys), reason });
   }
+
+  #forget(ask: number): void {
+    for (const [ws, amount] of this.#orders.get(ask)?.bytes ?? []) addBytes(this.#coming, ws, -amount);
+    this.#orders.delete(ask);
+    if (this.#orders.size === 0) this.#coming.clear(); // sums of huge sizes are not exact
+  }
+}
+
+function addBytes(byWorker: Map<WorkerState, number>, ws: WorkerState, amount: number): void {
+  const total = (byWorker.get(ws) ?? 0) + amount;
+  if (total > 0) byWorker.set(ws, total);
+  else byWorker.delete(ws);
 }
 
 /**

@@ -389,3 +389,30 @@ Deno.test("Copies waits longer for a large result, which takes longer to come", 
   const reason = LATE.replace("30 s", "130 s");
   assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys: ["y"], reason });
 });
+
+Deno.test("Copies counts the copies that other requests wait for, until these end", () => {
+  const fixture = new ExtensionFixture();
+  const other = "tls://10.0.1.1:1" as Address;
+  fixture.addWorker(other);
+  hold(fixture, A, ["a", "b", "c", "d"], 100);
+  const replicate = (key: string) => fixture.ask("replicate", { keys: [key], n: 2 });
+  const receivers = () => fixture.commands.splice(0).map((command) => command.split(" ")[0]);
+  const [, ask] = [replicate("a"), replicate("b")];
+  assertEquals(receivers(), [B, other]);
+  fixture.handle({ op: "forget", ask });
+  replicate("c");
+  assertEquals(receivers(), [other]);
+  fetched(fixture, "a");
+  replicate("d");
+  assertEquals(receivers(), [B], "a copy that has come counts once");
+});
+
+Deno.test("Copies makes no more copies for equal requests at the same time than for one", () => {
+  const fixture = new ExtensionFixture();
+  fixture.addWorker("tls://10.0.1.1:1" as Address);
+  hold(fixture, A, ["x"], 100);
+  const asks = [1, 2, 3].map(() => fixture.ask("replicate", { keys: ["x"], n: 2 }));
+  assertEquals(new Set(fixture.commands), new Set([`${B} acquire-replicas x`]));
+  fetched(fixture, "x");
+  assertEquals(asks.map((ask) => fixture.answers.get(ask)), [null, null, null]);
+});
