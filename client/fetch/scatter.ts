@@ -147,12 +147,14 @@ export class Scatterer {
   readonly #toDask: JointScatters;
   readonly #joint: JointStores<Future<unknown>>;
   readonly #uploads = new Uploads();
-  #turn = 0;
+  /** Begins by chance: else all clients, such as those of tasks, would fill the same few workers. */
+  #turn: number;
   /** Whether the last value went to workers of Python. It is converted for them, so it is not sent ahead. */
   #isForPython = false;
 
   constructor(host: ScatterHost) {
     this.#host = host;
+    this.#turn = Math.floor(host.platform.ids.random() * 2 ** 30);
     this.#memory = new SpareMemory(host.sharesMemory);
     this.#onDask = new ScatteredKeys(host);
     this.#toDask = new JointScatters(host, SMALL_BYTES);

@@ -318,3 +318,13 @@ Deno.test("Client.scatter through the scheduler does not wait for an order that 
   for (const future of [task, first, second]) future.release();
   assertEquals(await (await again).result(), "value");
 });
+
+Deno.test("Client.scatter does not begin with the same worker in each client", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 4 });
+  const holders = new Set<string>();
+  for (let i = 0; i < 20; i++) {
+    const client = await cluster.connectClient();
+    for (const holder of await holdersOf(client, await client.scatter(i))) holders.add(holder);
+  }
+  assertEquals(holders.size, 4);
+});
