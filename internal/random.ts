@@ -1,5 +1,5 @@
 /**
- * Repeatable randomness for tests and simulations: the same seed, the same sequence, on every machine.
+ * Repeatable randomness: the same seed, the same sequence, on every machine.
  *
  * @module
  */
@@ -36,4 +36,11 @@ export class Random {
   chance(share: number): boolean {
     return this.next() < share;
   }
+}
+
+/** Returns a seed for a name, so that each role makes other choices, and always the same. */
+export function seedOf(name: string): number {
+  let hash = 0x811c9dc5; // FNV-1a
+  for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193) >>> 0;
+  return hash;
 }

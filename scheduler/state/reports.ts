@@ -8,6 +8,7 @@ import { type Address, EMPTY, type Key } from "../../messages/common.ts";
 import type { Blame, ClientReport, KeyInMemory } from "../../messages/scheduler_client.ts";
 import type { ComputeTask, Input } from "../../messages/scheduler_worker.ts";
 import { assert, assertTask } from "../../internal/assert.ts";
+import { Random, seedOf } from "../../internal/random.ts";
 import { carryInputs, isToBeCarried } from "./carried_inputs.ts";
 import type { ClientState } from "./client_state.ts";
 import type { SchedulerMachine } from "./machine.ts";
@@ -148,8 +149,20 @@ function failedDependency(ts: TaskState, failure: TaskFailure): TaskState | unde
 /** Reports to a client how a task ended, if it has (`report_on_key`). */
 export function reportTask(m: SchedulerMachine, ts: TaskState, cs: ClientState): void {
   if (ts.state === State.MEMORY) {
-    m.outbox.tellClient(cs, inMemoryReport(ts));
+    const report = inMemoryReport(ts);
+    const hasChoice = ts.whoHas.size > 1 && !ts.isActor; // an actor lives on its first holder
+    m.outbox.tellClient(cs, hasChoice ? { ...report, workers: holdersFor(ts, cs) } : report);
   } else if (ts.state === State.ERRED) {
     m.outbox.tellClient(cs, erredReport(ts));
   }
+}
+
+/**
+ * Returns the holders, beginning with the one that a client is to ask: else all would ask the same. It is of
+ * the first holder's language, as a copy in the other one is converted.
+ */
+function holdersFor(ts: TaskState, cs: ClientState): Address[] {
+  const { list } = ts.whoHas;
+  const chosen = new Random(seedOf(cs.id)).pick(list.filter(({ pool }) => pool === list[0]?.pool));
+  return [chosen, ...list.filter((ws) => ws !== chosen)].map(({ address }) => address);
 }

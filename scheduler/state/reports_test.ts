@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Address, Key } from "../../messages/common.ts";
+import type { Address, ClientId, Key } from "../../messages/common.ts";
 import { inputsOf } from "../../messages/scheduler_worker.ts";
 import { A, ALICE, B, keys, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { taskErred, updateGraph } from "../../testing/scheduler_simulation.ts";
@@ -68,4 +68,27 @@ Deno.test("A client is told the way from the task that failed to the one that it
     const path = length <= 10 ? names : ["t0", ...names.slice(-10)];
     assertEquals(last?.op === "task-erred" && last.blame?.path, keys(...path));
   }
+});
+
+Deno.test("Clients that want a result with copies are sent to different holders, of the first one's language", () => {
+  const fixture = new SchedulerFixture();
+  const python = "tls://10.0.0.9:1" as Address;
+  for (const address of [A, B]) fixture.addWorker(address);
+  const info = { address: python, status: "running", nthreads: 1, name: python, memory_limit: null } as const;
+  fixture.state.addWorker({ ...info, runtime: "python" }, fixture.now);
+  fixture.give(A, "x");
+  for (const address of [python, B]) fixture.copy(address, "x");
+  const told = (client: ClientId) => {
+    fixture.state.handleClientMessage(client, { op: "client-desires-keys", keys: keys("x") }, fixture.now);
+    const reports = fixture.state.takeOutbox().toClient.get(client) ?? [];
+    return reports.flatMap((report) => report.op === "key-in-memory" ? report.workers ?? [] : []);
+  };
+  const clients = Array.from({ length: 20 }, (_, i) => `client-${i}` as ClientId);
+  for (const client of clients) fixture.state.addClient(client, fixture.now);
+  const orders = clients.map(told);
+  assertEquals(new Set(orders.map(([first]) => first)), new Set([A, B]));
+  for (const order of orders) assertEquals(order.toSorted(), [A, B, python]);
+  assertEquals(clients.map(told), orders, "another order would be news to a client");
+  (fixture.state.tasks.get("x" as Key) as { isActor: boolean }).isActor = true;
+  assertEquals(new Set(clients.map((client) => told(client)[0])), new Set([A]), "an actor is on the first");
 });

@@ -9,6 +9,7 @@ import { assert, assertTask } from "../../internal/assert.ts";
 import { Heap } from "../../internal/heap.ts";
 import { KeyTable } from "../../internal/key_table.ts";
 import type { Address, Key, Priority } from "../../messages/common.ts";
+import { seedOf } from "../../internal/random.ts";
 import { Recommendations } from "../../internal/recommendations.ts";
 import { Story } from "../../internal/story.ts";
 import type { CancelledRun } from "./cancelled_runs.ts";
@@ -385,10 +386,4 @@ export class WorkerMachine {
 /** The priority that the program gave a task, as the first of its numbers: smaller is more urgent. */
 export function urgencyOf({ priority }: TaskState): number { // hot: per task
   return priority[0] ?? 0;
-}
-
-function seedOf(address: string): number {
-  let hash = 0x811c9dc5; // FNV-1a
-  for (let i = 0; i < address.length; i++) hash = Math.imul(hash ^ address.charCodeAt(i), 0x01000193) >>> 0;
-  return hash;
 }
