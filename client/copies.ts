@@ -28,7 +28,7 @@ export interface RebalanceOptions extends WaitOptions {
 export interface ReplicateOptions extends RebalanceOptions {
   /**
    * Number of workers that are to hold each result. The active memory manager drops copies that no task
-   * needs, also while the call runs: stop it first if they are to stay. Default: all workers that may.
+   * needs, once all of a result are made: stop it first if they are to stay. Default: all workers that may.
    */
   n?: number;
 }

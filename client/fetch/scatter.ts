@@ -51,6 +51,10 @@ const logger = getLogger("distributed.client");
 
 /** Bytes up to which a distant client sends a value without asking whether the cluster has it. */
 const SMALL_BYTES = 2 ** 20;
+/** With more copies of a larger value, workers fetch most of them from each other. */
+const FEW_COPIES = 8;
+/** Number of copies that the client sends then. */
+const COPIES_SENT = 4;
 /** Number of attempts to store a value when the workers that took it leave, or free it. */
 const TRIES = 6;
 /** Milliseconds before the second attempt, doubled before each further one. */
@@ -62,7 +66,8 @@ export interface ScatterOptions extends WaitOptions {
    * `true`: store the value on every worker. A number: on that many workers. Default: on one. Workers of
    * Python count only if there are no others. A worker that is not reached within two seconds is left out,
    * and so is one that joined after an equal call began that is still under way; it fetches the value when a
-   * task needs it.
+   * task needs it. More than eight workers of TypeScript pass a value above 1 MiB on to each other; one that
+   * hangs is then waited for 30 s, and 1 s more for each MB.
    */
   broadcast?: boolean | number;
   /** Addresses, names or hosts of the workers to choose from. Default: all. */
@@ -357,6 +362,12 @@ export class Scatterer {
     this.#isForPython = !isDirect;
     if (!isDirect) return await this.#throughScheduler(key, payload, candidates, options, signal);
     const copies = copiesOf(broadcast, candidates.length);
+    if (copies > FEW_COPIES && payload.nbytes > SMALL_BYTES) {
+      const few = { ...options, broadcast: COPIES_SENT };
+      const future = await this.#give(key, value, few, signal, mayChooseAgain);
+      await this.#passOn(future, copies, candidates, signal);
+      return future;
+    }
     const { routes } = this.#host;
     if (this.#shouldRelay(payload, candidates, copies)) {
       const stored = await this.#tryThroughScheduler(key, payload, options, signal);
@@ -391,6 +402,28 @@ export class Scatterer {
       const running = await this.#ofTypescript(names, signal);
       if (running === null || candidates.every((worker) => running.includes(worker))) throw error;
       return await this.#give(key, value, options, signal, false);
+    }
+  }
+
+  /** Has workers copy a value from each other until `n` hold it. Those that fail to are left out. */
+  async #passOn(
+    future: Future<unknown>,
+    n: number,
+    workers: readonly Address[],
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    await this.#ended(future, signal); // the request must not overtake the announcement
+    const { pool, schedulerAddress } = this.#host;
+    const { key } = stateOf(future);
+    const request = { keys: [key], n, workers, delete: false };
+    try {
+      await pool.call(schedulerAddress, SCHEDULER_OPERATIONS.replicate, request, signal);
+    } catch (error) {
+      if (signal?.aborted !== true && (isLinkFailure(error) || error instanceof RpcError)) {
+        return logger.debug(`Workers did not pass "${key}" on: ${messageOf(error)}`);
+      }
+      future.release();
+      throw error;
     }
   }
 

@@ -60,6 +60,8 @@ export interface Extension {
   copiesChanged?(m: SchedulerMachine): void;
   /** Whether a worker was told to fetch a result, so that it is believed to have it. */
   isToFetch?(ts: TaskState, ws: WorkerState): boolean;
+  /** Results of which it waits for further copies. */
+  copying?(): Iterable<TaskState>;
   /** A worker has fetched a result. */
   fetched?(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void;
   /** A worker tried to fetch a result from one of its holders, and gave up. */
@@ -177,6 +179,11 @@ export class Extensions {
   /** Whether one of them says so; see {@linkcode Extension.isToFetch}. */
   isToFetch(ts: TaskState, ws: WorkerState): boolean {
     return this.#all.some((extension) => extension.isToFetch?.(ts, ws) === true);
+  }
+
+  /** Those of all of them; see {@linkcode Extension.copying}. */
+  copying(): Set<TaskState> {
+    return new Set(this.#all.values().flatMap((extension) => extension.copying?.() ?? []));
   }
 
   /** See {@linkcode Extension.fetched}. */

@@ -167,6 +167,7 @@ class Replay {
     runTransitions(this.#m);
     fillSlots(this.#m);
     afterwards?.();
+    this.#m.extensions.copiesChanged(this.#m); // as at the end of a batch
   }
 
   #apply({ step }: Step): Afterwards {

@@ -145,6 +145,11 @@ export class Copies implements Extension {
     return this.#orders.values().some(({ receivers }) => receivers.get(ts)?.has(ws) === true);
   }
 
+  /** See {@linkcode Extension.copying}. */
+  copying(): Iterable<TaskState> {
+    return this.#orders.values().flatMap(({ receivers }) => receivers.keys());
+  }
+
   /** See {@linkcode Extension.fetched}. */
   fetched(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per copy
     if (this.#orders.size === 0) return;

@@ -100,9 +100,10 @@ function dropCopies(m: SchedulerMachine): void {
   // What is dropped counts at once: else the same worker would drop all its copies, and another keep all.
   const dropped = new Map<WorkerState, number>();
   const used = (ws: WorkerState) => memoryUsed(ws, m.memoryMeasure) - (dropped.get(ws) ?? 0);
+  const copying = m.extensions.copying(); // their copies so far are the sources of the next ones
   for (const ts of m.copied) {
     if (ts.whoHas.size < 2) m.copied.delete(ts);
-    for (const ws of ts.isActor ? [] : needless(m, ts, used)) {
+    for (const ws of ts.isActor || copying.has(ts) ? [] : needless(m, ts, used)) {
       dropped.set(ws, (dropped.get(ws) ?? 0) + ts.size);
       const own = orders.get(ws);
       if (own === undefined) orders.set(ws, [ts]);

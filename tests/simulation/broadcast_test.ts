@@ -1,0 +1,93 @@
+/** Broadcasts to many workers: the client sends a few copies of a large value, and workers pass it on. */
+
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { TimeoutError } from "../../mod.ts";
+import { Conditions } from "../../simulation/conditions.ts";
+import { TestCluster } from "../../testing.ts";
+
+const WORKERS = 30;
+const LARGE = 2 ** 20 + 1000;
+
+/** While it exists, it counts the values that clients send, and those of workers take some time. */
+class Uploads implements Disposable {
+  readonly #original = Conditions.prototype.delay;
+  /** Bytes that clients sent. */
+  bytes = 0;
+
+  /** @param seconds Time that bytes take from one worker to another. */
+  constructor(seconds: (from: string, to: string) => number = () => 0.001) {
+    Conditions.prototype.delay = (from, to, nbytes) => {
+      if (from.kind === "client") this.bytes += nbytes;
+      return from.kind === "worker" && to?.kind === "worker" ? seconds(from.name, to.name) : 0.001;
+    };
+  }
+
+  [Symbol.dispose](): void {
+    Conditions.prototype.delay = this.#original;
+  }
+}
+
+const copiesOn = async ({ client }: TestCluster) => Object.values(await client.hasWhat()).flat().length;
+
+Deno.test("A client sends four copies of a large broadcast, and all of a small one", async () => {
+  const cases = [[LARGE, true, 4], [LARGE, 9, 4], [LARGE, 8, 8], [LARGE - 2000, true, WORKERS]] as const;
+  for (const [length, broadcast, sent] of cases) {
+    using uploads = new Uploads();
+    await using cluster = await TestCluster.start({ nWorkers: WORKERS });
+    await cluster.client.scatter(new Uint8Array(length), { broadcast });
+    assertEquals(Math.round(uploads.bytes / length), sent);
+    assertEquals(await copiesOn(cluster), broadcast === true ? WORKERS : broadcast);
+  }
+});
+
+Deno.test("A broadcast is passed on only among the workers that are named", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: WORKERS });
+  const workers = Array.from({ length: 12 }, (_, i) => `w${i + 3}`);
+  await cluster.client.scatter(new Uint8Array(LARGE), { broadcast: true, workers });
+  const { workers: all } = await cluster.client.schedulerInfo();
+  const held = await cluster.client.hasWhat();
+  const holders = Object.entries(held).flatMap(([at, keys]) => keys.length > 0 ? [all[at]?.name] : []);
+  assertEquals(new Set(holders), new Set(workers));
+});
+
+Deno.test("The memory manager drops no copy of a broadcast that is still passed on", async () => {
+  using _uploads = new Uploads((_, to) => Number(to.slice(1)) / 40);
+  await using cluster = await TestCluster.start({ nWorkers: WORKERS });
+  const began = cluster.now;
+  await cluster.client.scatter(new Uint8Array(LARGE), { broadcast: true });
+  assert(cluster.now - began > 2000, "the manager has looked meanwhile");
+  assertEquals(await copiesOn(cluster), WORKERS);
+  await cluster.advance("3s");
+  assertEquals(await copiesOn(cluster), 1);
+});
+
+Deno.test("A broadcast that is given up while it is passed on leaves no copy", async () => {
+  using _uploads = new Uploads(() => 0.3);
+  await using cluster = await TestCluster.start({ nWorkers: WORKERS });
+  const options = { broadcast: true, timeout: 500 };
+  await assertRejects(() => cluster.client.scatter(new Uint8Array(LARGE), options), TimeoutError);
+  await cluster.advance("60s");
+  assertEquals(await copiesOn(cluster), 0);
+  const { workers } = await cluster.client.schedulerInfo();
+  assertEquals(Object.values(workers).flatMap(({ metrics }) => Object.entries(metrics.taskCounts)), []);
+});
+
+Deno.test("A broadcast that is passed on leaves out a worker that stands still", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: WORKERS });
+  cluster.freezeWorker("w2");
+  const scattering = cluster.client.scatter(new Uint8Array(LARGE), { broadcast: true, timeout: "40s" });
+  await cluster.advance("20s");
+  assertEquals(await copiesOn(cluster), WORKERS - 1);
+  assertEquals((await scattering).status, "finished");
+  cluster.thawWorker("w2");
+});
+
+Deno.test("A broadcast succeeds though a worker dies while it is passed on", async () => {
+  using _uploads = new Uploads(() => 0.3);
+  await using cluster = await TestCluster.start({ nWorkers: WORKERS });
+  const scattering = cluster.client.scatter(new Uint8Array(LARGE), { broadcast: true });
+  await cluster.advance("500ms");
+  for (const name of ["w1", "w11", "w21"]) cluster.killWorker(name);
+  using future = await scattering;
+  assertEquals(await cluster.client.submit((bytes: Uint8Array) => bytes.length, future).result(), LARGE);
+});
