@@ -89,6 +89,7 @@ export function clientsGone(m: SchedulerMachine, now: number): readonly ClientSt
  */
 export function letGo(m: SchedulerMachine, cs: ClientState, now: number): Afterwards {
   assert(cs.awayUntil !== null, "A client is given up whose link is up");
+  if (cs.hasLeft) return; // it had the name of a holder, which ended with a client that was due before it
   m.begin(`client-gone-${now}`, now);
   m.away.giveUp(cs, now);
   cs.session = null; // too late to come back

@@ -483,3 +483,23 @@ Deno.test("Queues serves those behind a wait for a batch when that is given up",
   fixture.handle({ op: "forget", ask: batch });
   assertEquals(fixture.answers.get(one), { type: "msgpack", value: 1 });
 });
+
+Deno.test("A client with the name of a variable's holder is not waited for once it went with the variable", () => {
+  const fixture = new ExtensionFixture();
+  const [reader, namesake] = ["reader", `variable-${name}`] as [ClientId, ClientId];
+  for (const [seconds, client] of [[1, reader], [2, namesake]] as const) {
+    fixture.handle({
+      op: "add-client",
+      ask: -1,
+      client,
+      session: { proof: "", owner: null, host: "h", seconds },
+    });
+  }
+  fixture.compute("x");
+  fixture.ask("variable_set", { name, key: "x" });
+  fixture.ask("variable_get", { name, client: reader });
+  fixture.say(ALICE, { op: "variable_delete", name });
+  fixture.handle({ op: "client-away", client: reader }, { op: "client-away", client: namesake });
+  fixture.pass(2);
+  assertEquals(fixture.machine.away.size, 0);
+});
