@@ -88,6 +88,7 @@ export class Copies implements Extension {
         const lacking = () => count - holders.length - chosen.size;
         for (const order of this.#orders.values()) { // those that get it anyway
           if (lacking() <= 0) break;
+          if (order.senders.has(ts)) continue; // a move makes no further copy
           for (const ws of order.receivers.get(ts) ?? []) if (lacking() > 0 && fits(ws)) chosen.add(ws);
         }
         const ownFirst = pools.toSorted((a, b) =>

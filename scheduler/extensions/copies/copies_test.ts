@@ -416,3 +416,18 @@ Deno.test("Copies makes no more copies for equal requests at the same time than 
   fetched(fixture, "x");
   assertEquals(asks.map((ask) => fixture.answers.get(ask)), [null, null, null]);
 });
+
+Deno.test("Copies does not take a result that only moves for a further copy", () => {
+  const fixture = new ExtensionFixture(LIMITS);
+  const other = "tls://10.0.1.1:1" as Address;
+  fixture.addWorker(other);
+  hold(fixture, A, ["x"], 100);
+  hold(fixture, A, ["y"], 500);
+  hold(fixture, B, ["z"], 10);
+  fixture.ask("rebalance", { keys: ["x"], workers: [A, B] });
+  const ask = fixture.ask("replicate", { keys: ["x"], n: 2 });
+  fetched(fixture, "x");
+  const message = { op: "add-keys", keys: ["x" as Key], stimulus_id: "s" } as const;
+  fixture.handle({ op: "worker-messages", worker: other, messages: [message] });
+  assertEquals([holders(fixture, "x").sort(), fixture.answers.get(ask)], [[B, other], null]);
+});
