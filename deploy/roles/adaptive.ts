@@ -190,6 +190,7 @@ export class AdaptiveLoop implements Adaptive {
     if (start > 0) this.#start(start, staying.length);
     if (close.length === 0) return;
     logger.info(`Retiring workers ${close.join(", ")}`);
+    // One that has not registered holds nothing, and is closed at once. The others are emptied first.
     const present: Member[] = [];
     for (const member of staying.filter(({ name }) => close.includes(name))) {
       if (member.isStarting && starting.has(member.name)) void member.close();

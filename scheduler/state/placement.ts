@@ -23,8 +23,9 @@ const MAX_SHORT_TASKS_PER_THREAD = 256;
 /** The same for a Python worker, which needs half a millisecond for the shortest task. */
 const MAX_PYTHON_TASKS_PER_THREAD = 32;
 /**
- * Maximum bytes of tasks that a worker gets ahead. It begins none of a batch until it has read them all. So
- * with more it would look stuck, and they would be sent to the next worker, with the same end.
+ * About the most bytes of arguments that a worker gets ahead; its tasks count as large as the next one. It
+ * begins no task of a batch until it has read them all. With more it would look stuck, and they would be
+ * stolen for another worker, which would then look stuck, too.
  */
 const AHEAD_BYTES = 4 * 2 ** 20;
 /** After a result of so many bytes, Python workers get the tasks of its group by Dask's rule. */

@@ -43,7 +43,10 @@ export function leadSiblings(m: SchedulerMachine, ts: TaskState, ws: WorkerState
   ts.group.lastWorkerTasksLeft = Math.max(left, 0);
 }
 
-/** An actor stays where it is made. A task whose worker died may be the reason, and take others with it. */
+/**
+ * An actor stays where it is made. A task whose worker died may be the reason, and take others with it. With
+ * large arguments, a shared batch saves next to nothing, and its first task would wait for all of them.
+ */
 function goesAlone(ts: TaskState): boolean { // hot: per task
   return ts.isActor || ts.suspicious > 0 || ts.argumentBytes > LARGE_BYTES;
 }
