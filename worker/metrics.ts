@@ -33,9 +33,14 @@ export class Metrics {
   }
 
   /**
-   * Takes a sample. `stored`: bytes of results by tier. `taskCounts`: number of tasks by state.
+   * Takes a sample. `stored`: bytes of results by tier. `taskCounts`: number of tasks by state. `bandwidth`:
+   * bytes per second of transfers.
    */
-  sample(stored: StoredBytes, taskCounts: Readonly<Record<string, number>>): WorkerMetrics {
+  sample(
+    stored: StoredBytes,
+    taskCounts: Readonly<Record<string, number>>,
+    bandwidth: number,
+  ): WorkerMetrics {
     const now = this.#clock.now();
     const { memory, cpuSeconds } = this.#usage();
     const elapsed = (now - this.#lastTime) / 1000;
@@ -43,7 +48,7 @@ export class Metrics {
     this.#lastTime = now;
     this.#lastCpuSeconds = cpuSeconds;
     return {
-      bandwidth: { total: 100_000_000, workers: {}, types: {} },
+      bandwidth: { total: bandwidth, workers: {}, types: {} },
       digests_total_since_heartbeat: {},
       memory,
       managed_bytes: stored.memory,

@@ -237,6 +237,8 @@ export interface WorkerSettings {
   readonly showsArguments: boolean;
   /** Whether it is noted how long functions run. */
   readonly hasProfile: boolean;
+  /** Bytes per second that are expected of transfers before any is measured. */
+  readonly bandwidth: number;
   /** Operations that are refused. */
   readonly blockedHandlers: readonly string[];
   /** Limit on memory, and what happens near it. */
@@ -266,6 +268,7 @@ export function workerSettings(options: WorkerOptions, config: Config): WorkerSe
     pluginRefusal: pluginRefusal(options, config),
     showsArguments: config.boolean(`${WORKER}.log-arguments`) ?? true,
     hasProfile: hasProfile(config),
+    bandwidth: config.bytes("distributed.scheduler.bandwidth") ?? 100_000_000,
     threadHeap: threadHeapOf(options, config),
     blockedHandlers: blockedHandlers(config, `${WORKER}.blocked-handlers`),
     memory: memorySettings(options, config),

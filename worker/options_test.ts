@@ -13,6 +13,7 @@ Deno.test("workerSettings takes Dask's numbers, and those of configuration", () 
     cancelGrace: 1,
     showsArguments: true,
     hasProfile: true,
+    bandwidth: 100e6,
     transfersMax: 10,
     threadHeap: 2 * 2 ** 30,
     blockedHandlers: [],
@@ -56,6 +57,7 @@ Deno.test("workerSettings takes Dask's numbers, and those of configuration", () 
     "distributed.worker.blocked-handlers": ["terminate"],
     "distributed.admin.low-level-log-length": 7,
     "distributed.scheduler.default-data-size": "2kiB",
+    "distributed.scheduler.bandwidth": "5MB",
     "distributed.comm.limits.links": 5,
   });
   assertEquals(workerSettings({}, config), {
@@ -66,6 +68,7 @@ Deno.test("workerSettings takes Dask's numbers, and those of configuration", () 
     cancelGrace: 60,
     showsArguments: true,
     hasProfile: false,
+    bandwidth: 5e6,
     transfersMax: 3,
     threadHeap: 2 ** 26,
     blockedHandlers: ["terminate"],

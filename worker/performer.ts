@@ -26,6 +26,7 @@ import { encodePickle } from "../protocol/pickle_encode.ts";
 import { gatherFault } from "../rpc/gather_fault.ts";
 import type { Results } from "../rpc/gather_from_workers.ts";
 import type { Actors } from "./actors.ts";
+import { bandwidthAfter } from "./bandwidth.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, Threads } from "./executor/executor.ts";
 import { TaskPermissionError } from "./executor/processes/permission_error.ts";
 import { withoutFrames } from "../internal/own_frames.ts";
@@ -37,6 +38,7 @@ import type { WorkerState } from "./state/worker_state.ts";
 import { keepable } from "./memory/keepable.ts";
 import type { Store } from "./memory/store.ts";
 import { Operands, type Values } from "./operands.ts";
+import type { WorkerSettings } from "./options.ts";
 import type { TaskSpans } from "./task_spans.ts";
 import { TimeProfile } from "./time_profile.ts";
 
@@ -80,10 +82,8 @@ export interface PerformerParts {
   readonly readTask?: ((spec: OpaqueSpec) => NativeSpec) | undefined;
   /** Makes the spans of tasks, if they are wanted. */
   readonly spans?: TaskSpans | undefined;
-  /** Whether the log shows the arguments of failed tasks. Default: true. */
-  readonly showsArguments?: boolean;
-  /** Whether it is noted how long functions run. Default: true. */
-  readonly hasProfile?: boolean;
+  /** What it logs and measures. */
+  readonly settings: Pick<WorkerSettings, "showsArguments" | "hasProfile" | "bandwidth">;
   /** Called with a bug: the state machine threw. */
   readonly onFailure: (error: unknown) => void;
 }
@@ -110,6 +110,8 @@ export class Performer {
   #onTransition: ((entry: StoryEntry<string>) => void) | undefined;
   /** Number of runs of tasks that failed. */
   failedRuns = 0;
+  /** Bytes per second at which inputs come from other workers. */
+  bandwidth: number;
   /** For what time and bytes were spent. */
   readonly fine: FineMetrics = new FineMetrics();
   /** How long functions ran, by the scheduler's clock. */
@@ -118,6 +120,7 @@ export class Performer {
   constructor(parts: PerformerParts) {
     this.#parts = parts;
     this.executor = parts.executor;
+    this.bandwidth = parts.settings.bandwidth;
     this.#operands = new Operands(parts.store, parts.scope);
     this.#given = new GivenValues({
       clock: parts.clock,
@@ -397,7 +400,7 @@ export class Performer {
     const { spans } = this.#parts;
     spans?.ran(key, start, stop);
     const delay = this.#parts.schedulerDelay?.() ?? 0;
-    if (this.#parts.hasProfile !== false) {
+    if (this.#parts.settings.hasProfile) {
       this.#profile.add(start + delay, stop + delay, () => this.functionOf(key));
     }
     this.fine.ran(outcome);
@@ -405,7 +408,7 @@ export class Performer {
       this.failedRuns++;
       const task = this.#parts.state.executingTask(key);
       if (task !== undefined) {
-        const log = () => logFailure(outcome, task, this.executor, this.#parts.showsArguments ?? true);
+        const log = () => logFailure(outcome, task, this.executor, this.#parts.settings.showsArguments);
         if (spans === undefined) log();
         else spans.within(key, log);
       }
@@ -474,7 +477,9 @@ export class Performer {
         stimulus_id,
       };
       if (stimulus.op === "gather-success") {
-        this.fine.gathered(seconds, sum([...stimulus.data.values()], (nbytes) => nbytes));
+        const nbytes = sum([...stimulus.data.values()], (size) => size);
+        this.fine.gathered(seconds, nbytes);
+        this.bandwidth = bandwidthAfter(this.bandwidth, seconds, nbytes);
       }
     } catch (error) {
       if (signal.aborted) return;

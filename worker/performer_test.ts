@@ -62,7 +62,7 @@ function performerOf(
   hurry = () => {},
 ): Performer {
   return new Performer({
-    hasProfile,
+    settings: { hasProfile, showsArguments: true, bandwidth: 100e6 },
     schedulerDelay: () => 100,
     clock,
     state: new WorkerState({ address: "tls://10.0.0.1:1" as Address, nthreads: 1, validate: true }),

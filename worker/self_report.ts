@@ -39,7 +39,7 @@ export interface SelfReportParts {
   /** The state machine, which is only read. */
   readonly state: Pick<WorkerState, "counts">;
   /** Runs it. */
-  readonly performer: Pick<Performer, "executing" | "failedRuns" | "fine">;
+  readonly performer: Pick<Performer, "executing" | "failedRuns" | "fine" | "bandwidth">;
   /** Its results. */
   readonly store: Pick<Store, "nbytes">;
   /** Its certificates. */
@@ -74,7 +74,7 @@ export class SelfReport {
   registration(): FieldsOf<RegisterWorker> {
     const { address, name, nthreads, memoryLimit, directory } = this.#worker;
     const { platform: { clock, ids }, store, credentials, services } = this.#parts;
-    const { tasksPerThread, resources, nanny } = this.#parts;
+    const { tasksPerThread, resources, nanny, performer } = this.#parts;
     return {
       address,
       status: "init",
@@ -88,7 +88,7 @@ export class SelfReport {
       nanny,
       pid: Deno.pid,
       versions: { host: {}, packages: {} },
-      metrics: { ...this.#metrics.sample(store.nbytes, {}), ...credentials.metrics() },
+      metrics: { ...this.#metrics.sample(store.nbytes, {}, performer.bandwidth), ...credentials.metrics() },
       extra: { runtime: "deno" },
       stimulus_id: `worker-connect-${name}`,
       server_id: `Worker-${ids.uuid()}`,
@@ -103,7 +103,7 @@ export class SelfReport {
       address: this.#worker.address,
       now: clock.time(),
       metrics: {
-        ...this.#metrics.sample(store.nbytes, state.counts()),
+        ...this.#metrics.sample(store.nbytes, state.counts(), performer.bandwidth),
         ...held_threads !== undefined && { held_threads },
         digests_total_since_heartbeat: new Map(performer.fine.take()),
         failed_runs: performer.failedRuns,

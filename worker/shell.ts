@@ -177,8 +177,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       schedulerDelay: () => this.#heartbeats.delay,
       readTask: this.#stream.readerOfTasks(executor),
       spans: TaskSpans.open(platform.clock, this.address),
-      showsArguments: made.settings.showsArguments,
-      hasProfile: made.settings.hasProfile,
+      settings: made.settings,
       onFailure: (error) => this.#fail(error),
     });
     this.#report = new SelfReport(this, {
