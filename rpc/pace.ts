@@ -43,23 +43,33 @@ export class UnansweredError extends CommTimeoutError {
 export class Pace implements Disposable {
   readonly #tooSlow = new AbortController();
   readonly #stop: () => void;
+  readonly #open: Set<Pace>;
 
   /**
    * Begins to count.
    *
    * @param limit Milliseconds without an answer after which a peer is given up. The time for the bytes of the
    * request and the answer does not count.
+   * @param open The requests of this role that are watched. This one is among them until it is disposed of.
    */
-  constructor(comm: Comm, limit: number, clock: Clock) {
+  constructor(comm: Comm, limit: number, clock: Clock, open: Set<Pace>) {
+    this.#open = open.add(this);
     const step = limit / LOOKS;
-    const before = transferred(comm);
     const received = comm.receivedBytes ?? 0;
+    let before = transferred(comm);
     let looks = 0;
+    /** Looks by which the peer is behind the slowest one. */
+    let behind = 0;
     // Counts looks and not time: while this process is stopped, nothing can arrive.
     this.#stop = clock.every(step, () => {
       looks++;
-      const bytes = transferred(comm) - before;
-      if (looks * step < ALLOWED * step + bytes / SLOWEST_RATE) return;
+      const earned = (transferred(comm) - before) / SLOWEST_RATE / step;
+      before = transferred(comm);
+      behind += 1 - earned;
+      // All requests share our own way to the network. A peer that fills its share catches up, but gets no
+      // time in advance.
+      if (behind > 0) behind = Math.max(behind - earned * (open.size - 1), 0);
+      if (behind < ALLOWED) return;
       this.#tooSlow.abort(new UnansweredError(comm, looks * step, (comm.receivedBytes ?? 0) === received));
     });
   }
@@ -72,6 +82,7 @@ export class Pace implements Disposable {
   /** Ends the timer. */
   [Symbol.dispose](): void {
     this.#stop();
+    this.#open.delete(this);
   }
 }
 

@@ -76,6 +76,7 @@ export class ConnectionPool implements AsyncDisposable {
   readonly #throttles: Throttles;
   /** Number of requests under way for which the peer may wait. */
   #waits = 0;
+  readonly #paces = new Set<Pace>();
   readonly #dials: Dials;
   /** Requests at the limit, in their order. One that is woken in vain keeps its place. */
   readonly #waiting = new Set<Waiter>();
@@ -288,7 +289,7 @@ export class ConnectionPool implements AsyncDisposable {
   #paceOf(comm: Comm, { isPaced }: Operation): Pace | undefined { // hot: per request
     const { silenceTimeout = Infinity } = this.#options;
     if (isPaced !== true || silenceTimeout === Infinity || comm.receivedBytes === undefined) return undefined;
-    return new Pace(comm, silenceTimeout, this.#platform.clock);
+    return new Pace(comm, silenceTimeout, this.#platform.clock, this.#paces);
   }
 
   /** Drops all links to `address`, and cancels dials; their requests reject with `reason`. */
