@@ -7,10 +7,11 @@
 import type { Clock } from "../internal/clock.ts";
 import { Deadline } from "../internal/deadline.ts";
 import { TimeoutError } from "../internal/errors.ts";
+import { sum } from "../internal/sum.ts";
 import { TextMap } from "../internal/text_map.ts";
 import type { Address, Key } from "../messages/common.ts";
 import type { Serialized } from "../protocol/serialized.ts";
-import type { DialLimits } from "./pool.ts";
+import type { ConnectionPool, DialLimits } from "./pool.ts";
 
 /** Values by key. */
 export type Values = Readonly<Record<string, Serialized>>;
@@ -21,18 +22,39 @@ export const SCATTER_DIAL: DialLimits = { timeout: 2000 };
 /** Milliseconds that such a worker may take to store values, plus more for each MB. */
 const TAKE_MS = 10_000;
 const TAKE_MS_PER_MB = 1000;
+/** Last milliseconds of that time. If bytes leave for the worker in them, it gets more. */
+const LAST_MS = 8000;
+/** How much more, each time. The last bytes wait unseen in the buffers of the system. */
+const MORE_MS = 20_000;
 
-/** Begins the time that such a worker has to take `values`. */
+/**
+ * Begins the time that such a worker has to take `values`. It goes on while the worker takes bytes from
+ * `pool`: many values may share a slow network, and would be no quicker on their way to another worker.
+ */
 export function timeToTake(
   worker: Address,
   values: Values,
   signal: AbortSignal | undefined,
+  pool: Pick<ConnectionPool, "openComms">,
   clock: Clock,
 ): Deadline {
-  const nbytes = Object.values(values).reduce((sum, value) => sum + value.nbytes, 0);
+  const nbytes = sum(Object.values(values), (value) => value.nbytes);
   const late = (ms: number) =>
     new TimeoutError(`"${worker}" did not take "${Object.keys(values)[0]}" within ${ms} ms`);
-  return new Deadline({ signal, timeout: TAKE_MS + TAKE_MS_PER_MB * nbytes / 1e6 }, late, clock);
+  const sentBytes = () =>
+    sum(pool.openComms, (comm) => comm.peerAddress === worker ? comm.sentBytes ?? 0 : 0);
+  const timer = (milliseconds: number, end: () => void) => {
+    let before: number | undefined;
+    const look = () => {
+      const sent = sentBytes();
+      if (sent === before) return end();
+      cancel = clock.timer(before === undefined ? LAST_MS : MORE_MS, look);
+      before = sent;
+    };
+    let cancel = clock.timer(milliseconds - LAST_MS, look);
+    return () => cancel();
+  };
+  return new Deadline({ signal, timeout: TAKE_MS + TAKE_MS_PER_MB * nbytes / 1e6 }, late, { timer });
 }
 
 /** Returns the number of workers that get each value: all, or the requested number, at least one. */

@@ -1,7 +1,9 @@
 import { assertEquals, assertRejects } from "@std/assert";
+import type { Comm } from "../comm/comm.ts";
 import type { Address } from "../messages/common.ts";
 import { serializeValue } from "../protocol/values.ts";
-import { copiesOf, scatterToWorkers, type Values } from "./scatter_to_workers.ts";
+import { ManualClock } from "../testing/manual_clock.ts";
+import { copiesOf, scatterToWorkers, timeToTake, type Values } from "./scatter_to_workers.ts";
 
 const WORKERS = ["a", "b", "c"] as Address[];
 const VALUES = { x: serializeValue(1), y: serializeValue(2) };
@@ -56,4 +58,22 @@ Deno.test("scatterToWorkers ends with what a worker throws", async () => {
 Deno.test("copiesOf is one without broadcast, all with it, and never more than there are workers", () => {
   const cases = [[false, 1], [true, 3], [1, 1], [2, 2], [2.5, 2], [0, 1], [-1, 1], [NaN, 1], [9, 3]] as const;
   for (const [broadcast, expected] of cases) assertEquals(copiesOf(broadcast, 3), expected);
+});
+
+Deno.test("timeToTake goes on while bytes leave for its worker, not for others", () => {
+  const secondsIfSendingTo = (address: string) => {
+    const clock = new ManualClock();
+    const comm = { peerAddress: address as Address, sentBytes: 0 };
+    const pool = { openComms: [comm as Partial<Comm> as Comm] };
+    using limit = timeToTake("a" as Address, VALUES, undefined, pool, clock);
+    for (const [callback, milliseconds] of clock.timers) {
+      clock.timers.delete(callback);
+      clock.milliseconds += milliseconds;
+      comm.sentBytes = Math.min(clock.milliseconds, 50_000);
+      callback();
+    }
+    assertEquals(limit.signal?.aborted, true);
+    return Math.round(clock.milliseconds / 1000);
+  };
+  assertEquals(["a", "b"].map(secondsIfSendingTo), [70, 10]);
 });

@@ -40,7 +40,7 @@ type Holders = ReadonlyMap<Key, Map<Address, number>>;
 /** What a {@linkcode ScatterRelay} needs from its scheduler. */
 export interface ScatterHost {
   /** Connections to workers. */
-  readonly pool: Pick<ConnectionPool, "call">;
+  readonly pool: Pick<ConnectionPool, "call" | "openComms">;
   /** Time. */
   readonly clock: Clock;
   /** Aborted when the scheduler closes. */
@@ -176,7 +176,7 @@ export class ScatterRelay {
     isImpatient: boolean,
   ): Promise<boolean> {
     const { pool, state, clock, closing } = this.#host;
-    using limit = isImpatient ? timeToTake(worker, values, closing, clock) : undefined;
+    using limit = isImpatient ? timeToTake(worker, values, closing, pool, clock) : undefined;
     const [signal, dial] = limit === undefined ? [closing] : [limit.signal ?? closing, SCATTER_DIAL];
     for (let tries = 1; tries <= TRIES; tries++) {
       await this.#settle(worker, values, tries > 1, signal);

@@ -107,7 +107,7 @@ export interface ScatterHost {
   /** Clock, and source of random keys. */
   readonly platform: Omit<Platform, "network">;
   /** Connections to workers and the scheduler. */
-  readonly pool: Pick<ConnectionPool, "call">;
+  readonly pool: Pick<ConnectionPool, "call" | "openComms">;
   /** @throws {SchedulerClosed} If the session has ended. */
   checkOpen(): void;
   /** Creates the deadline of a wait; `what` names it in errors. */
@@ -479,9 +479,9 @@ export class Scatterer {
     data: Values,
     signal: AbortSignal | undefined,
   ): Promise<UpdateWorkerDataReply | undefined> {
-    const { routes, platform } = this.#host;
+    const { routes, pool, platform } = this.#host;
     const upload = async () => {
-      using limit = timeToTake(worker, data, signal, platform.clock);
+      using limit = timeToTake(worker, data, signal, pool, platform.clock);
       const values = { data, stimulus_id: `scatter-${key}` };
       return await routes.call(worker, WORKER_OPERATIONS.update_data, values, limit.signal, SCATTER_DIAL);
     };
