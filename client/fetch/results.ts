@@ -58,7 +58,7 @@ export class ResultFetcher {
   readonly #joint = new JointFetches((...args) => this.#fetch(...args));
 
   constructor(
-    pool: Pick<ConnectionPool, "call">,
+    pool: Pick<ConnectionPool, "call" | "openComms">,
     scheduler: Address,
     platform: Pick<Platform, "clock" | "ids">,
     routes = new WorkerRoutes({ pool, clock: platform.clock }),

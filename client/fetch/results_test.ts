@@ -63,6 +63,7 @@ Deno.test("ResultFetcher asks the scheduler if a busy worker did not answer anot
   const answers = ["busy", "silence", "busy"];
   const asked: Address[] = [];
   const pool = {
+    openComms: [] as Comm[],
     call(address: Address, { op }: { op: string }): Promise<unknown> {
       if (op === "who_has") return Promise.resolve({ x: [WORKER] });
       asked.push(address);
@@ -71,7 +72,7 @@ Deno.test("ResultFetcher asks the scheduler if a busy worker did not answer anot
       if (answer === "busy") return Promise.resolve({ status: "busy" });
       return Promise.reject(new UnansweredError({ peerAddress: address } as Comm, 1000, false));
     },
-  } as Pick<ConnectionPool, "call">;
+  } as Pick<ConnectionPool, "call" | "openComms">;
   const sleep = (milliseconds: number, signal?: AbortSignal) =>
     orAborted(milliseconds < 1000 ? nextTurn() : new Promise<void>(() => {}), signal);
   const platform = { ...systemPlatform, clock: { ...systemClock, sleep } };
@@ -89,13 +90,14 @@ Deno.test("ResultFetcher asks a worker again that was only slow to take a link, 
     const failures = [...errors];
     let relayed = 0;
     const pool = {
+      openComms: [] as Comm[],
       call(address: Address, { op }: { op: string }): Promise<unknown> {
         if (op === "who_has") return Promise.resolve({ x: [] });
         if (address === NOWHERE) relayed++;
         else if (failures.length > 0) return Promise.reject(failures.shift());
         return Promise.resolve({ status: "OK", data: { x: serializeValue(7) } });
       },
-    } as Pick<ConnectionPool, "call">;
+    } as Pick<ConnectionPool, "call" | "openComms">;
     const fetcher = new ResultFetcher(pool, NOWHERE, systemPlatform);
     for (let i = 0; i < 3; i++) await fetcher.fetch([finished([WORKER])], new Map(), undefined);
     assertEquals(relayed, expected);
@@ -103,10 +105,10 @@ Deno.test("ResultFetcher asks a worker again that was only slow to take a link, 
 });
 
 Deno.test("ResultFetcher tells of more lost results than a call takes arguments", async () => {
-  const pool = { call: () => Promise.resolve({ status: "error", keys: ["x"] }) } as Pick<
-    ConnectionPool,
-    "call"
-  >;
+  const pool = {
+    openComms: [] as Comm[],
+    call: () => Promise.resolve({ status: "error", keys: ["x"] }),
+  } as Pick<ConnectionPool, "call" | "openComms">;
   const states = Array.from({ length: 200_000 }, () => finished([]));
   const missing = await new ResultFetcher(pool, NOWHERE, systemPlatform).fetch(states, new Map(), undefined);
   assertEquals(missing.length, states.length);

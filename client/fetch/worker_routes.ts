@@ -35,7 +35,7 @@ const NO_RESULTS = { keys: [], who: null };
 /** What {@linkcode WorkerRoutes} needs from its session. */
 export interface RouteParts {
   /** Connections to workers. */
-  readonly pool: Pick<ConnectionPool, "call">;
+  readonly pool: Pick<ConnectionPool, "call" | "openComms">;
   /** Time. */
   readonly clock: Pick<Clock, "now">;
   /** Whether the program lets its client dial workers. Default: true. */
@@ -146,6 +146,8 @@ export class WorkerRoutes {
   };
 
   #noteFailure(worker: Address, began: number, error: Error): void {
+    // The first requests to it may still be under way, and fill the network so that further dials are slow.
+    this.#hasReached ||= this.#parts.pool.openComms.some(({ peerAddress }) => peerAddress === worker);
     const last = this.#lastFailure;
     if (last?.worker === worker && began <= last.time) return; // they waited together
     this.#lastFailure = { worker, time: this.#parts.clock.now() };
