@@ -26,6 +26,8 @@ const TAKE_MS_PER_MB = 1000;
 const LAST_MS = 8000;
 /** How much more, each time. The last bytes wait unseen in the buffers of the system. */
 const MORE_MS = 20_000;
+/** How much more in all. The bytes may be those of other requests, while it never answers this one. */
+const MORE_MS_PER_MB = 100_000;
 
 /**
  * Begins the time that such a worker has to take `values`. It goes on while the worker takes bytes from
@@ -45,13 +47,18 @@ export function timeToTake(
     sum(pool.openComms, (comm) => comm.peerAddress === worker ? comm.sentBytes ?? 0 : 0);
   const timer = (milliseconds: number, end: () => void) => {
     let before: number | undefined;
+    let left = MORE_MS_PER_MB * nbytes / 1e6;
     const look = () => {
       const sent = sentBytes();
-      if (sent === before) return end();
-      cancel = clock.timer(before === undefined ? LAST_MS : MORE_MS, look);
+      if (sent === before || left <= 0) return end();
       before = sent;
+      left -= MORE_MS;
+      cancel = clock.timer(MORE_MS, look);
     };
-    let cancel = clock.timer(milliseconds - LAST_MS, look);
+    let cancel = clock.timer(milliseconds - LAST_MS, () => {
+      before = sentBytes();
+      cancel = clock.timer(LAST_MS, look);
+    });
     return () => cancel();
   };
   return new Deadline({ signal, timeout: TAKE_MS + TAKE_MS_PER_MB * nbytes / 1e6 }, late, { timer });

@@ -2,6 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import type { Comm } from "../comm/comm.ts";
 import type { Address } from "../messages/common.ts";
 import { serializeValue } from "../protocol/values.ts";
+import { Serialized } from "../protocol/serialized.ts";
 import { ManualClock } from "../testing/manual_clock.ts";
 import { copiesOf, scatterToWorkers, timeToTake, type Values } from "./scatter_to_workers.ts";
 
@@ -61,19 +62,21 @@ Deno.test("copiesOf is one without broadcast, all with it, and never more than t
 });
 
 Deno.test("timeToTake goes on while bytes leave for its worker, not for others", () => {
-  const secondsIfSendingTo = (address: string) => {
+  const secondsIfSendingTo = (address: string, until: number) => {
     const clock = new ManualClock();
     const comm = { peerAddress: address as Address, sentBytes: 0 };
     const pool = { openComms: [comm as Partial<Comm> as Comm] };
-    using limit = timeToTake("a" as Address, VALUES, undefined, pool, clock);
+    const values = { x: new Serialized({}, [new Uint8Array(1e6)]) };
+    using limit = timeToTake("a" as Address, values, undefined, pool, clock);
     for (const [callback, milliseconds] of clock.timers) {
       clock.timers.delete(callback);
       clock.milliseconds += milliseconds;
-      comm.sentBytes = Math.min(clock.milliseconds, 50_000);
+      comm.sentBytes = Math.min(clock.milliseconds, 1000 * until);
       callback();
     }
     assertEquals(limit.signal?.aborted, true);
     return Math.round(clock.milliseconds / 1000);
   };
-  assertEquals(["a", "b"].map(secondsIfSendingTo), [70, 10]);
+  assertEquals([secondsIfSendingTo("a", 50), secondsIfSendingTo("b", 50)], [71, 11]);
+  assertEquals(secondsIfSendingTo("a", 1000), 111, "other requests to it don't keep it open for ever");
 });
