@@ -365,14 +365,34 @@ export class Scatterer {
     if (copies > FEW_COPIES && payload.nbytes > SMALL_BYTES) {
       const few = { ...options, broadcast: COPIES_SENT };
       const future = await this.#give(key, value, few, signal, mayChooseAgain);
-      await this.#passOn(future, copies, candidates, signal);
+      await this.#passOn(future, payload, options, signal);
       return future;
     }
-    const { routes } = this.#host;
     if (this.#shouldRelay(payload, candidates, copies)) {
       const stored = await this.#tryThroughScheduler(key, payload, options, signal);
       if (stored !== undefined) return stored;
     }
+    const given = await this.#giveDirectly(key, payload, candidates, copies, signal);
+    if (given !== undefined) return given;
+    try {
+      return await this.#throughScheduler(key, payload, candidates, options, signal);
+    } catch (error) {
+      if (!mayChooseAgain || !(error instanceof RpcError)) throw error;
+      const running = await this.#ofTypescript(names, signal);
+      if (running === null || candidates.every((worker) => running.includes(worker))) throw error;
+      return await this.#give(key, value, options, signal, false);
+    }
+  }
+
+  /** Sends the payload to `copies` of the workers, and tells the scheduler. Undefined if none took it. */
+  async #giveDirectly(
+    key: Key,
+    payload: Serialized,
+    candidates: readonly Address[],
+    copies: number,
+    signal: AbortSignal | undefined,
+  ): Promise<Future<unknown> | undefined> {
+    const { routes } = this.#host;
     const frees: Record<Address, number> = Object.create(null);
     let failure: unknown;
     const give = async (worker: Address, values: Values) => {
@@ -395,29 +415,32 @@ export class Scatterer {
       future.release(); // else the workers that took the value would keep it for ever
     }
     if (failure !== undefined) throw failure;
-    try {
-      return await this.#throughScheduler(key, payload, candidates, options, signal);
-    } catch (error) {
-      if (!mayChooseAgain || !(error instanceof RpcError)) throw error;
-      const running = await this.#ofTypescript(names, signal);
-      if (running === null || candidates.every((worker) => running.includes(worker))) throw error;
-      return await this.#give(key, value, options, signal, false);
-    }
+    return undefined;
   }
 
-  /** Has workers copy a value from each other until `n` hold it. Those that fail to are left out. */
+  /** Has workers copy a value from each other until enough hold it. Those that fail to are sent it. */
   async #passOn(
     future: Future<unknown>,
-    n: number,
-    workers: readonly Address[],
+    payload: Serialized,
+    { broadcast = false, workers: names }: ScatterOptions,
     signal: AbortSignal | undefined,
   ): Promise<void> {
     await this.#ended(future, signal); // the request must not overtake the announcement
     const { pool, schedulerAddress } = this.#host;
+    const { replicate, who_has } = SCHEDULER_OPERATIONS;
     const { key } = stateOf(future);
-    const request = { keys: [key], n, workers, delete: false };
     try {
-      await pool.call(schedulerAddress, SCHEDULER_OPERATIONS.replicate, request, signal);
+      // The first copies took a while, and the request is refused if it names a worker that has left.
+      const workers = await this.#ofTypescript(names ?? null, signal);
+      if (workers === null) return;
+      const n = copiesOf(broadcast, workers.length);
+      const request = { keys: [key], n, workers, delete: false };
+      const reply = await pool.call(schedulerAddress, replicate, request, signal);
+      if (reply?.status !== "partial-fail" || future.status !== "finished") return;
+      const holders = new Set((await pool.call(schedulerAddress, who_has, { keys: [key] }, signal))[key]);
+      const lacking = workers.filter((worker) => !holders.has(worker));
+      const missing = Math.max(n - (workers.length - lacking.length), 0);
+      (await this.#giveDirectly(key, payload, lacking, missing, signal))?.release(); // `future` keeps them
     } catch (error) {
       if (signal?.aborted !== true && (isLinkFailure(error) || error instanceof RpcError)) {
         return logger.debug(`Workers did not pass "${key}" on: ${messageOf(error)}`);

@@ -7,6 +7,8 @@ import { TestCluster } from "../../testing.ts";
 
 const WORKERS = 30;
 const LARGE = 2 ** 20 + 1000;
+/** Workers of a smaller cluster. */
+const NAMES = Array.from({ length: 12 }, (_, i) => `w${i + 1}`);
 
 /** While it exists, it counts the values that clients send, and those of workers take some time. */
 class Uploads implements Disposable {
@@ -90,4 +92,26 @@ Deno.test("A broadcast succeeds though a worker dies while it is passed on", asy
   for (const name of ["w1", "w11", "w21"]) cluster.killWorker(name);
   using future = await scattering;
   assertEquals(await cluster.client.submit((bytes: Uint8Array) => bytes.length, future).result(), LARGE);
+});
+
+Deno.test("A broadcast is passed on though a worker leaves while the first copies are sent", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: NAMES.length });
+  await cluster.client.memoryManager("stop");
+  cluster.slowDown("client", { latency: 100 }, NAMES);
+  const scattering = cluster.client.scatter(new Uint8Array(LARGE), { broadcast: true });
+  await cluster.advance("100ms");
+  await cluster.client.retireWorkers({ names: ["w7"] });
+  await scattering;
+  assertEquals(await copiesOn(cluster), NAMES.length - 1);
+});
+
+Deno.test("A client sends a broadcast itself to the workers that can't reach the others", async () => {
+  for (const [broadcast, copies] of [[true, NAMES.length], [9, 9]] as const) {
+    using uploads = new Uploads();
+    await using cluster = await TestCluster.start({ nWorkers: NAMES.length });
+    for (const name of NAMES) cluster.partition(name, NAMES.filter((other) => other !== name));
+    await cluster.client.scatter(new Uint8Array(LARGE), { broadcast });
+    assertEquals(await copiesOn(cluster), copies);
+    assertEquals(Math.round(uploads.bytes / LARGE), copies);
+  }
 });
