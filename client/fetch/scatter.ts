@@ -365,8 +365,8 @@ export class Scatterer {
     if (copies > FEW_COPIES && payload.nbytes > SMALL_BYTES) {
       const few = { ...options, broadcast: COPIES_SENT };
       const future = await this.#give(key, value, few, signal, mayChooseAgain);
-      await this.#passOn(future, payload, options, signal);
-      return future;
+      if (await this.#passOn(future, payload, options, signal)) return future;
+      future.release(); // the report of its loss may still be on its way
     }
     if (this.#shouldRelay(payload, candidates, copies)) {
       const stored = await this.#tryThroughScheduler(key, payload, options, signal);
@@ -418,13 +418,16 @@ export class Scatterer {
     return undefined;
   }
 
-  /** Has workers copy a value from each other until enough hold it. Those that fail to are sent it. */
+  /**
+   * Has workers copy a value from each other until enough hold it. Those that fail to are sent it. Returns
+   * false if it was lost with its first holders.
+   */
   async #passOn(
     future: Future<unknown>,
     payload: Serialized,
     { broadcast = false, workers: names }: ScatterOptions,
     signal: AbortSignal | undefined,
-  ): Promise<void> {
+  ): Promise<boolean> {
     await this.#ended(future, signal); // the request must not overtake the announcement
     const { pool, schedulerAddress } = this.#host;
     const { replicate, who_has } = SCHEDULER_OPERATIONS;
@@ -432,22 +435,24 @@ export class Scatterer {
     try {
       // The first copies took a while, and the request is refused if it names a worker that has left.
       const workers = await this.#ofTypescript(names ?? null, signal);
-      if (workers === null) return;
+      if (workers === null) return true;
       const n = copiesOf(broadcast, workers.length);
       const request = { keys: [key], n, workers, delete: false };
       const reply = await pool.call(schedulerAddress, replicate, request, signal);
-      if (reply?.status !== "partial-fail" || future.status !== "finished") return;
       const holders = new Set((await pool.call(schedulerAddress, who_has, { keys: [key] }, signal))[key]);
+      if (holders.size === 0) return false; // the reply is the same as for success
+      if (reply?.status !== "partial-fail") return true;
       const lacking = workers.filter((worker) => !holders.has(worker));
       const missing = Math.max(n - (workers.length - lacking.length), 0);
       (await this.#giveDirectly(key, payload, lacking, missing, signal))?.release(); // `future` keeps them
     } catch (error) {
-      if (signal?.aborted !== true && (isLinkFailure(error) || error instanceof RpcError)) {
-        return logger.debug(`Workers did not pass "${key}" on: ${messageOf(error)}`);
+      if (signal?.aborted === true || !(isLinkFailure(error) || error instanceof RpcError)) {
+        future.release();
+        throw error;
       }
-      future.release();
-      throw error;
+      logger.debug(`Workers did not pass "${key}" on: ${messageOf(error)}`);
     }
+    return true;
   }
 
   /** The last try. An order to free the value may be slow to reach a worker: the scheduler waits for that. */

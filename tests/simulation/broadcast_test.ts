@@ -115,3 +115,25 @@ Deno.test("A client sends a broadcast itself to the workers that can't reach the
     assertEquals(Math.round(uploads.bytes / LARGE), copies);
   }
 });
+
+Deno.test("A broadcast is sent again if its first holders die before they pass it on", async () => {
+  for (let seed = 1; seed <= 8; seed++) { // the answer to the request may overtake the report of the loss
+    await using cluster = await TestCluster.start({ nWorkers: NAMES.length, seed });
+    const { client } = cluster;
+    for (const name of NAMES) {
+      cluster.slowDown(
+        name,
+        { latency: 300 },
+        NAMES.filter((other) => other !== name),
+      );
+    }
+    const scattering = client.scatter(new Uint8Array(LARGE), { broadcast: true });
+    await cluster.advance("100ms");
+    const { workers } = await client.schedulerInfo();
+    for (const [at, keys] of Object.entries(await client.hasWhat())) {
+      if (keys.length > 0) cluster.killWorker(String(workers[at]?.name));
+    }
+    using future = await scattering;
+    assertEquals((await future.result()).length, LARGE);
+  }
+});
