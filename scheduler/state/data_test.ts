@@ -195,6 +195,21 @@ Deno.test("A worker's word that it fetched a value does not count while it is to
   assertEquals(holders(), [A, B], "an order that found nothing to free is not waited for");
 });
 
+Deno.test("A worker whose copy is doubted is asked for its count of orders, so that its next copy counts", () => {
+  const s = started();
+  s.client(ALICE, given("x", [B]));
+  s.client(ALICE, { op: "client-releases-keys", keys: keys("x") });
+  s.client(ALICE, given("x", [A]));
+  s.client(ALICE, updateGraph([["y", ["x"]]], { workers: [B] }));
+  const fetched = { op: "add-keys", keys: keys("x"), stimulus_id: "fetched" } as const;
+  const { toWorker } = s.state.handle([{ op: "worker-messages", worker: B, messages: [fetched] }], s.now);
+  const asked = toWorker[0]?.[1].at(-1);
+  assert(asked?.op === "steal-request");
+  s.worker(B, { ...asked, op: "steal-response", state: null }); // the last order found nothing to free
+  s.worker(B, fetched);
+  assertEquals(s.state.whoHas(keys("x")).get("x" as Key), [A, B]);
+});
+
 Deno.test("A computed result is gone from a worker that confirms an order of the time when its key was unknown", () => {
   const s = started();
   s.worker(B, { op: "request-refresh-who-has", keys: keys("x"), stimulus_id: "r" });

@@ -16,7 +16,7 @@ import type { WorkerState } from "./worker_state.ts";
 const NOTHING: never[] = [];
 
 /**
- * Key of a `steal-request` that is about no task. A worker of Python never confirms an order that finds
+ * Key of a `steal-request` that is about no task. A worker never confirms an order that finds
  * nothing to free, but it answers this in turn, with its id: the number of orders before it.
  */
 export const COUNT_OF_FREES = "(count of orders to free)" as Key;

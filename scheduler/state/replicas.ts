@@ -98,7 +98,7 @@ export function dropReplicas(m: SchedulerMachine, ws: WorkerState, keys: Key[]):
 /** Remembers the last order that a worker was given. */
 function noteOrder(m: SchedulerMachine, key: Key, ws: WorkerState, isUnannounced: boolean): void {
   forgetOldOrders(m, ws);
-  ws.isToCountFrees = ws.pool.runtime === "python";
+  ws.isToCountFrees ||= ws.pool.runtime === "python";
   const before = ws.freeing.get(key);
   ws.freeing.delete(key);
   ws.freeing.set(key, {

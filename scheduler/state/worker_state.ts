@@ -134,7 +134,7 @@ export class WorkerState {
   readonly actors: Set<TaskState> = new Set();
   /** Number of keys that it was told to free. */
   frees = 0;
-  /** Of a worker of Python: the number of those that it is known to have dealt with. */
+  /** The number of those that it has dealt with, by its last answer to `COUNT_OF_FREES`. */
   freesDone = 0;
   /** Whether it is to be asked for that, after the messages in its outbox. */
   isToCountFrees = false;

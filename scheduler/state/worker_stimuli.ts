@@ -201,6 +201,8 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
     const mayBeGone = ts?.isData !== false && isFreeing(m, ws, key);
     // Python's was asked right after the order, and has not answered: the order is still to drop this copy.
     if (mayBeGone && ws.pool.runtime !== "deno") continue;
+    // The order that follows may find nothing and stay unconfirmed, which would cost the next copy, too.
+    if (mayBeGone) ws.isToCountFrees = true;
     if (isHeld && !mayBeGone && isToFetch(m, ts, ws)) {
       addReplica(m, ts, ws);
       ws.fetchedBytes += ts.size;
