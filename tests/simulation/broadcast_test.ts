@@ -2,31 +2,19 @@
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
 import { TimeoutError } from "../../mod.ts";
-import { Conditions } from "../../simulation/conditions.ts";
 import { TestCluster } from "../../testing.ts";
+import { Traffic } from "./traffic.ts";
 
 const WORKERS = 30;
 const LARGE = 2 ** 20 + 1000;
 /** Workers of a smaller cluster. */
 const NAMES = Array.from({ length: 12 }, (_, i) => `w${i + 1}`);
 
-/** While it exists, it counts the values that clients send, and those of workers take some time. */
-class Uploads implements Disposable {
-  readonly #original = Conditions.prototype.delay;
-  /** Bytes that clients sent. */
-  bytes = 0;
-
-  /** @param seconds Time that bytes take from one worker to another. */
-  constructor(seconds: (from: string, to: string) => number = () => 0.001) {
-    Conditions.prototype.delay = (from, to, nbytes) => {
-      if (from.kind === "client") this.bytes += nbytes;
-      return from.kind === "worker" && to?.kind === "worker" ? seconds(from.name, to.name) : 0.001;
-    };
-  }
-
-  [Symbol.dispose](): void {
-    Conditions.prototype.delay = this.#original;
-  }
+/** @param seconds Time that bytes take from one worker to another. */
+function watch(seconds: (from: string, to: string) => number = () => 0.001): Traffic {
+  return new Traffic((from, to) =>
+    from.kind === "worker" && to?.kind === "worker" ? seconds(from.name, to.name) : 0.001
+  );
 }
 
 const copiesOn = async ({ client }: TestCluster) => Object.values(await client.hasWhat()).flat().length;
@@ -34,10 +22,10 @@ const copiesOn = async ({ client }: TestCluster) => Object.values(await client.h
 Deno.test("A client sends four copies of a large broadcast, and all of a small one", async () => {
   const cases = [[LARGE, true, 4], [LARGE, 9, 4], [LARGE, 8, 8], [LARGE - 2000, true, WORKERS]] as const;
   for (const [length, broadcast, sent] of cases) {
-    using uploads = new Uploads();
+    using traffic = watch();
     await using cluster = await TestCluster.start({ nWorkers: WORKERS });
     await cluster.client.scatter(new Uint8Array(length), { broadcast });
-    assertEquals(Math.round(uploads.bytes / length), sent);
+    assertEquals(Math.round(traffic.bytes("client") / length), sent);
     assertEquals(await copiesOn(cluster), broadcast === true ? WORKERS : broadcast);
   }
 });
@@ -53,7 +41,7 @@ Deno.test("A broadcast is passed on only among the workers that are named", asyn
 });
 
 Deno.test("The memory manager drops no copy of a broadcast that is still passed on", async () => {
-  using _uploads = new Uploads((_, to) => Number(to.slice(1)) / 40);
+  using _traffic = watch((_, to) => Number(to.slice(1)) / 40);
   await using cluster = await TestCluster.start({ nWorkers: WORKERS });
   const began = cluster.now;
   await cluster.client.scatter(new Uint8Array(LARGE), { broadcast: true });
@@ -64,7 +52,7 @@ Deno.test("The memory manager drops no copy of a broadcast that is still passed 
 });
 
 Deno.test("A broadcast that is given up while it is passed on leaves no copy", async () => {
-  using _uploads = new Uploads(() => 0.3);
+  using _traffic = watch(() => 0.3);
   await using cluster = await TestCluster.start({ nWorkers: WORKERS });
   const options = { broadcast: true, timeout: 500 };
   await assertRejects(() => cluster.client.scatter(new Uint8Array(LARGE), options), TimeoutError);
@@ -85,7 +73,7 @@ Deno.test("A broadcast that is passed on leaves out a worker that stands still",
 });
 
 Deno.test("A broadcast succeeds though a worker dies while it is passed on", async () => {
-  using _uploads = new Uploads(() => 0.3);
+  using _traffic = watch(() => 0.3);
   await using cluster = await TestCluster.start({ nWorkers: WORKERS });
   const scattering = cluster.client.scatter(new Uint8Array(LARGE), { broadcast: true });
   await cluster.advance("500ms");
@@ -107,12 +95,12 @@ Deno.test("A broadcast is passed on though a worker leaves while the first copie
 
 Deno.test("A client sends a broadcast itself to the workers that can't reach the others", async () => {
   for (const [broadcast, copies] of [[true, NAMES.length], [9, 9]] as const) {
-    using uploads = new Uploads();
+    using traffic = watch();
     await using cluster = await TestCluster.start({ nWorkers: NAMES.length });
     for (const name of NAMES) cluster.partition(name, NAMES.filter((other) => other !== name));
     await cluster.client.scatter(new Uint8Array(LARGE), { broadcast });
     assertEquals(await copiesOn(cluster), copies);
-    assertEquals(Math.round(uploads.bytes / LARGE), copies);
+    assertEquals(Math.round(traffic.bytes("client") / LARGE), copies);
   }
 });
 

@@ -9,10 +9,10 @@ import {
   TimeoutError,
   wait,
 } from "../../mod.ts";
-import { Conditions } from "../../simulation/conditions.ts";
 import { TestCluster } from "../../testing.ts";
 import { simulateActors } from "../../testing/simulation/actors.ts";
 import { runSimulation } from "../../testing/simulation/simulation.ts";
+import { Traffic } from "./traffic.ts";
 
 /** Milliseconds of a round trip of a distant client, and of a dial that nobody answers. */
 const TRIP_MS = 100;
@@ -23,24 +23,11 @@ const VERIFY = "distributed.scheduler.verify-contact-address";
 
 const configWith = (settings: Record<string, unknown>) => new Config().with(settings, "the test");
 
-/** While it exists, round trips take a fixed time: one for clients, and one within the cluster. */
-class Way implements Disposable {
-  readonly #original = Conditions.prototype.delay;
-  /** Bytes that clients sent or got, by the kind of the other end. */
-  readonly bytes: Record<string, number> = {};
-
-  constructor(roundTripMs: number, withinMs = 0) {
-    Conditions.prototype.delay = (from, to, nbytes) => {
-      const other = from.kind === "client" ? to : to?.kind === "client" ? from : undefined;
-      if (other === undefined) return withinMs / 2000;
-      if (nbytes > 0) this.bytes[other.kind] = (this.bytes[other.kind] ?? 0) + nbytes;
-      return roundTripMs / 2000;
-    };
-  }
-
-  [Symbol.dispose](): void {
-    Conditions.prototype.delay = this.#original;
-  }
+/** Has round trips take a fixed time: one for clients, and one within the cluster. */
+function wayOf(roundTripMs: number, withinMs = 0): Traffic {
+  return new Traffic((from, to) =>
+    (from.kind === "client" || to?.kind === "client" ? roundTripMs : withinMs) / 2000
+  );
 }
 
 /** Starts a cluster whose client has a link for requests to its scheduler. */
@@ -61,7 +48,7 @@ const bytesOf = (length: number) => new Uint8Array(length).fill(7);
 const copiesOn = async ({ client }: TestCluster) => Object.values(await client.hasWhat()).flat().length;
 
 Deno.test("A distant client scatters a small value in one round trip, and gets it back in another", async () => {
-  using way = new Way(TRIP_MS);
+  using way = wayOf(TRIP_MS);
   await using cluster = await start();
   for (const [i, broadcast] of [false, false, true].entries()) {
     const value = bytesOf(20_000 + i);
@@ -72,20 +59,21 @@ Deno.test("A distant client scatters a small value in one round trip, and gets i
     assertEquals(await tripsOf(cluster, async () => assertEquals(await future.result(), value)), 1);
     assertEquals(await copiesOn(cluster), broadcast ? WORKERS.length : 1);
   }
-  assertEquals(way.bytes["worker"], undefined);
+  assertEquals(way.between("client", "worker"), 0);
 });
 
 Deno.test("A near client passes no values through its scheduler", async () => {
-  using way = new Way(1);
+  using way = wayOf(1);
   await using cluster = await start();
   await (await cluster.client.scatter(bytesOf(20_000))).result();
-  assert((way.bytes["scheduler"] ?? 0) < 20_000);
+  assert(way.between("client", "scheduler") < 20_000);
 });
 
 Deno.test("A distant client passes no large values through its scheduler, but one copy of a broadcast", async () => {
-  using way = new Way(TRIP_MS);
+  using way = wayOf(TRIP_MS);
   await using cluster = await start();
-  const megabytes = () => ["scheduler", "worker"].map((kind) => Math.round((way.bytes[kind] ?? 0) / 2 ** 20));
+  const megabytes = () =>
+    (["scheduler", "worker"] as const).map((kind) => Math.round(way.between("client", kind) / 2 ** 20));
   await cluster.client.scatter(bytesOf(LARGE - 1)); // meanwhile it finds out that it reaches workers
   await cluster.advance("1s");
   assertEquals(megabytes(), [9, 0]);
@@ -96,7 +84,7 @@ Deno.test("A distant client passes no large values through its scheduler, but on
 });
 
 Deno.test("A distant client that reaches no worker does not wait to find that out", async () => {
-  using _way = new Way(TRIP_MS);
+  using _way = wayOf(TRIP_MS);
   await using cluster = await start();
   cluster.partition("client", WORKERS);
   for (let i = 0; i < 3; i++) {
@@ -110,7 +98,7 @@ Deno.test("A distant client that reaches no worker does not wait to find that ou
 });
 
 Deno.test("A distant client that can't dial its scheduler soon asks the worker for a small result", async () => {
-  using _way = new Way(TRIP_MS);
+  using _way = wayOf(TRIP_MS);
   await using cluster = await TestCluster.start({ nWorkers: 1, taskDuration: 0 });
   const client = await cluster.connectClient();
   const future = client.submit(bytesOf, 20_000);
@@ -122,15 +110,15 @@ Deno.test("A distant client that can't dial its scheduler soon asks the worker f
 });
 
 Deno.test("A distant client does not count on a scheduler that may be outside of the workers' network", async () => {
-  using way = new Way(TRIP_MS);
+  using way = wayOf(TRIP_MS);
   const config = configWith({ [VERIFY]: false });
   await using cluster = await TestCluster.start({ config });
   await (await cluster.client.scatter(bytesOf(20_000))).result();
-  assert((way.bytes["scheduler"] ?? 0) < 20_000);
+  assert(way.between("client", "scheduler") < 20_000);
 });
 
 Deno.test("Equal values of distant clients are stored once", async () => {
-  using _way = new Way(TRIP_MS);
+  using _way = wayOf(TRIP_MS);
   await using cluster = await start();
   await cluster.client.scatter("same");
   const other = await cluster.connectClient();
@@ -152,7 +140,7 @@ Deno.test("A value that overtakes its own release is not lost", async () => {
 });
 
 Deno.test("A distant client opens more links for many calls at once", async () => {
-  using _way = new Way(TRIP_MS);
+  using _way = wayOf(TRIP_MS);
   await using cluster = await start();
   await using queue = await cluster.client.queue<number>("numbers");
   const trips = await tripsOf(
@@ -163,7 +151,7 @@ Deno.test("A distant client opens more links for many calls at once", async () =
 });
 
 Deno.test("A client that reaches no worker waits for two of them, then for none, and sees it change", async () => {
-  using way = new Way(1);
+  using way = wayOf(1);
   await using cluster = await start();
   const { client } = cluster;
   cluster.partition("client", WORKERS);
@@ -176,15 +164,15 @@ Deno.test("A client that reaches no worker waits for two of them, then for none,
   assertEquals(await tripsOf(cluster, useAll), 2 * DIAL_MS / TRIP_MS);
   await cluster.advance("2m");
   assertEquals(await tripsOf(cluster, useAll), 0);
-  assertEquals(way.bytes["worker"], undefined);
+  assertEquals(way.between("client", "worker"), 0);
   cluster.heal();
   await cluster.advance("2m");
   await useAll();
-  assert((way.bytes["worker"] ?? 0) > 100_000);
+  assert(way.between("client", "worker") > 100_000);
 });
 
 Deno.test("Workers that fail one by one do not cut a client off from the others", async () => {
-  using way = new Way(1);
+  using way = wayOf(1);
   await using cluster = await start();
   const futures = WORKERS.map((name, i) =>
     cluster.client.with({ workers: [name] }).submit(bytesOf, 20_000 + i)
@@ -192,11 +180,11 @@ Deno.test("Workers that fail one by one do not cut a client off from the others"
   await wait(futures);
   cluster.partition("client", ["w2", "w3", "w4"]);
   for (const future of futures) await future.result();
-  assertEquals(Math.floor((way.bytes["worker"] ?? 0) / 20_000), 2);
+  assertEquals(Math.floor(way.between("client", "worker") / 20_000), 2);
 });
 
 Deno.test("A client that reaches no worker calls actors through the scheduler", async () => {
-  using _way = new Way(1);
+  using _way = wayOf(1);
   await using cluster = await TestCluster.start({ nWorkers: 1 });
   cluster.partition("client", "w1");
   using actor = await cluster.client.actor((count: number) => ({
@@ -232,7 +220,7 @@ Deno.test("An actor that is called through the scheduler may take minutes, also 
 });
 
 Deno.test("A distant client's scatter leaves out a worker that stands still, and loses nothing by it", async () => {
-  using _way = new Way(TRIP_MS);
+  using _way = wayOf(TRIP_MS);
   await using cluster = await start();
   const value = bytesOf(2e6);
   const held = await cluster.client.scatter(value, { workers: ["w1"] });
@@ -246,7 +234,7 @@ Deno.test("A distant client's scatter leaves out a worker that stands still, and
 });
 
 Deno.test("A distant client that gives a scatter up leaves no value behind", async () => {
-  using _way = new Way(TRIP_MS);
+  using _way = wayOf(TRIP_MS);
   await using cluster = await start();
   cluster.freezeWorker("w1");
   await assertRejects(() => cluster.client.scatter(1, { broadcast: true, timeout: 500 }), TimeoutError);
@@ -257,7 +245,7 @@ Deno.test("A distant client that gives a scatter up leaves no value behind", asy
 });
 
 Deno.test("A distant client's scatter waits until its link is back", async () => {
-  using _way = new Way(TRIP_MS);
+  using _way = wayOf(TRIP_MS);
   const config = configWith({
     "distributed.client.reconnect": "5m",
     "distributed.scheduler.client-ttl": "5m",
@@ -271,7 +259,7 @@ Deno.test("A distant client's scatter waits until its link is back", async () =>
 });
 
 Deno.test("A distant client asks workers itself if the scheduler does not pass values on", async () => {
-  using _way = new Way(TRIP_MS);
+  using _way = wayOf(TRIP_MS);
   await using cluster = await start(
     configWith({ "distributed.scheduler.blocked-handlers": ["gather", "scatter"] }),
   );
@@ -290,7 +278,7 @@ Deno.test("A client waits for the worker of an actor if the scheduler may not re
 });
 
 Deno.test("A client whose waits are shorter than a dial still learns that it reaches no worker", async () => {
-  using _way = new Way(1);
+  using _way = wayOf(1);
   await using cluster = await start();
   cluster.partition("client", WORKERS);
   const future = cluster.client.submit(bytesOf, 20_000);
@@ -302,7 +290,7 @@ Deno.test("A client whose waits are shorter than a dial still learns that it rea
 });
 
 Deno.test("Scatters of one value that time out harm no later ones, and leave nothing behind", async () => {
-  using _way = new Way(TRIP_MS, TRIP_MS);
+  using _way = wayOf(TRIP_MS, TRIP_MS);
   for (let ms = 50; ms <= 500; ms += 30) {
     await using cluster = await start();
     const { client } = cluster;
@@ -323,7 +311,7 @@ Deno.test("Scatters of one value that time out harm no later ones, and leave not
 });
 
 Deno.test("A client that closes while the scheduler stores its value leaves nothing on workers", async () => {
-  using _way = new Way(TRIP_MS, TRIP_MS);
+  using _way = wayOf(TRIP_MS, TRIP_MS);
   await using cluster = await start();
   const client = await cluster.connectClient();
   await client.nthreads();
@@ -337,7 +325,7 @@ Deno.test("A client that closes while the scheduler stores its value leaves noth
 });
 
 Deno.test("Values that workers took from a client that is gone are freed, and no others", async () => {
-  using _way = new Way(1);
+  using _way = wayOf(1);
   await using cluster = await start();
   const held = await cluster.client.scatter(bytesOf(1000), { workers: ["w2"] });
   const client = await cluster.connectClient();
