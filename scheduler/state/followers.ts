@@ -14,11 +14,9 @@ import { assert } from "../../internal/assert.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { addToProcessing } from "./replicas.ts";
 import { sendTask } from "./reports.ts";
-import { inputBytes, State, type TaskState, tickOf } from "./task_state.ts";
+import { goesAlone, inputBytes, State, type TaskState, tickOf } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
-/** Arguments with more bytes are not sent ahead: the first task of a chain would wait for them, too. */
-const LARGE_BYTES = 64 * 1024;
 /** A task that would fetch more bytes is not sent ahead: it may run better where these are. */
 const FETCH_BYTES_MAX = 64 * 1024;
 /** Nor is one with more inputs: they would be looked through at each step of the chain. */
@@ -60,7 +58,7 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
 /** Whether a task would run on the worker that makes one of its inputs, as soon as that is made. */
 function mayFollow(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
   if (ts.state !== State.WAITING || ts.waitingOn.size !== 1) return false;
-  if (ts.pool !== ws.pool || ts.isActor || ts.suspicious > 0 || ts.argumentBytes > LARGE_BYTES) return false;
+  if (ts.pool !== ws.pool || goesAlone(ts)) return false;
   if (ts.restrictions !== null || ts.resources !== null || m.pauses.has(ts)) return false;
   return ts.dependencies.size === 1 || hasLittleToFetch(ts, ws);
 }

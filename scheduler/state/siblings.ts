@@ -9,7 +9,7 @@
  */
 
 import type { SchedulerMachine } from "./machine.ts";
-import { State, type TaskState } from "./task_state.ts";
+import { goesAlone, State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
 /** Seconds that the scheduler needs for a batch to a worker, and for its answer. */
@@ -18,8 +18,6 @@ const BATCH_SECONDS = 100e-6;
 const HANDLING_SECONDS = 20e-6;
 /** Number of workers that share the tasks at least, if there are so many of both. */
 const WORKERS_MIN = 20;
-/** Arguments with more bytes take longer to send than a batch does. */
-const LARGE_BYTES = 64 * 1024;
 
 /** Returns the worker whose batch has room for `ts` beside its siblings; null if one has to be chosen. */
 export function joinSiblings(m: SchedulerMachine, ts: TaskState): WorkerState | null { // hot: per task
@@ -41,14 +39,6 @@ export function leadSiblings(m: SchedulerMachine, ts: TaskState, ws: WorkerState
   const left = Math.floor(bestNumber(m, ts, ws)) - 1;
   ts.group.lastWorker = left > 0 ? ws : null;
   ts.group.lastWorkerTasksLeft = Math.max(left, 0);
-}
-
-/**
- * An actor stays where it is made. A task whose worker died may be the reason, and take others with it. With
- * large arguments, a shared batch saves next to nothing, and its first task would wait for all of them.
- */
-function goesAlone(ts: TaskState): boolean { // hot: per task
-  return ts.isActor || ts.suspicious > 0 || ts.argumentBytes > LARGE_BYTES;
 }
 
 /**

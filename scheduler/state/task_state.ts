@@ -388,3 +388,15 @@ export function inputBytes(ts: TaskState): number { // hot: per task
   for (const dts of ts.dependencies.list) nbytes += Math.max(dts.nbytes, 0);
   return nbytes;
 }
+
+/** Arguments with more bytes take longer to send than a batch does. */
+const LARGE_ARGUMENT_BYTES = 64 * 1024;
+
+/**
+ * Whether a task is not sent to a worker for the sake of others that go there. An actor stays where it is
+ * made. A task whose worker died may be the reason, and take others with it. With large arguments, a shared
+ * batch saves next to nothing, and its first task would wait for all of them.
+ */
+export function goesAlone(ts: TaskState): boolean { // hot: per task
+  return ts.isActor || ts.suspicious > 0 || ts.argumentBytes > LARGE_ARGUMENT_BYTES;
+}
