@@ -32,6 +32,8 @@ const MORE_MS_PER_MB = 100_000;
 /**
  * Begins the time that such a worker has to take `values`. It goes on while the worker takes bytes from
  * `pool`: many values may share a slow network, and would be no quicker on their way to another worker.
+ *
+ * `Pace` would not do: it lets a peer save up time, so one that took 100 MB and hangs would get half an hour.
  */
 export function timeToTake(
   worker: Address,
@@ -41,8 +43,10 @@ export function timeToTake(
   clock: Clock,
 ): Deadline {
   const nbytes = sum(Object.values(values), (value) => value.nbytes);
-  const late = (ms: number) =>
-    new TimeoutError(`"${worker}" did not take "${Object.keys(values)[0]}" within ${ms} ms`);
+  const [key] = Object.keys(values);
+  const began = clock.now();
+  const late = () =>
+    new TimeoutError(`"${worker}" did not take "${key}" within ${Math.round(clock.now() - began)} ms`);
   const sentBytes = () =>
     sum(pool.openComms, (comm) => comm.peerAddress === worker ? comm.sentBytes ?? 0 : 0);
   const timer = (milliseconds: number, end: () => void) => {

@@ -74,7 +74,7 @@ Deno.test("timeToTake goes on while bytes leave for its worker, not for others",
       comm.sentBytes = Math.min(clock.milliseconds, 1000 * until);
       callback();
     }
-    assertEquals(limit.signal?.aborted, true);
+    assertEquals(limit.signal?.reason.message, `"a" did not take "x" within ${clock.milliseconds} ms`);
     return Math.round(clock.milliseconds / 1000);
   };
   assertEquals([secondsIfSendingTo("a", 50), secondsIfSendingTo("b", 50)], [71, 11]);
