@@ -520,6 +520,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    * the active memory manager on, copies that no task needs are dropped again.
    *
    * @throws {TaskError} If a task failed.
+   * @throws {DistributedError} `NOT_COPIED`, if a result is lost meanwhile, or a worker can't fetch it.
    */
   replicate(futures: Iterable<Future<unknown>>, options?: ReplicateOptions): Promise<void> {
     return replicate(this.#session, this.#ownStates("Client.replicate", futures), options);

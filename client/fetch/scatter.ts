@@ -440,7 +440,7 @@ export class Scatterer {
       const request = { keys: [key], n, workers, delete: false };
       const reply = await pool.call(schedulerAddress, replicate, request, signal);
       const holders = new Set((await pool.call(schedulerAddress, who_has, { keys: [key] }, signal))[key]);
-      if (holders.size === 0) return false; // the reply is the same as for success
+      if (holders.size === 0) return false; // Dask's scheduler replies as for success
       if (reply?.status !== "partial-fail") return true;
       const lacking = workers.filter((worker) => !holders.has(worker));
       const missing = Math.max(n - (workers.length - lacking.length), 0);

@@ -223,9 +223,10 @@ export class Copies implements Extension {
       }
       const isThere = receivers.size === 0;
       if (isThere) drop(m, ts, [...order.senders.get(ts) ?? []].filter((ws) => ts.whoHas.has(ws)));
-      const reason = whyStuck(m, ts, receivers, order.refused.get(ts));
+      const isGone = ts.state !== State.MEMORY;
+      const reason = isGone ? whyGone(order) : whyStuck(m, ts, receivers, order.refused.get(ts));
       if (reason !== undefined) order.failed.set(ts, reason);
-      if (isThere || reason !== undefined || ts.state !== State.MEMORY) order.receivers.delete(ts);
+      if (isThere || isGone || reason !== undefined) order.receivers.delete(ts);
     }
     order.tried.clear();
     if (order.receivers.size === 0) this.#end(m, order);
@@ -250,6 +251,13 @@ function addBytes(byWorker: Map<WorkerState, number>, ws: WorkerState, amount: n
   const total = (byWorker.get(ws) ?? 0) + amount;
   if (total > 0) byWorker.set(ws, total);
   else byWorker.delete(ws);
+}
+
+/** Returns why a result that is gone fails an order. One that was only to be moved does not. */
+function whyGone({ senders }: Order): string | undefined {
+  return senders.size > 0
+    ? undefined
+    : "they were lost with a worker, or released, before their copies were made";
 }
 
 /**

@@ -10,6 +10,7 @@ import { State, type TaskState } from "../../state/task_state.ts";
 
 const LIMITS = { rebalance: { senderMin: 0, recipientMax: 1, gap: 0, measure: "optimistic" } } as const;
 const LATE = "no copy came within 30 s. See the logs of the workers, or try again";
+const LOST = "they were lost with a worker, or released, before their copies were made";
 
 function holders(fixture: ExtensionFixture, key: string): string[] {
   return Array.from(fixture.machine.tasks.get(key as Key)?.whoHas ?? [], ({ address }) => address);
@@ -79,6 +80,24 @@ Deno.test("Copies gives up what nobody fetches", () => {
   for (let i = 0; i < 15; i++) fixture.pass(2);
   assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys: ["x"], reason: LATE });
   assertEquals(fixture.machine.requests.size, 0);
+});
+
+Deno.test("Copies does not answer with success if a result is lost before it is copied", () => {
+  const fixture = new ExtensionFixture();
+  fixture.say(ALICE, { op: "update-data", who_has: { x: [A] }, nbytes: { x: 100 }, client: ALICE });
+  const ask = fixture.ask("replicate", { keys: ["x"] });
+  fixture.handle({ op: "remove-worker", worker: A, stimulusId: "gone" });
+  fixture.pass(2);
+  assertEquals(fixture.answers.get(ask), { status: "partial-fail", keys: ["x"], reason: LOST });
+});
+
+Deno.test("Copies does not mind if a result is released before it is moved", () => {
+  const fixture = new ExtensionFixture(LIMITS);
+  fixture.compute("a", "b");
+  const ask = fixture.ask("rebalance");
+  fixture.say(ALICE, { op: "client-releases-keys", keys: ["a", "b"] });
+  fixture.pass(2);
+  assertEquals(fixture.answers.get(ask), { status: "OK" });
 });
 
 Deno.test("Copies waits for as long as copies come", () => {
