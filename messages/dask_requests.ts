@@ -1,6 +1,7 @@
 /**
- * Requests that only Dask's own scheduler sends to workers: it copies and frees results by them
- * (`Client.replicate`, `Client.rebalance`), where schedulers of this package use a worker's stream.
+ * Requests that Dask's own scheduler sends to workers: it copies and frees results by them
+ * (`Client.replicate`, `Client.rebalance`), where schedulers of this package use a worker's stream. These
+ * send only `gather`, for broadcasts to workers of Python.
  *
  * @module
  */

@@ -74,6 +74,14 @@ export function copiesOf(broadcast: boolean | number, workers: number): number {
   return Math.min(Math.max(Math.floor(Number(broadcast)) || 1, 1), workers);
 }
 
+/** Whether workers fetch most copies of so many bytes from each other (decision 0128). */
+export function isPassedOn(copies: number, nbytes: number): boolean {
+  return copies > 8 && nbytes > 2 ** 20;
+}
+
+/** Number of copies that are sent at first then. */
+export const COPIES_SENT = 4;
+
 /**
  * Stores each value on `copies` of `workers`. The first key begins with the worker at `turn`, the next key
  * with the next worker. If a worker does not take a value, the next one is tried.

@@ -5,14 +5,18 @@
  */
 
 import type { Clock } from "../internal/clock.ts";
+import { orAborted } from "../internal/deadline.ts";
 import { TimeoutError } from "../internal/errors.ts";
+import { sum } from "../internal/sum.ts";
 import { type Address, type ClientId, type Key, MessageError } from "../messages/common.ts";
 import type { Scatter } from "../messages/results.ts";
 import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
 import { keyText } from "../protocol/keys.ts";
+import { RpcError } from "../rpc/errors.ts";
 import type { ConnectionPool } from "../rpc/pool.ts";
 import {
   copiesOf,
+  isPassedOn,
   SCATTER_DIAL,
   scatterToWorkers,
   timeToTake,
@@ -20,6 +24,7 @@ import {
 } from "../rpc/scatter_to_workers.ts";
 import type { Peers } from "./peers.ts";
 import type { Performer } from "./performer.ts";
+import { ScatterSources, type Source } from "./scatter_sources.ts";
 import type { SchedulerState } from "./state/scheduler_state.ts";
 
 /** How often a worker is given values that it frees at once, because they were released before. */
@@ -36,6 +41,12 @@ const WAIT_MAX = 3600;
 
 /** The workers that took each value, and how many orders to free a key each had carried out by then. */
 type Holders = ReadonlyMap<Key, Map<Address, number>>;
+
+/**
+ * Gives values to a worker, and resolves to whether it took them. They are not sent if `fetch` brings them
+ * there.
+ */
+type Give = (worker: Address, values: Values, fetch?: () => Promise<boolean>) => Promise<boolean>;
 
 /** What a {@linkcode ScatterRelay} needs from its scheduler. */
 export interface ScatterHost {
@@ -107,7 +118,7 @@ export class ScatterRelay {
     const holders: Holders = new Map(keys.map((key) => [key, new Map()]));
     const frees: Record<Address, number> = Object.create(null);
     let failure: unknown;
-    const give = async (worker: Address, values: Values) => {
+    const give: Give = async (worker, values, fetch) => {
       if (signal.aborted || (failure !== undefined && !typescript)) return false;
       const onTaken = (number: number) => {
         frees[worker] = number;
@@ -116,7 +127,7 @@ export class ScatterRelay {
       const giving = { worker, isRetired: false };
       this.#giving.add(giving);
       try {
-        return await this.#give(worker, values, onTaken, typescript === true);
+        return await this.#give(worker, values, onTaken, typescript === true, fetch);
       } catch (error) {
         if (!giving.isRetired) failure ??= error;
         return false;
@@ -124,10 +135,13 @@ export class ScatterRelay {
         this.#giving.delete(giving);
       }
     };
+    const copies = copiesOf(broadcast, running.length);
+    using atEnd = new DisposableStack();
     // While one worker took its values, another may have left, or been told to free an equal value.
     // `#give` can't see that. Its own tries come first, so that a worker that fails in them is passed over.
     for (let tries = 1; tries <= TRIES; tries++) {
-      await scatterToWorkers(data, running, copiesOf(broadcast, running.length), turn, give);
+      const passOn = this.#passingOn(data, running, copies, give, atEnd);
+      await scatterToWorkers(data, running, copies, turn, passOn);
       if (!this.#dropFreed(holders) || failure !== undefined) break;
     }
     const whoHas = Object.fromEntries(Array.from(holders, ([key, taken]) => [key, [...taken.keys()]]));
@@ -144,6 +158,57 @@ export class ScatterRelay {
     }
     performer.clientSays(client, [{ op: "update-data", client, ...stored }]);
     return keys;
+  }
+
+  /** Returns `give`, with workers of Python that fetch a large broadcast from each other. */
+  #passingOn(
+    data: Values,
+    running: readonly Address[],
+    copies: number,
+    give: Give,
+    atEnd: DisposableStack,
+  ): Give {
+    const values = Object.values(data);
+    const isSameForAll = values.length === 1 || copies === running.length;
+    if (!isSameForAll || !isPassedOn(copies, sum(values, ({ nbytes }) => nbytes))) return give;
+    const python = new Set(this.#host.state.members("python").map(({ address }) => address));
+    const sources = new ScatterSources();
+    const fetch = async (worker: Address, source: Source) => {
+      if (source === null || !this.#host.state.takesValues(source)) return false;
+      const hasFetched = await this.#fetch(worker, data, source, atEnd);
+      if (!hasFetched) sources.giveUp();
+      return hasFetched;
+    };
+    return (worker) =>
+      python.has(worker)
+        ? sources.inTurn(worker, (source) => give(worker, data, () => fetch(worker, source)))
+        : give(worker, data);
+  }
+
+  /**
+   * Has a worker of Python fetch values from another. Returns whether it has all of them in time. Unlike
+   * `acquire-replicas`, `gather` stores them as `update_data` does: no transfer is left in its state machine,
+   * where it would swallow the same value when that is given again.
+   *
+   * @param atEnd Disposed of when the state machine has been told who took the values.
+   */
+  async #fetch(worker: Address, values: Values, source: Address, atEnd: DisposableStack): Promise<boolean> {
+    const { pool, clock, closing, performer } = this.#host;
+    const keys = Object.keys(values) as Key[];
+    const whoHas = Object.fromEntries(keys.map((key) => [key, [source]]));
+    using limit = timeToTake(worker, values, closing, pool, clock);
+    const fetching = pool.call(worker, WORKER_OPERATIONS.gather, { who_has: whoHas }, closing);
+    try {
+      return (await orAborted(fetching, limit.signal)).status === "OK";
+    } catch (error) {
+      if (error instanceof RpcError) return false;
+      if (!(error instanceof TimeoutError)) throw error;
+      // Nothing stops the worker. What it gets after a release would stay there for ever. It may get
+      // nothing, so it does not count as a holder for that.
+      const check = { op: "check-data", keys, stimulus_id: `late-gather-${clock.now()}` } as const;
+      atEnd.defer(() => void fetching.then(() => performer.workerSays(worker, [check]), () => {}));
+      return false;
+    }
   }
 
   /** Takes out the workers that were told to free a value since. Returns whether a value is now lost. */
@@ -168,12 +233,14 @@ export class ScatterRelay {
    * client has given up: else nobody would know whether the worker has the values.
    *
    * @param onTaken Called after each try, with the number of orders that the worker had carried out.
+   * @param fetch See {@linkcode Give}.
    */
   async #give(
     worker: Address,
     values: Values,
     onTaken: (frees: number) => void,
     isImpatient: boolean,
+    fetch: (() => Promise<boolean>) | undefined,
   ): Promise<boolean> {
     const { pool, state, clock, closing } = this.#host;
     using limit = isImpatient ? timeToTake(worker, values, closing, pool, clock) : undefined;
@@ -182,8 +249,10 @@ export class ScatterRelay {
       await this.#settle(worker, values, tries > 1, signal);
       if (!state.takesValues(worker)) return false; // if it has left, a dial would be tried for a long time
       const before = state.freesOf(worker);
-      const taken = await pool.call(worker, WORKER_OPERATIONS.update_data, { data: values }, signal, dial);
-      const number = taken.frees ?? before;
+      const taken = await fetch?.()
+        ? undefined
+        : await pool.call(worker, WORKER_OPERATIONS.update_data, { data: values }, signal, dial);
+      const number = taken?.frees ?? before;
       onTaken(number);
       if (!Object.keys(values).some((key) => state.willFree(worker, key as Key, number))) return true;
     }

@@ -2,6 +2,7 @@ import { assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { UpdateData } from "../messages/client_scheduler.ts";
 import type { Address, ClientId, Key } from "../messages/common.ts";
+import type { CheckData } from "../messages/worker_scheduler.ts";
 import { serializeValue } from "../protocol/values.ts";
 import { type ScatterHost, ScatterRelay } from "./scatter.ts";
 
@@ -195,4 +196,73 @@ Deno.test("ScatterRelay goes on with the worker after the last one that got a va
   const workers = new TwoWorkers(() => {});
   const holders = [await workers.scatter("a", "b"), await workers.scatter("c"), await workers.scatter("d")];
   assertEquals(holders.flat(2), [WORKER, OTHER, WORKER, OTHER]);
+});
+
+/** Begins a broadcast to workers of Python whose fetches take too long. The test lets them answer. */
+async function slowBroadcast() {
+  const workers = Array.from({ length: 20 }, (_, i) => `tcp://127.0.0.1:${i + 1}` as Address);
+  const [fetches, copies] = [Promise.withResolvers<unknown>(), Promise.withResolvers<unknown>()];
+  const timers = new Set<() => void>();
+  const fetchers: Address[] = [];
+  /** What the state machine is told, and of which worker. */
+  const told: string[] = [];
+  const relay = new ScatterRelay({
+    pool: {
+      openComms: [],
+      call: (worker: Address, { op }: { readonly op: string }) => {
+        if (op !== "gather") return fetchers.includes(worker) ? copies.promise : Promise.resolve({});
+        fetchers.push(worker);
+        return fetches.promise;
+      },
+    },
+    clock: {
+      now: () => 0,
+      timer: (_: number, end: () => void) => (timers.add(end), () => timers.delete(end)),
+    },
+    state: {
+      members: () => workers.map((address) => ({ address })),
+      hasClient: () => true,
+      takesValues: () => true,
+      freesOf: () => 0,
+      wasToldToFree: () => false,
+      willFree: () => false,
+    },
+    performer: {
+      waitForWorkers: () => Promise.resolve(workers),
+      clientSays: (_client: ClientId, [{ op, who_has }]: [UpdateData]) =>
+        told.push(`${op} ${Object.values(who_has).flat().length}`),
+      workerSays: (worker: Address, [{ op, keys }]: [CheckData]) => told.push(`${op} ${keys} ${worker}`),
+      handle: ([{ op }]: [{ readonly op: string }]) => told.push(op),
+    },
+    peers: { isPythonClient: () => false },
+  } as unknown as ScatterHost);
+  const data = { x: serializeValue(new Uint8Array(2 ** 21)) };
+  const request = { op: "scatter", client: "c" as ClientId, data, workers: null, broadcast: true } as const;
+  const scattering = relay.scatter({ ...request, timeout: 1 }, new AbortController().signal);
+  await nextTurn();
+  for (const end of timers) end(); // also those that these set
+  await nextTurn();
+  assertEquals(fetchers.length > 0, true);
+  return { scattering, fetches, copies, told, checks: fetchers.map((worker) => `check-data x ${worker}`) };
+}
+
+Deno.test("ScatterRelay sends a broadcast itself if Python's workers are slow to fetch it, and believes in no late copy", async () => {
+  const { scattering, fetches, copies, told, checks } = await slowBroadcast();
+  copies.resolve({});
+  await scattering;
+  assertEquals(told.splice(0), ["update-data 20"]);
+  fetches.resolve({ status: "partial-fail", keys: ["x"] });
+  await nextTurn();
+  assertEquals(told.sort(), checks.sort());
+});
+
+Deno.test("ScatterRelay frees no late copy before its broadcast is announced", async () => {
+  const { scattering, fetches, copies, told, checks } = await slowBroadcast();
+  fetches.resolve({ status: "OK" });
+  await nextTurn();
+  assertEquals(told, []);
+  copies.resolve({});
+  await scattering;
+  await nextTurn();
+  assertEquals([told.shift(), told.sort()], ["update-data 20", checks.sort()]);
 });

@@ -18,7 +18,9 @@ import type { UpdateWorkerDataReply } from "../../messages/results.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
 import {
+  COPIES_SENT,
   copiesOf,
+  isPassedOn,
   SCATTER_DIAL,
   scatterToWorkers,
   timeToTake,
@@ -51,10 +53,6 @@ const logger = getLogger("distributed.client");
 
 /** Bytes up to which a distant client sends a value without asking whether the cluster has it. */
 const SMALL_BYTES = 2 ** 20;
-/** With more copies of a larger value, workers fetch most of them from each other. */
-const FEW_COPIES = 8;
-/** Number of copies that the client sends then. */
-const COPIES_SENT = 4;
 /** Number of attempts to store a value when the workers that took it leave, or free it. */
 const TRIES = 6;
 /** Milliseconds before the second attempt, doubled before each further one. */
@@ -66,7 +64,7 @@ export interface ScatterOptions extends WaitOptions {
    * `true`: store the value on every worker. A number: on that many workers. Default: on one. Workers of
    * Python count only if there are no others. A worker that is not reached within two seconds is left out,
    * and so is one that joined after an equal call began that is still under way; it fetches the value when a
-   * task needs it. More than eight workers of TypeScript pass a value above 1 MiB on to each other; one that
+   * task needs it. More than eight workers pass a value above 1 MiB on to each other; one of TypeScript that
    * hangs is then waited for 30 s, and 1 s more for each MB.
    */
   broadcast?: boolean | number;
@@ -362,7 +360,7 @@ export class Scatterer {
     this.#isForPython = !isDirect;
     if (!isDirect) return await this.#throughScheduler(key, payload, candidates, options, signal);
     const copies = copiesOf(broadcast, candidates.length);
-    if (copies > FEW_COPIES && payload.nbytes > SMALL_BYTES) {
+    if (isPassedOn(copies, payload.nbytes)) {
       const few = { ...options, broadcast: COPIES_SENT };
       const future = await this.#give(key, value, few, signal, mayChooseAgain);
       if (await this.#passOn(future, payload, options, signal)) return future;

@@ -336,9 +336,13 @@ Deno.test("A worker of Python is waited for that was told to free a key which it
 
 Deno.test("A worker of Python that is given a value while it fetches it is not told to drop it", () => {
   for (const key of ["x", "unknown"]) {
-    const s = heldByPython();
-    assertEquals(s.worker(B, { op: "add-keys", keys: keys(key), stimulus_id: "update-data-1.5" }), []);
-    s.client(ALICE, given(key, [B]));
-    assertEquals(s.state.whoHas(keys(key)).get(key as Key)?.includes(B), true);
+    for (const id of ["update-data-1.5", "gather-1.5"]) {
+      const s = heldByPython();
+      assertEquals(s.worker(B, { op: "add-keys", keys: keys(key), stimulus_id: id }), []);
+      s.client(ALICE, given(key, [B]));
+      assertEquals(s.state.whoHas(keys(key)).get(key as Key)?.includes(B), true);
+    }
   }
+  const fetched = { op: "add-keys", keys: keys("unknown"), stimulus_id: "gather-dep-success-1.5" } as const;
+  assertEquals(heldByPython().worker(B, fetched)[0]?.includes("remove-replicas"), true);
 });

@@ -215,11 +215,11 @@ function addKeys(m: SchedulerMachine, ws: WorkerState, { keys, stimulus_id }: Ab
 }
 
 /**
- * Whether an `add-keys` is of a value that a worker of Python was given while it fetched it. The giver will
- * tell of it. If that worker drops it before the transfer has ended, it dies.
+ * Whether an `add-keys` is of a value that a worker of Python was given, by `update_data` or `gather`, while
+ * it fetched it. The giver will tell of it. If that worker drops it before the transfer has ended, it dies.
  */
 function isGivenInFlight(ws: WorkerState, stimulusId: string): boolean {
-  return ws.pool.runtime === "python" && stimulusId.startsWith("update-data-");
+  return ws.pool.runtime === "python" && /^(update-data|gather)-\d/.test(stimulusId);
 }
 
 /** A worker has dropped a result. */

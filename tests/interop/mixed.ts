@@ -263,3 +263,18 @@ Deno.test("our client runs functions of Python on Dask's own scheduler", async (
   assertEquals(await (await variable.get()).result(), [0, 1, 2, 3]);
   await shareWithPython(client, address);
 });
+
+Deno.test("workers of Python pass a large broadcast on, and are sent it if they can't", async () => {
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
+  const program = new URL("broadcast.py", import.meta.url).pathname;
+  const { code, stdout, stderr } = await runToEnd({ command: [pythonProgram(), program, scheduler.address] });
+  assertEquals(code, 0, stderr);
+  const all = { holders: 12, right: true, isPassedOn: true };
+  assertEquals(JSON.parse(stdout), {
+    one: all,
+    again: all,
+    some: { ...all, holders: 10 },
+    named: all,
+    refused: { ...all, isPassedOn: false },
+  });
+});
