@@ -11,6 +11,7 @@
 import process from "node:process";
 import { beginTasks } from "../inside/begin.ts";
 import { Slots } from "../inside/slots.ts";
+import { KeptFrames } from "./kept_frames.ts";
 import type { EntryArguments } from "./launch.ts";
 import { commandFrom, reportParcel } from "./messages.ts";
 import { type Parcel, writeParcel } from "./parcel.ts";
@@ -41,6 +42,7 @@ if (ownHost !== undefined) {
   Deno.permissions.revokeSync({ name: "import", host: ownHost } as Deno.PermissionDescriptor);
 }
 const slots = new Slots();
+const frames = new KeptFrames();
 const lock = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
 const post = (report: Parameters<typeof reportParcel>[0]): void =>
   writeParcel(writeSync, lock, reportParcel(report));
@@ -51,7 +53,7 @@ startRelay({ states: slots.states, stops: slots.stops, lock, memoryBytes }).addE
   "message",
   ({ data }: MessageEvent<Parcel>) => {
     try {
-      handle(commandFrom(data));
+      handle(commandFrom(data, frames));
     } catch (error) { // else its tasks would be forgotten
       post({ op: "unusable", reason: `its own code failed: ${String(error)}`, functionHash: undefined });
     }

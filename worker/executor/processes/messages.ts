@@ -15,6 +15,7 @@ import {
   type ThreadReport,
 } from "../inside/packing.ts";
 import type { LinkMessage } from "../links.ts";
+import type { Keeping, KeptFrames, PipedFrames } from "./kept_frames.ts";
 import { type Parcel, parcel, ParcelKind, recordOf } from "./parcel.ts";
 
 /** A large frame that is written where it lies. */
@@ -45,11 +46,16 @@ export type ProcessReport =
   };
 
 /** A command that runs tasks, for a process. */
-export function runParcel({ text, bytes }: RunTasks<Frame>, slots: readonly number[]): Uint8Array[] {
-  return parcel(ParcelKind.tasks, { op: "run", text, headers: bytes.headers }, [
+export function runParcel(
+  { text, bytes }: RunTasks<Frame>,
+  slots: readonly number[],
+  frames: PipedFrames,
+): Uint8Array[] {
+  const [piped, keeping = null] = frames.pipe(bytes.buffers);
+  return parcel(ParcelKind.tasks, { op: "run", text, headers: bytes.headers, keeping }, [
     new Float64Array(slots).buffer,
     bytes.arena,
-    ...bytes.buffers,
+    ...piped,
   ]);
 }
 
@@ -77,10 +83,10 @@ export function stopParcel(slot: number, order: number, count: number): Uint8Arr
 }
 
 /** The command in a parcel that the relay passed on, without the slots. */
-export function commandFrom(given: Parcel): ThreadCommand {
+export function commandFrom(given: Parcel, frames: KeptFrames): ThreadCommand {
   const record = recordOf(given) as unknown as
     | Exclude<ThreadCommand, { op: "run" }>
-    | { op: "run"; text: string; headers: readonly SerializedHeader[] };
+    | { op: "run"; text: string; headers: readonly SerializedHeader[]; keeping: Keeping | null };
   if (record.op === "link") {
     const [bytes] = given.buffers;
     return bytes === undefined
@@ -88,8 +94,9 @@ export function commandFrom(given: Parcel): ThreadCommand {
       : { op: "link", message: { ...record.message, bytes } as LinkMessage };
   }
   if (record.op !== "run") return record;
-  const { text, headers } = record;
-  const [arena = new ArrayBuffer(0), ...buffers] = given.buffers;
+  const { text, headers, keeping } = record;
+  const [arena = new ArrayBuffer(0), ...piped] = given.buffers;
+  const buffers = keeping === null ? piped : frames.complete(piped, keeping);
   return { op: "run", text, bytes: { arena, buffers, headers } };
 }
 

@@ -2,6 +2,7 @@ import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { serializeValue } from "../../../protocol/values.ts";
 import { Packer, type ThreadReport } from "../inside/packing.ts";
+import { KeptFrames, PipedFrames } from "./kept_frames.ts";
 import {
   commandFrom,
   commandParcel,
@@ -78,9 +79,9 @@ Deno.test("commandFrom gives the task loop what runParcel was given, after the r
   packer.frame(new Uint8Array(70_000).fill(3));
   packer.payload(serializeValue(new Float64Array(1)), []);
   const bytes = packer.take();
-  const given = await sent(runParcel({ op: "run", text: "[]", bytes }, [7, 8]));
+  const given = await sent(runParcel({ op: "run", text: "[]", bytes }, [7, 8], new PipedFrames(0)));
   assertEquals([...new Float64Array(given.buffers[0] ?? [])], [7, 8]);
-  const command = commandFrom({ ...given, buffers: given.buffers.slice(1) });
+  const command = commandFrom({ ...given, buffers: given.buffers.slice(1) }, new KeptFrames());
   assertEquals(command, {
     ...{ op: "run", text: "[]" },
     bytes: { ...bytes, buffers: [new Uint8Array(70_000).fill(3).buffer] },
@@ -95,7 +96,10 @@ Deno.test("commandFrom gives links of tasks the bytes that lie beside a command"
     ] as const
   ) {
     const given = await sent(commandParcel({ op: "link", message }));
-    assertEquals(commandFrom({ ...given, buffers: given.buffers.slice(1) }), { op: "link", message });
+    assertEquals(commandFrom({ ...given, buffers: given.buffers.slice(1) }, new KeptFrames()), {
+      op: "link",
+      message,
+    });
   }
 });
 

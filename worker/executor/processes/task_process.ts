@@ -14,6 +14,7 @@ import { isRegistered } from "../../../telemetry/api.ts";
 import { TaskPacker, unpackOutcome } from "../inside/handover.ts";
 import { OutcomeKind, type PackedBytes, SLOTS, type ThreadCommand } from "../inside/packing.ts";
 import { StopOrder } from "../inside/slots.ts";
+import { PipedFrames } from "./kept_frames.ts";
 import { launch, type Launched, type ProcessOptions } from "./launch.ts";
 import {
   commandParcel,
@@ -143,6 +144,7 @@ export class TaskProcess {
   readonly #child: Launched;
   readonly #stdin: WritableStreamDefaultWriter<Uint8Array>;
   readonly #packer = new TaskPacker<Frame>((frame) => frame);
+  readonly #frames: PipedFrames;
   /** Entries by slot, in the order they were given. */
   readonly #entries = new Map<number, Entry>();
   readonly #freeSlots = Array.from({ length: SLOTS }, (_, i) => SLOTS - 1 - i);
@@ -201,6 +203,7 @@ export class TaskProcess {
     this.#keepsState = options.rules.keepsState;
     this.#tasksPerThread = options.rules.tasksPerThread;
     this.#mostMemory = mostMemory(options.memoryBytes);
+    this.#frames = new PipedFrames(options.memoryBytes);
     this.#child = launch(options, sandbox.permissions, sandbox.byClient);
     this.#stdin = this.#child.stdin.getWriter();
     this.#stdin.closed.catch(() => {}); // it has ended, which its status tells
@@ -268,7 +271,7 @@ export class TaskProcess {
       this.#entries.set(entry.slot, entry);
       slots.push(entry.slot);
     }
-    this.#write(runParcel(this.#packer.pack(entries), slots));
+    this.#write(runParcel(this.#packer.pack(entries), slots, this.#frames));
   }
 
   /**
@@ -334,9 +337,11 @@ export class TaskProcess {
     this.#packer.forget(hashes);
   }
 
-  /** Tells an idle process of functions that it can forget. The next tasks would do so as well. */
+  /** Called at regular intervals: tells an idle process what it can forget, as the next tasks would. */
   tidy(): void {
-    if (this.isIdle && this.#packer.hasForgotten) this.#write(runParcel(this.#packer.pack([]), []));
+    if (this.#silentLooks === 0) this.#frames.look(); // the task after a long one may take the same
+    const hasNews = this.#packer.hasForgotten || this.#frames.hasDropped;
+    if (this.isIdle && hasNews) this.#write(runParcel(this.#packer.pack([]), [], this.#frames));
   }
 
   /** Has it free what its tasks have left. */
