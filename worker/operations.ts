@@ -28,7 +28,7 @@ import type { Diagnostics } from "./diagnostics.ts";
 import { TRANSFER_SHARE } from "./memory/memory_pressure.ts";
 import type { Held, Store } from "./memory/store.ts";
 import { daskRequests, type DaskWorker } from "./python/dask_requests.ts";
-import { Transfers } from "./transfers.ts";
+import { LARGE_BYTES, Transfers } from "./transfers.ts";
 import type { WorkerPlugins } from "./worker_plugins.ts";
 
 /** Answer to `ping`. */
@@ -188,6 +188,9 @@ class DataServer {
     }
     const taken = this.#store.take(keys);
     using held = taken instanceof Promise ? await this.#read(taken) : taken;
+    const large = who === null ? undefined : held.values.find((result) => result[1].nbytes >= LARGE_BYTES);
+    using place = large && this.#transfers.admit(large[0], large[1].nbytes);
+    if (place === null) return { status: "busy" };
     const data: Record<string, Serialized> = {};
     // Dask's own scheduler asks for clients of this package, too. These name the family.
     const isForPython = serializers === undefined

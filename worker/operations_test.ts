@@ -7,6 +7,8 @@ import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
 import type { Address, Key } from "../messages/common.ts";
 import { MessageError } from "../messages/common.ts";
 import { deserializeValue, serializeValue } from "../protocol/values.ts";
+import type { GetDataReply } from "../messages/results.ts";
+import type { Comm } from "../comm/comm.ts";
 import { connect } from "../comm/connect.ts";
 import { type ServedWorker, workerOperations } from "./operations.ts";
 import { Transfers } from "./transfers.ts";
@@ -53,6 +55,50 @@ Deno.test("workerOperations: get_data serves others again when peers that never 
     await comm.read();
   }
   assertEquals((await call(await dial(), WORKER_OPERATIONS.get_data, FIELDS)).status, "busy");
+});
+
+Deno.test("workerOperations: get_data gives a large result to few workers at once, unless they are slow", async () => {
+  const store = new MemoryStore();
+  const sized = (nbytes: number) =>
+    Object.defineProperty(serializeValue(new Uint8Array(9999)), "nbytes", { value: nbytes });
+  for (const key of ["x", "y"]) store.set(key as Key, sized(2 ** 26));
+  store.set("smaller" as Key, sized(2 ** 26 - 1));
+  const clock = new ManualClock();
+  const operations = workerOperations(
+    store,
+    () => undefined,
+    () => ({ nbytes: {} }),
+    50,
+    new Transfers(clock),
+  );
+  await using server = new Server({ name: "Worker", operations: serve(WORKER_OPERATIONS, operations) });
+  const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
+  await using stack = new AsyncDisposableStack();
+  const readers: Comm[] = [];
+  /** Returns how many of five peers are served. They don't say that they have it. */
+  const served = async (key: string, who: string | null = "tcp://10.0.0.1:1") => {
+    const before = readers.length;
+    for (let i = 0; i < 5; i++) {
+      const comm = await connect(contactAddress, {});
+      stack.defer(() => comm.abort());
+      await comm.write({ op: "get_data", keys: [key], who });
+      if ((await comm.read() as GetDataReply).status === "OK") readers.push(comm);
+    }
+    return readers.length - before;
+  };
+  const finish = async (comm?: Comm) => {
+    assert(comm !== undefined);
+    await comm.write("OK");
+    await call(comm, WORKER_OPERATIONS.ping, {});
+  };
+  assertEquals([await served("x"), await served("y"), await served("smaller")], [2, 2, 5]);
+  assertEquals(await served("x", null), 5, "clients don't pass it on");
+  await finish(readers[0]);
+  assertEquals(await served("x"), 1);
+  clock.expire();
+  assertEquals(await served("x"), 2, "those that are overdue no longer count");
+  await finish(readers[1]);
+  assertEquals(await served("x"), 0, "nor do they free the place of another");
 });
 
 Deno.test("workerOperations: update_data fails while the worker starts, and keeps nothing", () => {

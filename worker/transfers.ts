@@ -5,14 +5,23 @@
  */
 
 import type { Clock } from "../internal/clock.ts";
+import type { Key } from "../messages/common.ts";
 import { SLOWEST_RATE } from "../rpc/pace.ts";
 
 /** Milliseconds within which a peer has to confirm a small transfer. */
 const TRANSFER_MS = 10_000;
+/** Results of this size take longer to send than a worker pauses when it is turned away. */
+export const LARGE_BYTES = 64 * 2 ** 20;
+/** Workers that get the same large result at once. */
+const READERS_MAX = 2;
+/** Bytes per millisecond. A reader that takes fewer keeps no others waiting: it leaves the network free. */
+const READER_RATE = 10_000;
 
 /** Counts transfers. One that takes too long no longer counts, because its peer is silent. */
 export class Transfers {
   readonly #clock: Clock;
+  /** The transfers of large results to workers. */
+  readonly #readers = new Set<{ readonly key: Key }>();
   #count = 0;
   #openBytes = 0;
   #totalCount = 0;
@@ -61,6 +70,26 @@ export class Transfers {
       [Symbol.dispose]: () => {
         cancel();
         end();
+      },
+    };
+  }
+
+  /**
+   * Counts a worker that gets a large result, until the place is disposed of. Returns null if it has to wait.
+   * A few have the result sooner than many would, and the others then get it from them
+   * (`docs/decisions/0129-large-results-spread-as-a-tree.md`).
+   */
+  admit(key: Key, nbytes: number): Disposable | null {
+    if ([...this.#readers].filter((reader) => reader.key === key).length >= READERS_MAX) {
+      return null;
+    }
+    const reader = { key };
+    this.#readers.add(reader);
+    const cancel = this.#clock.timer(nbytes / READER_RATE, () => this.#readers.delete(reader));
+    return {
+      [Symbol.dispose]: () => {
+        cancel();
+        this.#readers.delete(reader);
       },
     };
   }
