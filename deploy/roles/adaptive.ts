@@ -168,7 +168,10 @@ export class AdaptiveLoop implements Adaptive {
     const staying = this.#cluster.staying();
     const starting = new Set(staying.flatMap((member) => member.isStarting ? [member.name] : []));
     // A worker can be at work long before its start has ended. As in Dask, the scheduler's word counts.
-    if (starting.size > 0 && workers > staying.length - starting.size) {
+    // Its list is long, so it is only asked for if the number shows an arrival, or if workers may be closed:
+    // the number stays the same if one is lost while another registers.
+    const mayClose = graphs > 0 || staying.length > this.#state.within(asked);
+    if (starting.size > 0 && (mayClose || workers > staying.length - starting.size)) {
       for (const name of (await control.statuses(signal)).keys()) starting.delete(name);
     }
     const running = staying.length - starting.size;

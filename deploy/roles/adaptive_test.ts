@@ -3,6 +3,14 @@ import { systemClock } from "../../internal/clock.ts";
 import type { Address } from "../../messages/common.ts";
 import { AdaptiveLoop } from "./adaptive.ts";
 import { Member } from "./member.ts";
+import type { StartWorker } from "./spec.ts";
+
+const ROLE = { address: "tcp://w:1", finished: new Promise<void>(() => {}), close: () => Promise.resolve() };
+
+function memberOf(name: string, start: StartWorker): Member {
+  const { signal } = new AbortController();
+  return new Member({ name, start, scheduler: "tcp://s:1" as Address, signal, onEnd: () => {} });
+}
 
 /** What a scheduler answers to one look. */
 interface Answers {
@@ -33,18 +41,7 @@ async function sizes(looks: number, answer: (running: number) => Answers): Promi
     staying: () => members,
     start: (count) =>
       Array.from({ length: count }, () => {
-        const role = {
-          address: "tcp://w:1",
-          finished: new Promise<void>(() => {}),
-          close: () => Promise.resolve(),
-        };
-        const member = new Member({
-          name: String(members.length),
-          start: () => Promise.resolve(role),
-          scheduler: "tcp://s:1" as Address,
-          signal: new AbortController().signal,
-          onEnd: () => {},
-        });
+        const member = memberOf(String(members.length), () => Promise.resolve(ROLE));
         members.push(member);
         return member;
       }),
@@ -63,4 +60,28 @@ Deno.test("AdaptiveLoop does not grow for graphs that its workers can't turn int
   const answer = (own: number) => ({ target: own + 1, workers: own, graphs: 1 });
   assertEquals(await sizes(4, answer), [1, 1, 1, 1]);
   assertEquals(await sizes(3, (own) => ({ ...answer(own), target: 4 })), [4, 4, 4]);
+});
+
+Deno.test("AdaptiveLoop does not take a worker for absent that registers while another one is lost", async () => {
+  const settings = { minimum: 0, maximum: Infinity, waitCount: 1, intervalMs: 10, targetDuration: 5 };
+  // One worker is needed, or a graph asks for another in vain.
+  for (const [target, graphs] of [[1, 0], [2, 1]] as const) {
+    const lost = memberOf("lost", () => Promise.resolve(ROLE));
+    const busy = memberOf("busy", () => new Promise(() => {}));
+    await lost.started;
+    const loop: AdaptiveLoop = new AdaptiveLoop(settings, {
+      clock: { ...systemClock, sleep: () => Promise.resolve(loop.stop()) },
+      control: {
+        adaptiveTarget: () => Promise.resolve(target),
+        load: () => Promise.resolve({ workers: 1, graphs }),
+        statuses: () => Promise.resolve(new Map([["busy", "running"]])),
+        workersToClose: () => Promise.resolve([]),
+      },
+      staying: () => [lost, busy],
+      start: () => [],
+      close: () => Promise.resolve(),
+    });
+    await loop.run();
+    assertEquals(busy.isLeaving, false);
+  }
 });
