@@ -139,6 +139,30 @@ Deno.test("SpecCluster.scale moves the results of a worker whose start has not e
   assertEquals([roles.log.at(-1), (await value.result()).length], ["0 ends", 1e5]);
 });
 
+Deno.test("SpecCluster.scale spares the actor of a worker whose start has not ended", async () => {
+  const roles = new Roles();
+  const chosen = Promise.withResolvers<void>();
+  const worker: StartWorker = async (address, start) => {
+    const role = await roles.worker(address, start);
+    start.signal.addEventListener("abort", () => chosen.resolve());
+    await chosen.promise;
+    return role;
+  };
+  const first: StartWorker = async (address, start) => {
+    const role = await roles.worker(address, start);
+    role.finished.then(chosen.resolve);
+    return role;
+  };
+  const { scheduler } = roles;
+  await using cluster = await SpecCluster.start({ scheduler, worker, workers: { first }, security });
+  await using client = await cluster.connectClient();
+  cluster.adapt({ minimum: 2 });
+  await client.waitForWorkers(2);
+  await using _actor = await client.with({ workers: ["0"] }).actor(class {});
+  await cluster.scale(1);
+  assertEquals([...cluster.workers.keys()], ["0"]);
+});
+
 Deno.test("SpecCluster tells of a worker that ends before it registers", async () => {
   const { scheduler } = new Roles();
   const ended = { address: "", finished: Promise.resolve(), close: () => Promise.resolve() };

@@ -231,8 +231,10 @@ export class ClusterRoles {
    * as long as there are others. Those with actors go last: a task can run again, but an actor is lost.
    */
   async #dispensable(staying: readonly Member[], count: number, signal: AbortSignal): Promise<Member[]> {
+    // A worker can be at work before its start has ended. Only one that the scheduler lacks holds nothing.
+    const known = await this.#control.statuses(signal);
     const movable = new Set(await this.#control.workersToClose(0, signal));
-    const canLeave = ({ isStarting, name }: Member) => isStarting || movable.has(name);
+    const canLeave = ({ name }: Member) => !known.has(name) || movable.has(name);
     const others = staying.filter((member) => !canLeave(member));
     if (others.length > 1) {
       const withActors = await this.#control.workersWithActors(signal);
