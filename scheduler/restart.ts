@@ -110,9 +110,10 @@ function begin(
   const workers = host.state.members();
   logger.info(`Restarting ${workers.length} workers and releasing all keys (stimulus_id='${stimulusId}')`);
   host.performer.handle([{ op: "cancel-all", stimulusId }]);
+  const removal = { op: "remove-worker", expected: true, announce: false, stimulusId } as const;
   for (const { address, name, nanny } of workers) {
     const close = nanny === null && !host.peers.cutOff(address);
-    host.performer.handle([{ op: "remove-worker", worker: address, expected: true, close, stimulusId }]);
+    host.performer.handle([{ ...removal, worker: address, close }]);
     if (close) {
       closed.push(name);
       logger.warning(`Worker ${address} has no nanny that could restart it: it is closed`);

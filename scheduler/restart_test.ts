@@ -3,8 +3,10 @@ import { type Clock, systemClock } from "../internal/clock.ts";
 import { TimeoutError } from "../internal/errors.ts";
 import type { Address } from "../messages/common.ts";
 import { LogWatch } from "../testing/logs.ts";
+import { A, B, SchedulerFixture } from "../testing/scheduler_fixture.ts";
 import type { WorkersWanted } from "./performer.ts";
 import { type ClusterRestartHost, restart, restartWorkers } from "./restart.ts";
+import type { SchedulerStimulus } from "./state/stimulus.ts";
 
 const WORKER = "tcp://10.0.0.1:1" as Address;
 const NANNY = "tcp://10.0.0.1:2" as Address;
@@ -121,6 +123,17 @@ Deno.test("restart ends when the workers are back, though a nanny says nothing",
     null,
   );
   assertEquals(waits, [{ count: 1, among: null, timeout: 10 }]);
+});
+
+Deno.test("restart does not tell each worker of all that are removed before it", async () => {
+  using _log = new LogWatch();
+  const fixture = new SchedulerFixture();
+  for (const address of [A, B]) fixture.addWorker(address);
+  const { state } = fixture;
+  const performer = { handle: (stimuli: SchedulerStimulus[]) => state.handle(stimuli, fixture.now) };
+  const scheduler = { ...host(0).scheduler, state, performer } as unknown as ClusterRestartHost;
+  await restart({ op: "restart", timeout: 10, wait_for_workers: false }, signal, scheduler);
+  assertEquals([state.workerCount, fixture.flush()], [0, ["alice restart", "bob restart"]]);
 });
 
 Deno.test("restart names the workers that nobody starts again", async () => {

@@ -88,7 +88,7 @@ export function scheduleUnrunnable(m: SchedulerMachine, ws: WorkerState): void {
 export function removeWorker(
   m: SchedulerMachine,
   ws: WorkerState,
-  options: Pick<RemoveWorker, "expected" | "close">,
+  options: Pick<RemoveWorker, "expected" | "close" | "announce">,
 ): Afterwards {
   assert(m.workers.get(ws.address) === ws, "A worker is removed that is not the one at its address");
   const { stimulusId } = m;
@@ -134,10 +134,20 @@ export function removeWorker(
       "stimulus_id": stimulusId,
       expected,
     });
-    for (const other of m.workers.values()) {
-      m.outbox.tellWorker(other, { op: "remove-worker", worker: ws.address, stimulus_id: stimulusId });
-    }
+    if (options.announce ?? true) announceRemoval(m, ws, stimulusId);
   };
+}
+
+/**
+ * Tells the other workers to fetch nothing from one that has left. Those that leave too, and have no tasks,
+ * need not know. Else workers that leave together would cost the square of their number in messages.
+ */
+function announceRemoval(m: SchedulerMachine, { address }: WorkerState, stimulusId: string): void {
+  const command = { op: "remove-worker", worker: address, stimulus_id: stimulusId } as const;
+  for (const ws of m.workers.values()) {
+    const isLeaving = ws.status === "closing_gracefully" || ws.status === "closing";
+    if (!isLeaving || ws.processing.size > 0) m.outbox.tellWorker(ws, command);
+  }
 }
 
 /** Whether a result is an actor that lives on this worker: others have only its address. */

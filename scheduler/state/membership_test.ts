@@ -62,6 +62,18 @@ Deno.test("A worker that leaves is told to close unless it is known to, and othe
   }
 });
 
+Deno.test("Workers that leave together are not told of each other, unless they still have tasks", () => {
+  const fixture = new SchedulerFixture();
+  fixture.addWorker(A);
+  fixture.client(ALICE, updateGraph([["x"]]));
+  const idle = [B, "tls://10.0.0.4:1004" as Address, "tls://10.0.0.5:1005" as Address];
+  for (const address of [C, ...idle]) fixture.addWorker(address);
+  fixture.state.retire({ workers: [A], remove: false }, fixture.now++);
+  fixture.state.retire({ workers: idle }, fixture.now++);
+  const told = fixture.flush().filter((line) => line.includes("remove-worker"));
+  assertEquals(told, [A, C].flatMap((to) => idle.map((gone) => `${to} remove-worker ${gone}`)));
+});
+
 Deno.test("A worker that leaves takes results, values and tasks with it, and it is told which", () => {
   const fixture = new SchedulerFixture({ allowedFailures: 1 });
   fixture.addWorker(A, 4, "running", "ay");

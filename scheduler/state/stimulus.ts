@@ -104,6 +104,8 @@ export interface RemoveWorker {
   readonly expected?: boolean;
   /** Whether it is told to shut down. Default: true. */
   readonly close?: boolean;
+  /** Whether the other workers are told; needless if they are all removed, too. Default: true. */
+  readonly announce?: boolean;
   /** What caused it. */
   readonly stimulusId: string;
 }
