@@ -7,6 +7,7 @@
 import { linkOptions } from "../../comm/secure.ts";
 import type { Platform } from "../../comm/platform.ts";
 import type { Config } from "../../config/config.ts";
+import { orAborted } from "../../internal/deadline.ts";
 import type { Address, WorkerStatus } from "../../messages/common.ts";
 import { CLOSES_ANYWAY } from "../../messages/membership.ts";
 import type { FieldsOf, Operation } from "../../messages/operations.ts";
@@ -35,6 +36,7 @@ export class SchedulerControl implements AsyncDisposable {
   readonly #options: ControlOptions;
   readonly #open = new AsyncDisposableStack();
   #pool: Promise<ConnectionPool> | undefined;
+  #statuses: Promise<ReadonlyMap<string, WorkerStatus>> | undefined;
 
   /** Opens nothing yet. */
   constructor(options: ControlOptions) {
@@ -61,11 +63,18 @@ export class SchedulerControl implements AsyncDisposable {
     const request = { n: 1, workers: [name], timeout };
     if (await this.#ask(SCHEDULER_OPERATIONS.wait_for_workers, request, signal) !== null) return true;
     // Dask's own scheduler does not have this request, and answers null at once.
-    while (!(await this.statuses(signal)).has(name)) {
+    while (!(await this.#sharedStatuses(signal)).has(name)) {
       if (clock.now() >= end) return false;
       await clock.sleep(PAUSE_MS, signal);
     }
     return true;
+  }
+
+  /** All who wait for a worker share a request. Else each of a thousand would get the list of all. */
+  #sharedStatuses(signal: AbortSignal): Promise<ReadonlyMap<string, WorkerStatus>> {
+    signal.throwIfAborted();
+    this.#statuses ??= this.statuses().finally(() => this.#statuses = undefined);
+    return orAborted(this.#statuses, signal);
   }
 
   /**
