@@ -37,7 +37,9 @@ export class Quotas {
       return refusal && `of channels, ${refusal} (${settingOf("channels")})`;
     }
     const most = isObserver(comm) ? Math.min(linksPerHost, OBSERVERS_PER_HOST) : linksPerHost;
-    return this.#links.refusal(host, links, most);
+    const refusal = this.#links.refusal(host, links, most);
+    if (most < linksPerHost) return refusal; // no setting gives observers more
+    return refusal && `${refusal} (${settingOf("linksPerHost")} and .links)`;
   }
 
   /** Counts a comm, until the result is disposed of. */

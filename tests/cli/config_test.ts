@@ -197,7 +197,10 @@ Deno.test("distributed.comm.limits holds for scheduler and worker, from files an
   assertEquals(await large.read(), undefined);
 
   const peers = await Promise.all(Array.from({ length: 4 }, () => RawPeer.greet(address)));
-  await said(scheduler, /dropped a connection from \S+ 4 are open, 4 of them from its host/);
+  await said(
+    scheduler,
+    /dropped a connection from \S+ 4 are open, 4 of them from its host \(.*limits\.links/,
+  );
   for (const peer of peers) peer.close();
 });
 
