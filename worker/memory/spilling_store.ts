@@ -136,9 +136,7 @@ export class SpillingStore implements Store {
     const value = this.#small.get(key) ?? this.#large.get(key);
     if (value !== undefined) {
       if (!this.#small.delete(key)) this.#large.delete(key);
-      this.#memory -= value.nbytes;
-      noteDropped(value.nbytes);
-      assert(this.#memory >= 0, "A store has fewer bytes than none");
+      this.#noteLeft(value);
     }
     if (this.#spilled.size === 0) return;
     const spilled = this.#spilled.get(key);
@@ -219,7 +217,8 @@ export class SpillingStore implements Store {
    * Writes the results that were not used for longest to disk: those above the target, and at least `nbytes`.
    */
   evict(nbytes: number): void {
-    this.#excess = Math.max(this.#excess, nbytes);
+    // Results that come later owe nothing: there may be room by then.
+    this.#excess = Math.max(this.#excess, Math.min(nbytes, this.#memory));
     if (this.#isWriting) return;
     if (this.#parts.clock.now() < this.#retryAt) return this.#dropWritten();
     this.#isWriting = true; // before: with nothing to write, it ends at once
@@ -323,10 +322,16 @@ export class SpillingStore implements Store {
     assert(this.#spilled.has(key), "A result leaves memory, and is not on disk");
     this.#large.delete(key);
     this.#readBack.delete(key);
-    this.#memory -= value.nbytes;
-    noteDropped(value.nbytes);
+    this.#noteLeft(value);
     this.#disk += value.nbytes;
-    this.#excess = Math.max(this.#excess - value.nbytes, 0);
+  }
+
+  /** Counts a result that has left memory, for the disk or for good. Either makes room. */
+  #noteLeft({ nbytes }: Serialized): void { // hot: per task
+    this.#memory -= nbytes;
+    this.#excess = Math.max(this.#excess - nbytes, 0);
+    noteDropped(nbytes);
+    assert(this.#memory >= 0, "A store has fewer bytes than none");
   }
 }
 

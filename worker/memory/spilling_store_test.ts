@@ -148,6 +148,26 @@ Deno.test("SpillingStore still writes after there was nothing to write", async (
   assertEquals(store.nbytes, { memory: 0, disk: 11_000 });
 });
 
+Deno.test("SpillingStore.evict spares results that come while it writes", async () => {
+  await using fixture = new Fixture();
+  const { store, scope } = fixture;
+  store.set(key("old"), valueOf(2000, 1));
+  store.evict(9000); // the process is large, mostly by garbage
+  store.set(key("new"), valueOf(3000, 2));
+  await scope.idle();
+  assertEquals(store.nbytes, { memory: 3000, disk: 2000 });
+});
+
+Deno.test("SpillingStore.evict writes no other result for one that is deleted meanwhile", async () => {
+  await using fixture = new Fixture();
+  const { store, scope } = fixture;
+  for (let i = 0; i < 3; i++) store.set(key(i), valueOf(2000, i));
+  store.evict(2000);
+  store.delete(key(0));
+  await scope.idle();
+  assertEquals(store.nbytes, { memory: 4000, disk: 0 });
+});
+
 Deno.test("SpillingStore leaves out results that were changed on disk, and tells of each of them once", async () => {
   await using fixture = new Fixture();
   const { store, scope } = fixture;
