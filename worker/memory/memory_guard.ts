@@ -116,13 +116,15 @@ export class MemoryGuard implements Disposable {
   }
 
   #look(): void {
-    const { limit, thresholds, evict, onScarce, onPause } = this.#parts;
+    const { limit, thresholds, evict, dropped, onScarce, onPause } = this.#parts;
     const share = this.#share();
     const isHigh = share > limit * thresholds.pause;
     if (isHigh) this.#countIdleLook(share);
     else this.#stuck = Math.min(this.#stuck, share); // not 0, or a short dip would cost another pause
     const relief = reliefFor(share, limit, thresholds, this.#stuck, this.#growthTo(share));
-    if (relief.evict > 0) evict?.(relief.evict);
+    // What was dropped goes with the next collection. In a pause there is no time to wait and see.
+    const excess = relief.isPaused ? relief.evict : relief.evict - dropped();
+    if (excess > 0) evict?.(excess);
     const isScarce = relief.evict > 0 || relief.isPaused;
     this.#looksSinceCollection++;
     if (!isScarce) this.#quiet.looks = 0;

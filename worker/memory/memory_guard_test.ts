@@ -68,6 +68,26 @@ Deno.test("MemoryGuard writes to disk, pauses and resumes, by the sum of the lim
   assertEquals(look(10_000), []);
 });
 
+Deno.test("MemoryGuard writes nothing to disk in place of garbage, unless the worker pauses", () => {
+  const look = (used: number, dropped: number): (number | "collect")[] => {
+    const ticks = new Ticks();
+    const seen: (number | "collect")[] = [];
+    using _guard = guardWith({
+      clock: ticks.clock,
+      used: () => used,
+      dropped: () => dropped,
+      results: () => ({ nbytes: 100, mayLeave: true }),
+      evict: (nbytes) => seen.push(nbytes),
+      collect: () => seen.push("collect"),
+    });
+    ticks.tick();
+    return seen;
+  };
+  assertEquals(look(750, 400), ["collect"]);
+  assertEquals(look(750, 100), [50, "collect"]);
+  assertEquals(look(850, 400), [250, "collect"]);
+});
+
 Deno.test("MemoryGuard pauses early if memory grows so fast that a nanny would end the worker", () => {
   /** Returns the sizes at which it pauses or resumes. */
   const changes = (sizes: readonly number[], terminate = 0.95): number[] => {
