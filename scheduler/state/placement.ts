@@ -10,8 +10,8 @@ import { TextSet } from "../../internal/text_map.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import type { Pool } from "./pool.ts";
 import { roundsOf } from "./resource_demand.ts";
-import { joinSiblings, leadSiblings } from "./siblings.ts";
-import { State, type TaskState } from "./task_state.ts";
+import { joinSiblings, leadSiblings, mayGoTogether } from "./siblings.ts";
+import { goesAlone, State, type TaskState } from "./task_state.ts";
 import { warmWorker } from "./warm_worker.ts";
 import type { WorkerState } from "./worker_state.ts";
 
@@ -28,10 +28,17 @@ const MAX_PYTHON_TASKS_PER_THREAD = 32;
  * stolen for another worker, which would then look stuck, too.
  */
 const AHEAD_BYTES = 4 * 2 ** 20;
-/** After a result of so many bytes, Python workers get the tasks of its group by Dask's rule. */
+/**
+ * After a result of so many bytes, tasks of its group join their partners, and Python workers get them by
+ * Dask's rule.
+ */
 const LARGE_BYTES = 2 ** 20;
-/** So they do if a task has more dependents: these would be looked through again and again. */
+/** That rule also holds for a task with more dependents: these would be looked through again and again. */
 const FEW_DEPENDENTS = 8;
+/** Maximum number of inputs of a task that count as partners. */
+const PARTNERS_MAX = 4;
+/** If it takes so many times as long to make a result as to move it, the move does not matter. */
+const MAKING_FACTOR = 10;
 
 /** Returns the pool of workers that can run a task. */
 export function poolOf(ts: TaskState): Pool {
@@ -203,7 +210,7 @@ function decideWorkerOvertaking(m: SchedulerMachine, ts: TaskState): WorkerState
 export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerState | null {
   if (m.workerSaturation === Infinity) return decideWorkerBySiblings(m, ts);
   const pool = poolOf(ts);
-  const near = joinSiblings(m, ts) ?? warmWorker(m, ts, pool);
+  const near = joinPartner(m, ts, pool) ?? joinSiblings(m, ts) ?? warmWorker(m, ts, pool);
   if (near !== null) return near;
   const { notFull } = pool;
   let best: WorkerState | null = null;
@@ -230,6 +237,27 @@ export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerS
   assert(pool.running.has(best), "A task is to go to a worker that takes none");
   leadSiblings(m, ts, best);
   return best;
+}
+
+/**
+ * Returns the worker that has a partner of `ts`, if `ts` is to join it; else null. Partners are root-ish
+ * tasks whose results only one task takes. Dealt out one by one, most of these results would have to be
+ * moved. The worker may be full: the first of the partners found room there, and brings only a few.
+ */
+// hot: per task
+function joinPartner(m: SchedulerMachine, ts: TaskState, pool: Pool): WorkerState | null {
+  const { largestBytes, prefix } = ts.group;
+  if (largestBytes < LARGE_BYTES || ts.dependents.size !== 1 || goesAlone(ts)) return null;
+  if (prefix.duration > MAKING_FACTOR * largestBytes / m.bandwidth || !mayGoTogether(m, pool)) return null;
+  if (pool.queued.size <= pool.nthreads) return null; // other threads could be left without work
+  const inputs = ts.dependents.list[0]?.dependencies.list;
+  if (inputs === undefined || inputs.length > PARTNERS_MAX) return null;
+  for (const other of inputs) {
+    const ws = other.processingOn;
+    if (ws === null || !pool.running.has(ws) || ws.nthreads === 0) continue;
+    if (other.dependents.size === 1 && isRootish(other) && !goesAlone(other)) return ws;
+  }
+  return null;
 }
 
 /** Without queuing, siblings go to the same worker (`decide_worker_rootish_queuing_disabled`). */

@@ -9,6 +9,7 @@
  */
 
 import type { SchedulerMachine } from "./machine.ts";
+import type { Pool } from "./pool.ts";
 import { goesAlone, State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
@@ -33,12 +34,18 @@ export function joinSiblings(m: SchedulerMachine, ts: TaskState): WorkerState | 
 
 /** A worker was chosen for `ts`: notes how many siblings may join it there. */
 export function leadSiblings(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
-  // Tasks can take longer than their siblings did. Only stealing would bring them to idle workers then.
-  if (m.stealingInterval === Infinity || m.workerSaturation === Infinity || m.workerQueueTime === 0) return;
-  if (ws.pool.runtime === "python") return; // a name says less about the duration than a function does
+  if (!mayGoTogether(m, ws.pool)) return;
   const left = Math.floor(bestNumber(m, ts, ws)) - 1;
   ts.group.lastWorker = left > 0 ? ws : null;
   ts.group.lastWorkerTasksLeft = Math.max(left, 0);
+}
+
+/** Whether tasks may join each other on a worker of this pool, though others have less to do. */
+export function mayGoTogether(m: SchedulerMachine, { runtime }: Pool): boolean { // hot: per task
+  // Tasks can take longer than their siblings did. Only stealing would bring them to idle workers then.
+  if (m.stealingInterval === Infinity || m.workerSaturation === Infinity) return false;
+  if (runtime === "python") return false; // a name says less about the duration than a function does
+  return m.workerQueueTime > 0;
 }
 
 /**

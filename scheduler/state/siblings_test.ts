@@ -141,3 +141,57 @@ Deno.test("A task that kills its workers takes one of its short siblings with it
     assert(all.filter(({ stateName }) => stateName !== "memory").length <= 2);
   }
 });
+
+/** A graph in which each task of "add" takes `inputs` results of "f", on four workers of one thread. */
+class Sums extends Fixture {
+  /** Results of "f" that are not on the worker of the first input of their sum. */
+  apart = 0;
+  /** Maximum number of tasks of "f" that a worker had at a time. */
+  most = 0;
+
+  constructor(count: number, inputs: number, options: SchedulerStateOptions = {}) {
+    super(4, [], options);
+    this.map(count * inputs, (names) =>
+      Array.from(
+        { length: count },
+        (_, i): GraphRowSpec => [`add-${i}`, names.slice(i * inputs, (i + 1) * inputs), "add"],
+      ));
+  }
+
+  /** The workers take turns to end a task, and do their sums at once. */
+  run(nbytes: number, seconds: number): this {
+    while (!this.state.isIdle) {
+      for (const worker of this.state.processing().keys()) {
+        const names = this.state.processing().get(worker) ?? [];
+        this.most = Math.max(this.most, names.length);
+        if (names[0] !== undefined) this.finish(names[0], nbytes, seconds);
+        this.#finishSums();
+      }
+    }
+    return this;
+  }
+
+  #finishSums(): void {
+    for (const name of [...this.state.processing().values()].flat()) {
+      if (!name.startsWith("add")) continue;
+      const holders = this.state.tasks.get(name)?.dependencies.list.map(({ whoHas }) => whoHas.list[0]) ?? [];
+      this.apart += holders.filter((ws) => ws !== holders[0]).length;
+      this.finish(name);
+    }
+  }
+}
+
+Deno.test("Queued tasks whose large results are used together go to one worker, within a bound", () => {
+  for (const inputs of [2, 4]) {
+    const { apart, most } = new Sums(40, inputs).run(8e6, 0.1);
+    assert(apart < 10 * (inputs - 1), `${apart} of ${40 * inputs} results have to be moved`);
+    assert(most <= 2 * inputs, `A worker with room for 2 tasks had ${most}`);
+  }
+});
+
+Deno.test("Queued tasks don't join each other on a full worker if that gains little, or may cost time", () => {
+  assertEquals(new Sums(40, 2).run(1e5, 0.1).most, 2, "small results");
+  assertEquals(new Sums(40, 2).run(8e6, 10).most, 2, "long tasks");
+  assertEquals(new Sums(6, 2).run(8e6, 0.1).most, 2, "few are queued");
+  assertEquals(new Sums(40, 2, { stealingInterval: Infinity }).run(8e6, 0.1).most, 2, "no stealing");
+});
