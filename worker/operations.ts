@@ -179,6 +179,8 @@ class DataServer {
   ): Promise<GetDataReply | typeof DONT_REPLY | ReadAhead> {
     const limit = sameHost(comm.localAddress, comm.peerAddress) ? 2 * this.#transfersMax : this.#transfersMax;
     if (this.#transfers.count >= limit) return { status: "busy" };
+    // Before a result is read from disk: the worker asks again several times a second.
+    if (who !== null && keys.some((key) => this.#transfers.isTaken(key))) return { status: "busy" };
     const unread = keys.length > 1 ? this.#store.unread?.(keys) ?? 0 : 0;
     const most = Math.min(READ_AT_ONCE, Math.ceil(TRANSFER_SHARE * (this.#memoryLimit() || Infinity)));
     if (unread > most && !isPython(comm.peerInfo)) {

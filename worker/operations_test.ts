@@ -101,6 +101,19 @@ Deno.test("workerOperations: get_data gives a large result to few workers at onc
   assertEquals(await served("x"), 0, "nor do they free the place of another");
 });
 
+Deno.test("workerOperations: get_data reads nothing from disk for a worker that has to wait", async () => {
+  const store = new LaterStore();
+  store.set("x" as Key, serializeValue("value"));
+  const transfers = new Transfers(new ManualClock());
+  for (const _ of [1, 2]) transfers.admit("x" as Key, 2 ** 26);
+  const { get_data } = workerOperations(store, () => undefined, () => ({ nbytes: {} }), 50, transfers);
+  const who = "tcp://10.0.0.1:1" as Address;
+  const comm = { localAddress: who, peerAddress: who } as Comm;
+  const reply = get_data({ ...GET, who }, comm, new AbortController().signal);
+  assertEquals(store.waiting, 0);
+  assertEquals(await reply, { status: "busy" });
+});
+
 Deno.test("workerOperations: update_data fails while the worker starts, and keeps nothing", () => {
   const taken: unknown[] = [];
   const { update_data: updateData } = workerOperations(new MemoryStore(), () => undefined, (data) => {

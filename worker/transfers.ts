@@ -74,15 +74,19 @@ export class Transfers {
     };
   }
 
+  /** Whether a worker that asks for this result has to wait for those that are getting it. */
+  isTaken(key: Key): boolean { // hot: per result
+    if (this.#readers.size < READERS_MAX) return false;
+    return [...this.#readers].filter((reader) => reader.key === key).length >= READERS_MAX;
+  }
+
   /**
    * Counts a worker that gets a large result, until the place is disposed of. Returns null if it has to wait.
    * A few have the result sooner than many would, and the others then get it from them
    * (`docs/decisions/0129-large-results-spread-as-a-tree.md`).
    */
   admit(key: Key, nbytes: number): Disposable | null {
-    if ([...this.#readers].filter((reader) => reader.key === key).length >= READERS_MAX) {
-      return null;
-    }
+    if (this.isTaken(key)) return null;
     const reader = { key };
     this.#readers.add(reader);
     const cancel = this.#clock.timer(nbytes / READER_RATE, () => this.#readers.delete(reader));
