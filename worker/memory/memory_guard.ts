@@ -51,7 +51,7 @@ export interface MemoryGuardParts {
   readonly intervalMs: number;
   /** Bytes that the process uses. */
   readonly used: () => number;
-  /** Bytes of results that have left memory since garbage was collected. */
+  /** Bytes of results that have left memory since garbage was collected, of all workers of this thread. */
   readonly dropped: () => number;
   /** Has the garbage of this thread collected. */
   readonly collect: (isPaused: boolean) => void;
@@ -108,11 +108,11 @@ export class MemoryGuard implements Disposable {
     ];
   }
 
-  /** Returns this worker's part of the bytes that the process uses. */
-  #share(): number {
+  /** Returns this worker's part of bytes of the whole process, by default of those that it uses. */
+  #share(nbytes = this.#parts.used()): number {
     let all = 0;
     for (const { bytes } of limits) all += bytes;
-    return this.#parts.used() * this.#parts.limit / all;
+    return nbytes * this.#parts.limit / all;
   }
 
   #look(): void {
@@ -123,7 +123,7 @@ export class MemoryGuard implements Disposable {
     else this.#stuck = Math.min(this.#stuck, share); // not 0, or a short dip would cost another pause
     const relief = reliefFor(share, limit, thresholds, this.#stuck, this.#growthTo(share));
     // What was dropped goes with the next collection. In a pause there is no time to wait and see.
-    const excess = relief.isPaused ? relief.evict : relief.evict - dropped();
+    const excess = relief.isPaused ? relief.evict : relief.evict - Math.floor(this.#share(dropped()));
     if (excess > 0) evict?.(excess);
     const isScarce = relief.evict > 0 || relief.isPaused;
     this.#looksSinceCollection++;

@@ -88,6 +88,21 @@ Deno.test("MemoryGuard writes nothing to disk in place of garbage, unless the wo
   assertEquals(look(850, 400), [250, "collect"]);
 });
 
+Deno.test("MemoryGuard counts only its worker's part of the garbage of a process with several workers", () => {
+  const ticks = new Ticks();
+  const evicted: number[] = [];
+  const parts = {
+    clock: ticks.clock,
+    used: () => 1500,
+    dropped: () => 200,
+    evict: (nbytes: number) => evicted.push(nbytes),
+  };
+  using _first = guardWith(parts);
+  using _second = guardWith(parts);
+  ticks.tick();
+  assertEquals(evicted, [50, 50]); // 1500 - 200 - 100 is 60 % of both limits
+});
+
 Deno.test("MemoryGuard pauses early if memory grows so fast that a nanny would end the worker", () => {
   /** Returns the sizes at which it pauses or resumes. */
   const changes = (sizes: readonly number[], terminate = 0.95): number[] => {
