@@ -20,8 +20,8 @@ const READER_RATE = 10_000;
 /** Counts transfers. One that takes too long no longer counts, because its peer is silent. */
 export class Transfers {
   readonly #clock: Clock;
-  /** The transfers of large results to workers. */
-  readonly #readers = new Set<{ readonly key: Key }>();
+  /** Number of workers that are getting each large result. */
+  readonly #readers = new Map<Key, number>();
   #count = 0;
   #openBytes = 0;
   #totalCount = 0;
@@ -54,30 +54,19 @@ export class Transfers {
 
   /** Counts a transfer of `nbytes` bytes until the result is disposed of, or the transfer takes too long. */
   begin(nbytes: number): Disposable {
-    let isCounted = true;
     this.#count++;
     this.#openBytes += nbytes;
     this.#totalCount++;
     this.#totalBytes += nbytes;
-    const end = () => {
-      if (!isCounted) return;
+    return this.#atMost(TRANSFER_MS + nbytes / SLOWEST_RATE, () => {
       this.#count--;
       this.#openBytes -= nbytes;
-      isCounted = false;
-    };
-    const cancel = this.#clock.timer(TRANSFER_MS + nbytes / SLOWEST_RATE, end);
-    return {
-      [Symbol.dispose]: () => {
-        cancel();
-        end();
-      },
-    };
+    });
   }
 
   /** Whether a worker that asks for this result has to wait for those that are getting it. */
   isTaken(key: Key): boolean { // hot: per result
-    if (this.#readers.size < READERS_MAX) return false;
-    return [...this.#readers].filter((reader) => reader.key === key).length >= READERS_MAX;
+    return this.#readers.size > 0 && (this.#readers.get(key) ?? 0) >= READERS_MAX;
   }
 
   /**
@@ -87,13 +76,29 @@ export class Transfers {
    */
   admit(key: Key, nbytes: number): Disposable | null {
     if (this.isTaken(key)) return null;
-    const reader = { key };
-    this.#readers.add(reader);
-    const cancel = this.#clock.timer(nbytes / READER_RATE, () => this.#readers.delete(reader));
+    this.#countReaders(key, 1);
+    return this.#atMost(nbytes / READER_RATE, () => this.#countReaders(key, -1));
+  }
+
+  #countReaders(key: Key, change: number): void {
+    const count = (this.#readers.get(key) ?? 0) + change;
+    if (count > 0) this.#readers.set(key, count);
+    else this.#readers.delete(key);
+  }
+
+  /** Calls `end` once: when the result is disposed of, or after `milliseconds`. */
+  #atMost(milliseconds: number, end: () => void): Disposable {
+    let isOver = false;
+    const finish = () => {
+      if (isOver) return;
+      isOver = true;
+      end();
+    };
+    const cancel = this.#clock.timer(milliseconds, finish);
     return {
       [Symbol.dispose]: () => {
         cancel();
-        this.#readers.delete(reader);
+        finish();
       },
     };
   }
