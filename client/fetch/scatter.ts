@@ -41,7 +41,7 @@ import {
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { isBorrowed } from "../submit/isolate.ts";
-import { keyOf, largeValueToken, PIECE_BYTES, randomToken, valueToken } from "../submit/token.ts";
+import { keyOf, randomToken, valueToken, valueTokenInTurns } from "../submit/token.ts";
 import { JointScatters } from "./joint_scatters.ts";
 import { JointStores } from "./joint_stores.ts";
 import { ScatteredKeys } from "./scattered_keys.ts";
@@ -57,6 +57,8 @@ const SMALL_BYTES = 2 ** 20;
 const TRIES = 6;
 /** Milliseconds before the second attempt, doubled before each further one. */
 const PAUSE_MS = 10;
+/** The hash of a larger value would hold up the program. */
+const HASHED_AT_ONCE_BYTES = 4 * 2 ** 20;
 
 /** Options of {@linkcode Client.scatter}. */
 export interface ScatterOptions extends WaitOptions {
@@ -173,12 +175,12 @@ export class Scatterer {
     const given = isPython ? payloadOfPython(value) : serializeValue(value);
     // Workers of this program would keep the very memory.
     const sent = (copy && isBorrowed(given)) || sharesMemory ? this.#memory.copy(given) : given;
-    const isLarge = hash && sent.nbytes > PIECE_BYTES;
+    // A simulated cluster does not wait for turns of the real event loop.
+    const isLarge = hash && sent.nbytes > HASHED_AT_ONCE_BYTES && platform.isSimulated !== true;
     // The key of a large value is not known yet.
     let key = isLarge ? undefined : keyOf(name, hash ? valueToken(sent) : randomToken(platform.ids));
     using deadline = this.#host.deadline(options, `workers to take "${key ?? `${name}-…`}"`);
-    // A simulated cluster does not wait for other threads.
-    key ??= keyOf(name, await largeValueToken(sent, platform.isSimulated !== true, deadline.signal));
+    key ??= keyOf(name, await valueTokenInTurns(sent, deadline.signal));
     const store = (under: Key) => this.#store(under, sent, options, deadline);
     const hashed = key;
     const upload = () => isPython ? this.#onDask.store(hashed, name, store) : store(hashed);

@@ -28,7 +28,7 @@ import { findImpurity } from "./impurity.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { NAME_KEEPER, withoutKeptNames } from "./kept_names.ts";
 import type { StopPoints } from "../../messages/stop_points.ts";
-import { shortBodyHash } from "./short_hash.ts";
+import { shortBodyHash } from "../hash/short_hash.ts";
 import { findStopPoints } from "./stop_points.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./thread_globals.ts";
 

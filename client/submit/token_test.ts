@@ -1,11 +1,12 @@
 import { assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
-import { createHash, type Hash } from "node:crypto";
 import { systemIds } from "../../internal/ids.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
-import { PayloadKind, payloadOfKind, toInline } from "../../protocol/payload_kinds.ts";
+import { toInline } from "../../protocol/payload_kinds.ts";
 import { serializeArguments, serializeValue } from "../../protocol/values.ts";
-import { keyOf, largeValueToken, PIECE_BYTES, randomToken, taskToken, valueToken } from "./token.ts";
+import { runToEnd } from "../../testing/processes.ts";
+import { BLAKE3_BYTES_MAX, compileBlake3 } from "../hash/blake3.ts";
+import { keyOf, randomToken, taskToken, valueToken, valueTokenInTurns } from "./token.ts";
 
 const F = "f".repeat(64) as FunctionHash;
 const G = "0".repeat(64) as FunctionHash;
@@ -72,34 +73,40 @@ Deno.test("keyOf joins a name and a token as Dask does", () => {
   assertEquals([keyOf("inc", "00ff"), keyOf("total")] as string[], ["inc-00ff", "total"]);
 });
 
-Deno.test("largeValueToken tells values apart by any piece, and is the same in threads", async () => {
-  const length = 5 * PIECE_BYTES + 8;
-  const marked = (at: number) => new Uint8Array(length).fill(1, at, at + 1);
-  const values = [marked(0), marked(PIECE_BYTES), marked(length - 1), new Float64Array(marked(0).buffer)];
-  const tokens = (inThreads: boolean) =>
-    Promise.all(values.map((value) => largeValueToken(serializeValue(value), inThreads, undefined)));
-  const own = await tokens(false);
-  assertEquals(new Set(own).size, values.length);
-  assertEquals(await tokens(true), own);
-  const aborted = AbortSignal.abort(new RangeError("enough"));
-  await assertRejects(() => largeValueToken(serializeValue(marked(0)), true, aborted), RangeError, "enough");
+Deno.test("taskToken takes long arguments by the BLAKE3 of their pieces", () => {
+  const args = Uint8Array.from({ length: 600_000 }, (_, i) => i % 251);
+  assertEquals(taskToken(F, args, []), "9a5a2b75deb890ef1b46a1543aba6530"); // made in Python, by docs/wire.md
 });
 
-Deno.test("taskToken hashes less than 2 GiB at a time, as Node takes no more", () => {
-  const prototype = Object.getPrototypeOf(createHash("sha256")) as Hash;
-  const { update } = prototype;
-  let bytes = 0;
-  prototype.update = function (this: Hash, data: unknown): Hash {
-    if (!(data instanceof Uint8Array)) return this;
-    if (data.length >= 2 ** 31) throw new RangeError("data is too long");
-    bytes += data.length;
-    return this;
-  };
-  try {
-    const frame = new Uint8Array(2 ** 31 + 1); // never touched, so it takes no memory
-    for (const args of [frame, payloadOfKind(PayloadKind.clone, frame)]) taskToken(F, args, []);
-    assertEquals(bytes, 2 * frame.length);
-  } finally {
-    prototype.update = update;
-  }
+Deno.test("taskToken tells long arguments from short ones that are their hash", () => {
+  const long = new Uint8Array(100_000);
+  assertNotEquals(taskToken(F, long, []), taskToken(F, compileBlake3()(long), []));
+});
+
+Deno.test("valueTokenInTurns tells values apart by any piece, as valueToken does", async () => {
+  const length = 5 * BLAKE3_BYTES_MAX + 8;
+  const marked = (at: number) => new Uint8Array(length).fill(1, at, at + 1);
+  const places = [0, BLAKE3_BYTES_MAX - 1, BLAKE3_BYTES_MAX, length - 1, length];
+  const values = [...places.map(marked), new Float64Array(marked(0).buffer)].map((one) =>
+    serializeValue(one)
+  );
+  const tokens = await Promise.all(values.map((value) => valueTokenInTurns(value, undefined)));
+  assertEquals(new Set(tokens).size, values.length);
+  assertEquals(tokens, values.map(valueToken));
+});
+
+Deno.test("valueTokenInTurns lets timers run, and ends when it is aborted", async () => {
+  const value = serializeValue(new Uint8Array(2 ** 30)); // never written, so it takes no memory
+  const controller = new AbortController();
+  setTimeout(() => controller.abort(new RangeError("enough")));
+  await assertRejects(() => valueTokenInTurns(value, controller.signal), RangeError, "enough");
+});
+
+Deno.test("taskToken tells long arguments apart without WebAssembly", async () => {
+  const program = `import { taskToken } from ${JSON.stringify(import.meta.resolve("./token.ts"))};
+    const [a, b, c] = [0, 0, 1].map((last) => taskToken("", new Uint8Array(1e6).fill(last, -1), []));
+    console.log(JSON.stringify([typeof WebAssembly, a === b, a === c]));`;
+  const command = [Deno.execPath(), "eval", "--v8-flags=--jitless", program] as const;
+  const { stdout } = await runToEnd({ command, name: "program" });
+  assertEquals(JSON.parse(stdout), ["undefined", true, false]);
 });
