@@ -17,7 +17,10 @@ const ROWS_AT_ONCE = 10_000;
 /** The parts of a message, in order; `undefined` where others can have their turn. */
 export type Parts = Iterable<RawMessage | undefined>;
 
-/** Cuts a message if there are more than `size` tasks or keys in it. */
+/**
+ * Cuts a message if there are more than `size` tasks or keys in it. Senders give a size, and their parts may
+ * be cut again. Receivers give none.
+ */
 export type Cut = (message: RawMessage, size?: number) => Parts | undefined;
 
 /** Cuts a message about many keys. */
@@ -121,7 +124,7 @@ type RawRow = readonly unknown[];
  * a task that takes results directly behind the last of them. So a task must stand behind those that it
  * refers to.
  */
-export function graphParts(message: RawMessage, size: number = PART_SIZE): Parts | undefined {
+export function graphParts(message: RawMessage, size?: number): Parts | undefined {
   const { groups, functions } = message;
   if (!Array.isArray(groups) || !Array.isArray(functions)) return undefined;
   let count = 0;
@@ -129,15 +132,20 @@ export function graphParts(message: RawMessage, size: number = PART_SIZE): Parts
     if (!isRecord(group) || !Array.isArray(group["tasks"])) return undefined;
     count += group["tasks"].length;
   }
-  if (count + functions.length <= size) return undefined;
-  return withMore(cutGraph(message, groups as readonly RawMessage[], functions, size), message);
+  if (count + functions.length <= (size ?? PART_SIZE)) return undefined;
+  return withMore(cutGraph(message, groups, functions, size ?? PART_SIZE, size === undefined), message);
 }
 
+/**
+ * @param isFinal Whether parts are not cut again. Then each has one group for a function, which is cheaper,
+ * but can put a task before one that it refers to.
+ */
 function* cutGraph(
   message: RawMessage,
   groups: readonly RawMessage[],
   functions: readonly unknown[],
   size: number,
+  isFinal: boolean,
 ): Parts {
   yield* cutList({ ...message, groups: [] }, "functions", functions, size);
   const rows: RawRow[] = [];
@@ -169,7 +177,7 @@ function* cutGraph(
       const index = order?.[i] ?? i;
       if (tasks === undefined || hashes[index] !== hash) {
         hash = hashes[index];
-        tasks = byFunction.get(hash);
+        tasks = isFinal ? byFunction.get(hash) : undefined;
         if (tasks === undefined) {
           byFunction.set(hash, tasks = []);
           part.push({ function: hash, tasks });

@@ -41,6 +41,17 @@ Deno.test("splitMessage keeps the tasks of a graph in order, behind its function
   assertEquals(seen, ["f", "g", "a", "b", "c", "d", "e"]);
 });
 
+Deno.test("splitMessage puts no task before its input, however often parts are cut again", () => {
+  const keys = Array.from({ length: 120 }, (_, i) => `k${i}`);
+  const groups = keys.map((key, i) => ({
+    function: `f${i * i % 7}`,
+    tasks: [[key, new Uint8Array(1), i === 0 ? [] : [[keys[i - 1], 0]]]],
+  }));
+  const graph = { op: "update-graph", groups, functions: [] } as unknown as UpdateGraph;
+  const rows = smallest(CLIENT_STREAM, graph).flatMap((part) => part.groups.flatMap(({ tasks }) => tasks));
+  assertEquals(rows.map(([key]): string => key), keys);
+});
+
 Deno.test("splitMessage cuts lists and maps, down to one item", () => {
   const keys = ["a", "b", "__proto__", "d", "e"];
   const cancel = { op: "cancel-keys", keys, force: true, reason: "r", msg: null };

@@ -18,6 +18,7 @@ import {
   wait,
   Worker,
 } from "../../mod.ts";
+import { Random } from "../../internal/random.ts";
 import { LogWatch } from "../../testing/logs.ts";
 
 const inc = (x: number) => x + 1;
@@ -102,6 +103,16 @@ Deno.test("graphs, cancellations and questions with more values than a message c
   assertEquals(new Set(futures.map(({ status }) => status)), new Set(["cancelled"]));
   for (const future of futures) future.release();
   assertEquals(await client.submit(inc, kept).result(), 43);
+});
+
+Deno.test("a chain of several functions that is sent in parts loses no dependencies", async () => {
+  await using cluster = await startSmall({ messageBytes: 65_536 });
+  const { client, kept } = cluster;
+  const functions = [inc, (x: number) => 1 + x, (x: number) => x + 2 - 1];
+  const random = new Random(1);
+  let last = kept;
+  for (let i = 0; i < 1500; i++) last = client.submit(random.pick(functions), last);
+  assertEquals(await last.result(), 42 + 1500);
 });
 
 Deno.test("every call that takes many Futures takes more than fit into a message", async (test) => {
