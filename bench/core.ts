@@ -9,6 +9,7 @@
 
 import { getHeapStatistics } from "node:v8";
 import { wholeNumber } from "../cli/flags.ts";
+import { Config } from "../config/config.ts";
 import {
   clientStreamParts,
   parseClientStreamMessage,
@@ -17,8 +18,9 @@ import {
 } from "../messages/client_scheduler.ts";
 import type { Address, ClientId, FunctionHash, Key, RawMessage } from "../messages/common.ts";
 import type { TaskFinished } from "../messages/worker_scheduler.ts";
-import { FunctionBodies } from "../scheduler/extensions/functions/function_bodies.ts";
-import { SchedulerState } from "../scheduler/state/scheduler_state.ts";
+import { schedulerSettings } from "../scheduler/options.ts";
+import { standardState } from "../scheduler/standard_state.ts";
+import type { SchedulerState } from "../scheduler/state/scheduler_state.ts";
 import type { ClientMessage, SchedulerStimulus, WorkerMessages } from "../scheduler/state/stimulus.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
@@ -69,15 +71,16 @@ function finished(key: Key, run_id: number): TaskFinished {
   };
 }
 
+/** Returns the machine of a scheduler with all defaults, and with its extensions. */
 function schedulerWith(workers: number): SchedulerState {
-  const scheduler = new SchedulerState({}, [new FunctionBodies()]);
+  const scheduler = standardState(schedulerSettings({}, new Config()).state);
   const stimuli: SchedulerStimulus[] = [{ op: "add-client", ask: 0, client: CLIENT }];
   for (let i = 0; i < workers; i++) {
     const address = `tls://10.0.${i >> 8}.${i & 255}:8788` as Address;
     const worker = { address, status: "running", nthreads: 2, name: address, memory_limit: null } as const;
     stimuli.push({ op: "add-worker", ask: 1 + i, worker });
   }
-  scheduler.handle(stimuli, 1000);
+  scheduler.handle(stimuli, 2000);
   return scheduler;
 }
 
