@@ -12,6 +12,7 @@ import { orAborted } from "../internal/deadline.ts";
 import { CLIENT_STREAM, type ClientStreamMessage } from "../messages/client_scheduler.ts";
 import { clientReportParts } from "../messages/scheduler_client.ts";
 import type { Address, ClientId, RawMessage } from "../messages/common.ts";
+import { splitMap } from "../messages/split.ts";
 import type { MessageLimits } from "../protocol/message_limits.ts";
 import { BatchedSend } from "../rpc/batched.ts";
 import { sayGoodbye } from "../rpc/goodbye.ts";
@@ -61,6 +62,7 @@ export class SchedulerLink {
     this.#clock = clock;
     this.#stream = new BatchedSend(comm, {
       replace: splitting(CLIENT_STREAM, onUnsendable),
+      partsOf: this.isPython ? undefined : splitMap,
       patience: patienceWith(CLIENT_STREAM, clock),
     });
     pool.liveness.watch({

@@ -53,11 +53,11 @@ export class KeyTable<K extends string, V extends object | number> implements Re
   /** Key and value of each place. Places are used in order; one whose entry was removed stays a gap. */
   readonly #entries: (K | V | undefined)[] = [];
   /** The hash of each place. */
-  #hashes = new Int32Array(LEAST_PLACES);
+  #hashes: Int32Array;
   /** For each place, how many entries were added before. Iterators go by that, as places change. */
-  #ranks = new Float64Array(LEAST_PLACES);
+  #ranks: Float64Array;
   /** Hash and place of each slot. There are two slots for each place, and no two with the same hash. */
-  #slots = new Int32Array(4 * LEAST_PLACES);
+  #slots: Int32Array;
   /** The places of keys that have no slot of their own. */
   readonly #collided = new TextMap<K, number>();
   /** Number of places that were used. */
@@ -68,6 +68,15 @@ export class KeyTable<K extends string, V extends object | number> implements Re
   #size = 0;
   /** How often entries got other places. */
   #moves = 0;
+
+  /** @param expected Number of values for which it has room from the start. */
+  constructor(expected = 0) {
+    let places = LEAST_PLACES;
+    while (places < expected) places *= 2;
+    this.#hashes = new Int32Array(places);
+    this.#ranks = new Float64Array(places);
+    this.#slots = new Int32Array(4 * places);
+  }
 
   /** Number of values. */
   get size(): number {

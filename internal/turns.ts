@@ -21,17 +21,17 @@ const ANSWER_STEPS = 8;
 /** A copy, because programs can replace the global function; that must not stop all links. */
 const later = globalThis.setTimeout;
 
-/** What somebody waits for: to begin with something new, or to go on with something long. */
+/** What somebody waits for: to begin with something short, or to go on with something long. */
 export type Intent = "begin" | "go on";
 
 /** Those who wait for their turn, in the order in which they asked. Both lines take turns. */
 const waiting: Readonly<Record<Intent, (() => void)[]>> = { "begin": [], "go on": [] };
-/** Milliseconds that new things have for each part of something long. */
-const NEW_MS = 5;
-/** Whether the last turn went to something long. */
-let wasLong = true;
-/** When the first new thing after it began. */
-let newSince = -Infinity;
+/** Milliseconds for which one line is served while the other waits. */
+const LINE_MS = 5;
+/** The line that had the last turn. */
+let served: Intent = "go on";
+/** When it got the first of its turns in a row. */
+let servedSince = -Infinity;
 /** Whether the next of them goes on after a pause that has begun. */
 let isPausing = false;
 /** Whether a timer was set to see whether timers have their turn. */
@@ -41,8 +41,8 @@ let since = -Infinity;
 /**
  * A pause, if nothing else had its turn for long; else nothing, and there is nothing to wait for. Who waited
  * may go on, and asks again when it has done something. Others have their turn before it then: whoever has
- * much to do would always be the first otherwise. What is new waits for one part of what is long, not for a
- * part of each, unless very much is new.
+ * much to do would always be the first otherwise. What is short waits for a few milliseconds of what is
+ * long, or for one part of it, and the other way round. It does not wait for a part of each.
  *
  * @param began When the caller began something that never waits, by `performance.now()`. Without it nothing
  * is known to be busy while timers have their turn.
@@ -99,10 +99,10 @@ function isNobodyWaiting(): boolean {
 
 function nextTurn(): void {
   const now = performance.now();
-  if (wasLong) newSince = now;
-  const isNew = waiting["go on"].length === 0 || (waiting.begin.length > 0 && now - newSince < NEW_MS);
-  wasLong = !isNew;
-  const goOn = waiting[isNew ? "begin" : "go on"].shift();
+  const other = served === "begin" ? "go on" : "begin";
+  const isOver = waiting[served].length === 0 || now - servedSince >= LINE_MS;
+  if (isOver && waiting[other].length > 0) [served, servedSince] = [other, now];
+  const goOn = waiting[served].shift();
   isPausing = goOn !== undefined;
   if (goOn === undefined) return;
   goOn();

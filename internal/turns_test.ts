@@ -27,15 +27,20 @@ Deno.test("pauseIfBusy lets those go on who asked first, however much others hav
   assertEquals(order, ["a", "b", "c", "a", "b", "c"]);
 });
 
-Deno.test("pauseIfBusy lets something new begin after one part of what is long", async () => {
-  await busyUntilPause(); // the last turn was for something long
-  const order: string[] = [];
-  const add = (name: string) => () => void order.push(name);
-  const long = ["a", "b", "c"].map((name) => busyUntilPause().then(add(name)));
-  const short = ["x", "y"].map((name) => pauseIfBusy("begin")?.then(add(name)));
-  await Promise.all([...long, ...short]);
-  assertMatch(order.join(""), /^x(ya|ay)bc$/); // a busy machine can take too long for both
-});
+for (const [busy, other] of [["go on", "begin"], ["begin", "go on"]] as const) {
+  Deno.test(`pauseIfBusy lets one who would ${other} wait for at most one of those who ${busy} slowly`, async () => {
+    const first = busyUntilPause();
+    const order: string[] = [];
+    const slow = ["a", "b", "c"].map((name) =>
+      pauseIfBusy(busy)?.then(() => {
+        order.push(name);
+        for (const until = performance.now() + 6; performance.now() < until;);
+      })
+    );
+    await Promise.all([first.then(() => pauseIfBusy(other)).then(() => order.push("x")), ...slow]);
+    assertMatch(order.join("").replace(/^a/, ""), /^(xa?b|bx)c$/); // "a" may be done before "x" asks
+  });
+}
 
 Deno.test("pauseIfBusy ends its pause although somebody replaced the global timers", async () => {
   const { setTimeout } = globalThis;

@@ -271,6 +271,19 @@ export function parseUpdateData(message: RawMessage): UpdateData {
   return { op: "update-data", who_has: whoHas, nbytes, client, ...freesOf(message), ...numberOf(message) };
 }
 
+/** Returns the number of tasks of a graph. */
+export function taskCount({ groups }: UpdateGraph): number { // hot: per batch
+  let count = 0;
+  for (const { tasks } of groups) count += tasks.length;
+  return count;
+}
+
+/** Whether any task of a graph takes the result of another, which may be of an earlier graph. */
+export function takesResults({ groups }: UpdateGraph): boolean { // hot: per batch
+  for (const { tasks } of groups) for (const row of tasks) if (row[2].length > 0) return true;
+  return false;
+}
+
 function parseUpdateGraph(message: RawMessage): UpdateGraph | PickledGraph {
   if ("expr_ser" in message) return parsePickledGraph(message);
   for (const group of checkArray(message, "groups")) {

@@ -1,14 +1,20 @@
 /**
- * Smaller messages in place of one that the peer does not take.
+ * Smaller messages that a sender puts in place of one: if the peer does not take it, or can begin sooner.
  *
  * @module
  */
 
+import { type ClientStreamMessage, takesResults, taskCount, type UpdateGraph } from "./client_scheduler.ts";
 import type { RawMessage } from "./common.ts";
 import { isLacking, type StreamTable } from "./operations.ts";
+import { graphParts, PART_SIZE, type Parts } from "./parts.ts";
 
 /** Number of tasks or keys in a part: the first number that cuts the message counts. */
 const SIZES = [10_000, 1000, 100, 10, 1];
+/** Tasks in the first parts of a large map. A scheduler takes five times as long for them if it is new. */
+const FIRST_PART_SIZE = 125;
+/** Number of usual parts that are cut to that size. The first may have only the function. */
+const FIRST_PARTS = 3;
 
 /**
  * Returns smaller messages with the same meaning, by the row of the message; none if there are none.
@@ -23,8 +29,30 @@ export function splitMessage<Message extends { readonly op: string }>(
   if (row === undefined || isLacking(row)) return [];
   for (const size of SIZES) {
     const parts = row.parts?.(message as unknown as RawMessage, size);
-    if (parts !== undefined) return [...parts].filter((part) => part !== undefined) as unknown as Message[];
+    if (parts !== undefined) return allOf(parts);
   }
   const brief = row.brief?.(message);
   return brief === undefined ? [] : [brief as Message];
+}
+
+/**
+ * Returns the parts of a large graph whose tasks take no results; undefined for any other message. Its first
+ * tasks then run while the others are on their way (`docs/decisions/0132-large-maps-go-in-parts.md`).
+ */
+// hot: per message
+export function splitMap(message: ClientStreamMessage): readonly ClientStreamMessage[] | undefined {
+  if (message.op !== "update-graph") return undefined;
+  if (taskCount(message) <= PART_SIZE || takesResults(message)) return undefined;
+  return cutTo(message, PART_SIZE).flatMap((part, i) =>
+    i < FIRST_PARTS ? cutTo(part, FIRST_PART_SIZE) : part
+  );
+}
+
+function cutTo(graph: UpdateGraph, size: number): readonly UpdateGraph[] {
+  const parts = graphParts(graph as unknown as RawMessage, size);
+  return parts === undefined ? [graph] : allOf(parts);
+}
+
+function allOf<Message>(parts: Parts): Message[] {
+  return [...parts].filter((part) => part !== undefined) as unknown as Message[];
 }

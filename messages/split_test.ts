@@ -1,11 +1,11 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { decodeError, encodeError } from "../protocol/remote_error.ts";
 import { Serialized } from "../protocol/serialized.ts";
-import { CLIENT_STREAM, type UpdateGraph } from "./client_scheduler.ts";
+import { CLIENT_STREAM, taskCount, type UpdateGraph } from "./client_scheduler.ts";
 import { CLIENT_REPORTS } from "./scheduler_client.ts";
 import type { FunctionHash, Key } from "./common.ts";
 import type { StreamTable } from "./operations.ts";
-import { splitMessage } from "./split.ts";
+import { splitMap, splitMessage } from "./split.ts";
 import { WORKER_COMMANDS } from "./scheduler_worker.ts";
 import { WORKER_STREAM } from "./worker_scheduler.ts";
 
@@ -106,4 +106,16 @@ Deno.test("splitMessage shortens the error of a task once, and has nothing for w
   for (const op of ["keep-alive", "unknown", "toString", "steal-response"]) {
     assertEquals(splitMessage(WORKER_STREAM, { op }), []);
   }
+});
+
+Deno.test("splitMap cuts only large graphs whose tasks take no results", () => {
+  const rows = Array.from({ length: 4001 }, (_, i) => row(`k${i}`));
+  const partsOf = (tasks: readonly unknown[]) => {
+    const graph = { op: "update-graph", groups: [{ function: "f", tasks }], functions: [], number: 7 };
+    return splitMap(graph as unknown as UpdateGraph) as UpdateGraph[] | undefined;
+  };
+  assertEquals(partsOf(rows)?.map(taskCount), [...Array(24).fill(125), 1000, 1]);
+  assertEquals(partsOf(rows)?.map(({ more }) => more), [...Array(25).fill(true), undefined]);
+  assertEquals(partsOf(rows.slice(0, 1000)), undefined);
+  assertEquals(partsOf([...rows, ["sum", new Uint8Array(1), [["k0", 0]]]]), undefined);
 });

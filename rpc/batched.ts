@@ -68,6 +68,8 @@ export interface BatchedSendOptions<Message = unknown> {
    * other messages are sent. Default: the comm is aborted.
    */
   readonly replace?: ((message: Message, error: Error) => readonly Message[]) | undefined;
+  /** Returns the parts of a message, if each is to be written by itself. Default: none has parts. */
+  readonly partsOf?: ((message: Message) => readonly Message[] | undefined) | undefined;
   /** Which messages can wait for others. Default: none. */
   readonly patience?: Patience<Message> | undefined;
   /** The comm was aborted because a batch could not be sent. Called once. Must not throw. */
@@ -83,6 +85,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
   readonly #backlogs: Backlogs | undefined;
   readonly #host: string;
   readonly #replace: ((message: Message, error: Error) => readonly Message[]) | undefined;
+  readonly #partsOf: BatchedSendOptions<Message>["partsOf"];
   readonly #patience: Patience<Message> | undefined;
   readonly #onError: ((error: unknown) => void) | undefined;
   #queue: Message[] = [];
@@ -111,6 +114,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     this.#backlogs = options.backlogs;
     this.#host = hostGroup(addressHost(comm.peerAddress));
     this.#replace = options.replace;
+    this.#partsOf = options.partsOf;
     this.#patience = options.patience;
     this.#onError = options.onError;
   }
@@ -195,7 +199,7 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     const { comm } = this;
     const before = comm.queuedBytes ?? 0;
     const queue = this.#takeQueue();
-    const written = this.#write(queue);
+    const written = this.#partsOf === undefined ? this.#write(queue) : this.#writeApart(queue);
     const bytes = (comm.queuedBytes ?? 0) - before;
     if (this.#writing.push(bytes) > 1) this.#behind += bytes;
     written.then(this.#onWritten, this.#fail);
@@ -205,6 +209,22 @@ export class BatchedSend<Message = unknown> implements AsyncDisposable {
     } else if (this.#behind > this.#maxQueuedBytes) {
       this.drop(`the peer does not read, and ${this.#behind} bytes wait`);
     }
+  }
+
+  /** Writes the parts of messages one by one, and the messages between them together. */
+  #writeApart(messages: readonly Message[]): Promise<unknown> { // hot: per batch
+    const writes: Promise<unknown>[] = [];
+    let from = 0;
+    for (let i = 0; i < messages.length; i++) {
+      const parts = this.#partsOf?.(messages[i] as Message);
+      if (parts === undefined) continue;
+      if (from < i) writes.push(this.#write(messages.slice(from, i)));
+      writes.push(this.#writeParts(parts, 1));
+      from = i + 1;
+    }
+    if (from === 0) return this.#write(messages);
+    if (from < messages.length) writes.push(this.#write(messages.slice(from)));
+    return Promise.all(writes);
   }
 
   /** Writes messages together, or in parts if the peer does not take them at once. */

@@ -48,6 +48,17 @@ for (const scheme of ["tcp", "tls", "inproc"] as const) {
   });
 }
 
+Deno.test("BatchedSend writes the parts of a message one by one, in order, and as no backlog", async () => {
+  await using pair = await LinkPair.make("tcp");
+  const partsOf = (word: string) => word.length > 1 ? [...word] : undefined;
+  const stream = new BatchedSend(pair.client, { partsOf, maxQueuedBytes: 1 });
+  for (const word of ["a", "b", "cd", "ef", "g", "h"]) stream.send(word);
+  for (const batch of ["ab", "c", "d", "e", "f", "gh"]) assertEquals(await pair.server.read(), [...batch]);
+  assert(!stream.closed);
+  pair.server.abort();
+  await stream.close();
+});
+
 Deno.test("BatchedSend sends a lone message at once", async () => {
   await using pair = await LinkPair.make("inproc");
   const batches = countBatches(pair.client);

@@ -9,7 +9,13 @@
 
 import { assert } from "../../internal/assert.ts";
 import { KeyTable } from "../../internal/key_table.ts";
-import type { GraphAnnotations, TaskRow, UpdateGraph } from "../../messages/client_scheduler.ts";
+import {
+  type GraphAnnotations,
+  takesResults,
+  taskCount,
+  type TaskRow,
+  type UpdateGraph,
+} from "../../messages/client_scheduler.ts";
 import { EMPTY, type FunctionHash, type Key } from "../../messages/common.ts";
 import type { RunSpec } from "../../messages/run_spec.ts";
 import { Pickled } from "../../protocol/serialized.ts";
@@ -61,11 +67,6 @@ export function addTasks(m: SchedulerMachine, cs: ClientState, message: UpdateGr
   return tasks;
 }
 
-function takesResults({ groups }: UpdateGraph): boolean { // hot: per batch
-  for (const { tasks } of groups) for (const row of tasks) if (row[2].length > 0) return true;
-  return false;
-}
-
 /**
  * Creates the tasks of a graph in which none takes a result, as of one function for many values. There is
  * nothing to link, and the order is that of the message.
@@ -92,7 +93,7 @@ function addAlone(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): G
 
 function addLinked(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
   const known: TaskState[] = [];
-  const byKey = new KeyTable<Key, GraphRow>();
+  const byKey = new KeyTable<Key, GraphRow>(taskCount(message));
   const ordered = collectRows(m, message, known, byKey);
   if (linkRows(m, ordered, byKey)) {
     orderRows(ordered);
@@ -218,7 +219,7 @@ function createTasks(
       const reference = references[i] as unknown as [Key];
       const key = reference[0];
       const dts = isWithin ? dependencies[i]?.task : m.tasks.get(key);
-      assert(dts, () => `Task "${task?.key}" is made without "${key}"`);
+      assert(dts, "A task is made without one of its inputs");
       task?.addDependency(dts);
       reference[0] = dts.key; // the same text, which then is in memory once
     }
