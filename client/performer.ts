@@ -97,7 +97,7 @@ export class Performer {
   /** Passes a stimulus to the machine that makes a Future. */
   want(stimulus: ClientStimulus): KeyState { // hot: per task
     const { wanted } = this.handle([stimulus]);
-    assert(wanted !== undefined, () => `Nothing is wanted after "${stimulus.op}"`);
+    assert(wanted !== undefined, "Nothing is wanted after a call that makes a Future");
     return wanted;
   }
 

@@ -45,6 +45,11 @@ export abstract class IndexedLine<Task> implements Iterable<Task> {
     return this.#places.at(-1);
   }
 
+  /** Returns the task that came last of those that match. */
+  findLast(matches: (ts: Task) => boolean): Task | undefined {
+    return this.#places.findLast((ts) => ts !== undefined && matches(ts));
+  }
+
   /** Whether a task is here. */
   has(ts: Task): boolean { // hot: per task
     return this.#indexOf(ts) >= 0;

@@ -46,18 +46,25 @@ interface Recommender<StateName extends string> {
 /** The event of entries that are transitions. */
 export const TRANSITION = "transition";
 
+/**
+ * The numbers of an entry: start, recommended and finish, of a byte each; the place of its cause; the depth
+ * of the stack of recommendations before the transition, and after it.
+ */
+const STATES = 0, CAUSE = 1, BEFORE = 2, AFTER = 3, FIELDS = 4;
+
 /** A ring of entries: adding one allocates nothing once it is full. */
 export class Story<StateName extends string> {
   readonly #names: readonly StateName[];
   readonly #length: number;
   readonly #keys: string[] = [];
-  readonly #events: string[] = [];
-  readonly #stimuli: string[] = [];
-  /** One per entry, of a byte each: start, recommended, finish. */
-  readonly #states: Uint32Array;
+  /** {@linkcode FIELDS} numbers for each entry. */
+  readonly #numbers: Uint32Array;
+  /** A ring of causes: event, stimulus and time. Entries in a row mostly share one. */
+  readonly #events: string[] = [TRANSITION];
+  readonly #stimuli: string[] = [""];
   readonly #times: Float64Array;
-  /** Two per entry: depth of the stack of recommendations before the transition, and after it. */
-  readonly #depths: Uint32Array;
+  /** Place of the last cause. */
+  #cause = 0;
   #count = 0;
   /** Place of the next entry. */
   #next = 0;
@@ -74,9 +81,8 @@ export class Story<StateName extends string> {
     assert(length >= 1, () => `A story needs room for one entry, got ${length}`);
     this.#names = names;
     this.#length = length;
-    this.#states = new Uint32Array(length);
+    this.#numbers = new Uint32Array(FIELDS * length);
     this.#times = new Float64Array(length);
-    this.#depths = new Uint32Array(2 * length);
   }
 
   /** Number of entries ever added. */
@@ -103,13 +109,23 @@ export class Story<StateName extends string> {
     this.#next = index + 1 === this.#length ? 0 : index + 1;
     this.#count++;
     this.#keys[index] = key;
-    this.#events[index] = event;
-    this.#stimuli[index] = stimulusId;
-    this.#states[index] = start | recommended << 8 | finish << 16;
-    this.#times[index] = time;
-    this.#depths[2 * index] = before;
-    this.#depths[2 * index + 1] = after;
+    const numbers = this.#numbers;
+    numbers[FIELDS * index + STATES] = start | recommended << 8 | finish << 16;
+    numbers[FIELDS * index + CAUSE] = this.#placeCause(event, stimulusId, time);
+    numbers[FIELDS * index + BEFORE] = before;
+    numbers[FIELDS * index + AFTER] = after;
     if (this.#news !== undefined) this.#news.push(this.#at(index));
+  }
+
+  /** Returns the place of a cause. The ring has one for each entry, so none is replaced too early. */
+  #placeCause(event: string, stimulusId: string, time: number): number { // hot: per transition
+    let at = this.#cause;
+    if (this.#times[at] === time && this.#stimuli[at] === stimulusId && this.#events[at] === event) return at;
+    at = this.#cause = (at + 1) % this.#length;
+    this.#events[at] = event;
+    this.#stimuli[at] = stimulusId;
+    this.#times[at] = time;
+    return at;
   }
 
   /**
@@ -139,8 +155,8 @@ export class Story<StateName extends string> {
     let cause = "";
     for (let i = Math.max(this.#count - this.#length, 0); i < this.#count; i++) {
       const index = i % this.#length;
-      const [key = "", stimulus = ""] = [this.#keys[index], this.#stimuli[index]];
-      const [before = 0, after = 0] = [this.#depths[2 * index], this.#depths[2 * index + 1]];
+      const [key = "", stimulus = ""] = [this.#keys[index], this.#stimuli[this.#numberAt(index, CAUSE)]];
+      const [before, after] = [this.#numberAt(index, BEFORE), this.#numberAt(index, AFTER)];
       if (stimulus !== cause) open = [];
       cause = stimulus;
       while ((open.at(-1)?.begin ?? 0) > before) open.pop();
@@ -163,7 +179,7 @@ export class Story<StateName extends string> {
     for (let i = Math.max(first, this.#count - this.#length); i < this.#count; i++) {
       const index = i % this.#length;
       const isMeant = keyOrStimulus === undefined || this.#keys[index] === keyOrStimulus ||
-        this.#stimuli[index] === keyOrStimulus;
+        this.#stimuli[this.#numberAt(index, CAUSE)] === keyOrStimulus;
       if (isMeant) found.push(this.#at(index));
     }
     return found;
@@ -178,20 +194,25 @@ export class Story<StateName extends string> {
     }).join("\n");
   }
 
+  #numberAt(index: number, field: number): number {
+    return this.#numbers[FIELDS * index + field] ?? 0;
+  }
+
   #at(index: number): StoryEntry<StateName> {
+    const cause = this.#numberAt(index, CAUSE);
     return {
       key: this.#keys[index] ?? "",
-      event: this.#events[index] ?? TRANSITION,
+      event: this.#events[cause] ?? TRANSITION,
       start: this.#nameAt(index, 0),
       recommended: this.#nameAt(index, 8),
       finish: this.#nameAt(index, 16),
-      stimulusId: this.#stimuli[index] ?? "",
-      time: this.#times[index] ?? 0,
+      stimulusId: this.#stimuli[cause] ?? "",
+      time: this.#times[cause] ?? 0,
     };
   }
 
   #nameAt(index: number, shift: number): StateName {
-    const code = (this.#states[index] ?? 0) >> shift & 0xff;
+    const code = this.#numberAt(index, STATES) >> shift & 0xff;
     const name = this.#names[code];
     assert(name !== undefined, () => `A story tells of state ${code}, which has no name`);
     return name;

@@ -65,3 +65,16 @@ Deno.test("Story tells what a transition recommended, however deep others follow
     {},
   ]);
 });
+
+Deno.test("Story keeps the cause of each entry while its ring goes round, whichever entries share one", () => {
+  for (const length of [1, 2, 5]) {
+    const story = new Story(["none"], length);
+    const added: unknown[] = [];
+    for (let i = 0; i < 60; i++) {
+      const [stimulus, time, event] = [`s${Math.floor(i / 5)}`, Math.floor(i / 7), `e${i < 40 ? 0 : i}`];
+      story.add("x", 0, 0, 0, stimulus, time, event);
+      added.push([stimulus, time, event]);
+      assertEquals(story.of().map((one) => [one.stimulusId, one.time, one.event]), added.slice(-length));
+    }
+  }
+});

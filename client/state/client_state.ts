@@ -6,7 +6,7 @@
  * @module
  */
 
-import { assert, unreachable } from "../../internal/assert.ts";
+import { assert, assertTask, unreachable } from "../../internal/assert.ts";
 import { KeyTable } from "../../internal/key_table.ts";
 import { awaitedKeys, type ClientStreamMessage } from "../../messages/client_scheduler.ts";
 import type { CancelledKeys, KeyInMemory, StillWanted } from "../../messages/scheduler_client.ts";
@@ -123,7 +123,7 @@ export class ClientState {
    * @param now Time, in the unit of the heartbeat; it never decreases.
    */
   handle(stimuli: readonly ClientStimulus[], now: number): ClientEffects { // hot: per task
-    assert(now >= this.#now, () => `A client's time went back from ${this.#now} to ${now}`);
+    assert(now >= this.#now, "A client's time went back");
     this.#now = now;
     for (const stimulus of stimuli) this.#step(stimulus);
     if (this.#validates) validate(this.#keys, this.#functions);
@@ -544,7 +544,7 @@ export class ClientState {
 
   /** Returns the want that a stimulus refers to, if it still has Futures and was not cancelled. */
   #current({ key, want }: WantRef): Want | undefined { // hot: per task
-    assert(want < this.#wants, () => `"${key}" has no want ${want}`);
+    assert(want < this.#wants, "A want is named that was never made");
     return this.#keys.get(key)?.find(want);
   }
 
@@ -558,7 +558,7 @@ export class ClientState {
 
   /** Cancels all wants of a record, and forgets it. Returns the wants that had not ended. */
   #drop(record: KeyRecord, reason: string | undefined): readonly Want[] {
-    assert(this.#keys.get(record.key) === record, () => `"${record.key}" is not wanted`);
+    assertTask(this.#keys.get(record.key) === record, record, "is not wanted");
     this.#keys.delete(record.key);
     for (const { functionHash } of record.wants) {
       if (functionHash !== undefined) this.#functions.remove(functionHash);
@@ -571,7 +571,7 @@ export class ClientState {
   #end(record: KeyRecord, status: FutureStatus): void { // hot: per task
     const hadEnded = record.ended;
     record.status = status;
-    assert(record.ended, () => `"${record.key}" can't end as ${status}`);
+    assertTask(record.ended, record, "ends with a status that is no end");
     if (!hadEnded) this.#tell(record.wants);
   }
 

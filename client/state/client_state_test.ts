@@ -543,7 +543,7 @@ Deno.test("ClientState fails at once if its time goes back, or it is told of a w
   client.now = 0;
   assertThrows(() => client.do(), AssertionError, "went back");
   const a = new Client().submit(INC, "a");
-  assertThrows(() => new Client().release(a), AssertionError, "has no want 0");
+  assertThrows(() => new Client().release(a), AssertionError, "never made");
 });
 
 Deno.test("A key that is submitted twice while a cancellation is under way has two messages", () => {

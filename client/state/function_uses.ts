@@ -24,14 +24,14 @@ export class FunctionUses {
   /** Adds a wanted key that needs the body. */
   add(hash: FunctionHash): void { // hot: per task
     const keys = this.#keys.get(hash);
-    assert(keys !== undefined, () => `A task needs function ${hash}, which the scheduler has not got`);
+    assert(keys !== undefined, "A task needs a function that the scheduler has not got");
     this.#keys.set(hash, keys + 1);
   }
 
   /** Removes a wanted key that needed the body. */
   remove(hash: FunctionHash): void { // hot: per task
     const keys = this.#keys.get(hash);
-    assert(keys !== undefined && keys > 0, () => `No wanted key needs function ${hash}`);
+    assert(keys !== undefined && keys > 0, "A function is given up that no wanted key needs");
     this.#keys.set(hash, keys - 1);
   }
 

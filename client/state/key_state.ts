@@ -4,7 +4,7 @@
  * @module
  */
 
-import { assert } from "../../internal/assert.ts";
+import { assert, assertTask } from "../../internal/assert.ts";
 import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Blame } from "../../messages/scheduler_client.ts";
 import type { Address, FunctionHash, Key } from "../../messages/common.ts";
@@ -220,7 +220,7 @@ export class KeyRecord {
   }
 
   #forget(status: FutureStatus): void {
-    assert(this.status !== "cancelled", () => `"${this.key}" was cancelled, and can't be ${status}`);
+    assertTask(this.status !== "cancelled", this, "was cancelled, and gets another status");
     this.status = status;
     this.workers = NO_WORKERS;
     this.result = undefined;

@@ -239,7 +239,7 @@ export class Extensions {
   /** See {@linkcode Extension.taskPlaced}. */
   taskPlaced(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task
     assert(
-      ts.processingOn === (m.followers.has(ts) ? null : ws),
+      ts.processingOn === (ts.sentAheadTo !== null ? null : ws),
       "A task is said to be placed where it is not",
     );
     for (const extension of this.#placing) extension.taskPlaced?.(m, ts, ws);

@@ -45,9 +45,10 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   for (let i = 0; i < SHORT_FACTOR * m.followersMax; i++) {
     const next = last.dependents.size === 1 ? last.dependents.list[0] : undefined;
     if (next === undefined || (i >= m.followersMax && next.group.prefix.duration >= SHORT_SECONDS)) return;
-    if (!m.followers.has(next)) {
+    if (next.sentAheadTo === null) {
       if (!mayFollow(m, next, ws)) return;
-      m.followers.set(next, ws);
+      next.sentAheadTo = ws;
+      m.followerCount++;
       if (next.dependencies.size > 1) ws.fetchingFollowers.add(next);
       sendTask(m, next, ws);
     }
@@ -76,8 +77,8 @@ function hasLittleToFetch(ts: TaskState, ws: WorkerState): boolean {
  * otherwise.
  */
 export function promoteFollower(m: SchedulerMachine, ts: TaskState): boolean { // hot: per task
-  const ws = m.followers.get(ts);
-  if (ws === undefined) return false;
+  const ws = ts.sentAheadTo;
+  if (ws === null) return false;
   const isTooLarge = ws.memoryLimit > 0 && inputBytes(ts) > ws.memoryLimit;
   if (isTooLarge || !ws.pool.running.has(ws)) {
     takeBack(m, ts);
@@ -92,14 +93,15 @@ export function promoteFollower(m: SchedulerMachine, ts: TaskState): boolean { /
 }
 
 function removeFollower(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task
-  m.followers.delete(ts);
+  ts.sentAheadTo = null;
+  m.followerCount--;
   if (ws.fetchingFollowers.size > 0) ws.fetchingFollowers.delete(ts);
 }
 
 /** Takes back a task that was sent ahead, and those that follow it. */
 export function takeBack(m: SchedulerMachine, ts: TaskState): void {
-  const ws = m.followers.get(ts);
-  if (ws === undefined) return;
+  const ws = ts.sentAheadTo;
+  if (ws === null) return;
   assert(ts.state === State.WAITING, "A task counts as sent ahead, and does not wait");
   takeBackFollowers(m, ts); // before it, so that none of them misses its input
   removeFollower(m, ts, ws);
@@ -108,10 +110,10 @@ export function takeBack(m: SchedulerMachine, ts: TaskState): void {
 
 /** A result is lost, or will not be made where it was to be: what was sent ahead for it is taken back. */
 export function takeBackFollowers(m: SchedulerMachine, ts: TaskState): void {
-  if (m.followers.size === 0) return;
+  if (m.followerCount === 0) return;
   for (const next of ts.dependents.list) takeBack(m, next);
   assert(
-    ts.dependents.list.every((next) => !m.followers.has(next)),
+    ts.dependents.list.every((next) => next.sentAheadTo === null),
     "A task that was taken back is still sent ahead",
   );
 }

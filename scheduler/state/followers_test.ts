@@ -6,7 +6,9 @@ import { taskErred, taskFinished, updateGraph } from "../../testing/scheduler_si
 
 /** Says what was sent ahead, such as `"b c"`. */
 function ahead({ state }: SchedulerFixture): string {
-  return Array.from(state.machine.followers.keys(), ({ key }) => key).join(" ");
+  return [...state.machine.tasks.values()].filter((ts) => ts.sentAheadTo !== null).map(({ key }) => key).join(
+    " ",
+  );
 }
 
 const GRAPH = updateGraph([["a"], ["b", ["a"]], ["c", ["b"]], ["d", ["c"]]]);
@@ -205,8 +207,8 @@ Deno.test("Of tasks that are known to be short, a worker has four times as many 
     const step = (i: number) => `step-${i}`;
     const rest = Array.from({ length: 20 }, (_, i): [string, string[]] => [step(i + 1), [step(i)]]);
     fixture.client(ALICE, updateGraph([[step(0)], ...rest]));
-    assertEquals(fixture.state.machine.followers.size, 2);
+    assertEquals(fixture.state.machine.followerCount, 2);
     fixture.finish(step(0), 8, seconds);
-    assertEquals(fixture.state.machine.followers.size, count);
+    assertEquals(fixture.state.machine.followerCount, count);
   }
 });

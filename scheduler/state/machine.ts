@@ -235,8 +235,8 @@ export class SchedulerMachine {
   appearedKeys: Key[] = [];
   /** Spans by their ids, the oldest first. */
   readonly spans: Map<string, Span> = new TextMap();
-  /** Waiting tasks that a worker has already, because their input is made there (`followers.ts`). */
-  readonly followers: Map<TaskState, WorkerState> = new Map();
+  /** Number of tasks with a {@linkcode TaskState.sentAheadTo}. */
+  followerCount = 0;
   /** The worker of each thread that ran out of work in this batch; see `spreading.ts`. */
   readonly freedThreads: WorkerState[] = [];
   /** Tasks that were placed by the current stimulus, and that something may follow. */

@@ -28,7 +28,7 @@ export function sendTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState): v
   assertTask(runSpec !== null, ts, "is data, and is to run");
   const isFollower = ts.processingOn === null; // sent ahead: it counts as waiting until its input is there
   assert(
-    isFollower ? m.followers.get(ts) === ws : ts.processingOn === ws,
+    isFollower ? ts.sentAheadTo === ws : ts.processingOn === ws,
     "A worker is told to run the task of another",
   );
   assert(m.runId >= ts.runId, "A task had a later run than any task");

@@ -101,9 +101,7 @@ function latestWaiting(m: SchedulerMachine, to: WorkerState): TaskState | null {
 
 /** Returns the last task that a worker got, of those that it was not asked for. */
 function lastSent({ processing, recalled, longRunning }: WorkerState): TaskState | null {
-  let last: TaskState | null = null;
-  for (const ts of processing) if (!recalled.has(ts) && !longRunning.has(ts)) last = ts;
-  return last;
+  return processing.findLast((ts) => !recalled.has(ts) && !longRunning.has(ts)) ?? null;
 }
 
 function hasFreeThread(ws: WorkerState): boolean { // hot: per task

@@ -141,6 +141,8 @@ export class TaskState extends DetailedTask {
   whoHas: Members<WorkerState> = NONE;
   /** Worker that was told to run it. */
   processingOn: WorkerState | null = null;
+  /** Worker that has it though it still waits, because its input is made there (`followers.ts`). */
+  sentAheadTo: WorkerState | null = null;
   /** When its inputs were there, by {@linkcode tickOf}. */
   readyAt = 0;
   /** Number of the last assignment to a worker. */

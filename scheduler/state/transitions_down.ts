@@ -54,7 +54,7 @@ function isAboutToBeNeeded(ts: TaskState): boolean {
 
 /** Stops waiting for dependencies. */
 export function waitingReleased(m: SchedulerMachine, ts: TaskState): void {
-  if (m.followers.size > 0) takeBack(m, ts);
+  takeBack(m, ts);
   dropDependencies(m, ts);
   ts.waitingOn = NONE;
   ts.setState(State.RELEASED);

@@ -23,7 +23,7 @@ import type { WorkerState } from "./worker_state.ts";
 /** Sends a ready task to a worker, or recommends the state in which it waits for one. */
 export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
   if (m.pauses.size > 0 && m.pauses.has(ts)) return;
-  if (m.followers.size > 0 && promoteFollower(m, ts)) return;
+  if (promoteFollower(m, ts)) return;
   ts.readyAt = tickOf(m.now);
   if (takesDetour(m, ts)) return;
   if (isRootish(ts)) {

@@ -113,7 +113,7 @@ export function validateMachine(m: SchedulerMachine): void {
   for (const pool of m.pools) checkPool(check, m, pool);
   checkGroups(check, m);
   checkComingBytes(check, m);
-  for (const [ts, ws] of m.followers) checkFollower(check, m, ts, ws);
+  checkFollowers(check, m);
   m.extensions.validate(m, check);
   for (const cs of m.away) check(m.clients.get(cs.id) === cs, `client ${cs.id} is away, and unknown`);
   for (const cs of m.clients.values()) {
@@ -122,11 +122,21 @@ export function validateMachine(m: SchedulerMachine): void {
   }
 }
 
+function checkFollowers(check: Check, m: SchedulerMachine): void {
+  let count = 0;
+  for (const ts of m.tasks.values()) {
+    if (ts.sentAheadTo === null) continue;
+    checkFollower(check, m, ts, ts.sentAheadTo);
+    count++;
+  }
+  check(count === m.followerCount, "the tasks that were sent ahead are miscounted");
+}
+
 function checkFollower(check: Check, m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   check(ts.state === State.WAITING, `"${ts.key}" was sent ahead, and is ${ts.stateName}`);
   check(m.workers.get(ws.address) === ws, `"${ts.key}" was sent ahead to a stranger`);
   for (const dts of ts.waitingOn) {
-    const isThere = dts.processingOn === ws || m.followers.get(dts) === ws;
+    const isThere = dts.processingOn === ws || dts.sentAheadTo === ws;
     check(isThere, `"${ts.key}" was sent ahead to ${ws.address}, which does not make "${dts.key}"`);
   }
 }

@@ -29,7 +29,7 @@ export class WorkerSet extends Set<WorkerState> {
 
   override add(ws: WorkerState): this { // hot: per task
     if (this.has(ws)) return this;
-    assert(ws.pool === this.#pool, () => `Worker ${ws.address} is of another pool`);
+    assert(ws.pool === this.#pool, "A worker is of another pool");
     ws.marks |= this.#mark;
     return super.add(ws);
   }

@@ -109,7 +109,7 @@ function taskFinished(m: SchedulerMachine, ws: WorkerState, message: TaskFinishe
     m.outbox.freeKey(ws, message.key, m.stimulusId);
     return;
   }
-  if (m.followers.get(ts) === ws) return takeBack(m, ts); // about an earlier run, which took its place there
+  if (ts.sentAheadTo === ws) return takeBack(m, ts); // about an earlier run, which took its place there
   if (ts.runId !== message.run_id) {
     // From its worker, but about an earlier run: it is unknown what the worker holds, so the task starts
     // again.
@@ -130,7 +130,7 @@ function taskErred(m: SchedulerMachine, ws: WorkerState, message: TaskErred): vo
   const ts = m.tasks.get(message.key);
   const wasFetched = message.run_id === FETCHED && ts?.state === State.MEMORY && !ts.whoHas.has(ws);
   if (wasFetched) return inputUnreadable(m, ts, ws, message);
-  if (ts !== undefined && m.followers.get(ts) === ws) return takeBack(m, ts);
+  if (ts?.sentAheadTo === ws) return takeBack(m, ts);
   if (ts === undefined || ts.state !== State.PROCESSING || ts.processingOn !== ws) return;
   ws.progressAt = m.now;
   ws.pool.warm = null;
@@ -177,7 +177,7 @@ function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: 
 export function refuseTask(m: SchedulerMachine, { worker, key, runId, reason }: Unsendable): void {
   const ts = m.tasks.get(key);
   if (ts === undefined || ts.runId !== runId) return;
-  if (m.followers.get(ts)?.address === worker) return takeBack(m, ts); // it is refused when it is to run
+  if (ts.sentAheadTo?.address === worker) return takeBack(m, ts); // it is refused when it is to run
   if (ts.processingOn?.address !== worker) return;
   assert(ts.state === State.PROCESSING, "A task was to be sent that is not to run");
   if (canCarry(m, ts)) { // it may fit without its inputs
@@ -264,7 +264,7 @@ function needAgain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
 /** A worker gives a task back: the task wanted that, or it was recalled because a thread idles elsewhere. */
 function reschedule(m: SchedulerMachine, ws: WorkerState, message: Reschedule): void {
   const ts = m.tasks.get(message.key);
-  if (ts !== undefined && m.followers.get(ts) === ws) return takeBack(m, ts);
+  if (ts?.sentAheadTo === ws) return takeBack(m, ts);
   if (ts === undefined || ts.processingOn !== ws) return;
   assert(ts.state === State.PROCESSING, "A worker gives back a task that it has, and that is not to run");
   const isRecalled = message.run_id !== undefined;
@@ -384,7 +384,7 @@ function moveDependents(m: SchedulerMachine, ts: TaskState, ws: WorkerState): vo
   assert(!ts.whoHas.has(ws), "A worker is cut off from a result that it has");
   for (const dts of ts.waiters) {
     if (dts.processingOn === ws) m.recommendations.add(dts, State.RELEASED);
-    else if (m.followers.get(dts) === ws) takeBack(m, dts);
+    else if (dts.sentAheadTo === ws) takeBack(m, dts);
   }
   m.outbox.freeKey(ws, ts.key, m.stimulusId);
   const isLeaving = [...ts.whoHas].every((holder) => m.retirements.has(holder));

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { assert } from "../../../internal/assert.ts";
+import { assertTask } from "../../../internal/assert.ts";
 import type { UpdateGraph } from "../../../messages/client_scheduler.ts";
 import type { FunctionHash } from "../../../messages/common.ts";
 import type { ClientState } from "../../state/client_state.ts";
@@ -85,7 +85,7 @@ export class FunctionBodies implements Extension {
     const hash = ts.group.function;
     if (hash === null) return;
     const body = this.#bodies.get(hash);
-    assert(body !== undefined, () => `Task "${ts.key}" is to run function ${hash}, which has no body`);
+    assertTask(body !== undefined, ts, "is to run a function that has no body");
     if (body.workers.has(ws)) return;
     body.workers.add(ws);
     addTo(this.#given, ws, body);

@@ -103,7 +103,7 @@ function dropCopies(m: SchedulerMachine): void {
   const copying = m.extensions.copying(); // their copies so far are the sources of the next ones
   for (const ts of m.copied) {
     if (ts.whoHas.size < 2) m.copied.delete(ts);
-    for (const ws of ts.isActor || copying.has(ts) ? [] : needless(m, ts, used)) {
+    for (const ws of ts.isActor || copying.has(ts) ? [] : needless(ts, used)) {
       dropped.set(ws, (dropped.get(ws) ?? 0) + ts.size);
       const own = orders.get(ws);
       if (own === undefined) orders.set(ws, [ts]);
@@ -119,11 +119,11 @@ function dropCopies(m: SchedulerMachine): void {
 }
 
 /** Returns the holders that can drop a result, those that use most memory first. */
-function needless(m: SchedulerMachine, ts: TaskState, used: (ws: WorkerState) => number): WorkerState[] {
+function needless(ts: TaskState, used: (ws: WorkerState) => number): WorkerState[] {
   /** Workers that use it, and tasks that may yet be given to any worker. */
   const users = new Set<WorkerState | TaskState>();
   for (const dts of ts.waiters) {
-    users.add(dts.processingOn ?? m.followers.get(dts) ?? dts);
+    users.add(dts.processingOn ?? dts.sentAheadTo ?? dts);
     if (users.size >= ts.whoHas.size) break;
   }
   const count = ts.whoHas.size - Math.max(users.size, 1);
