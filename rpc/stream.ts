@@ -23,7 +23,7 @@ export type PartsOf = (message: RawMessage) => Iterable<RawMessage | undefined> 
 /** Handles messages, in order. The next ones come when it is done. */
 export type OnMessages = (messages: readonly RawMessage[]) => Promise<void> | void;
 
-/** Maximum number of messages that are handled in one go. */
+/** Maximum number of messages that are handled in one go; see {@linkcode weightOf}. */
 const MESSAGES_AT_ONCE = 500;
 
 /**
@@ -73,10 +73,17 @@ export async function handleStream(
   }
 }
 
+/** Returns for how many messages one counts. Two keys of a list take about as long as a message. */
+function weightOf({ keys }: RawMessage): number { // hot: per message
+  return Array.isArray(keys) && keys.length > 2 ? keys.length >> 1 : 1;
+}
+
 function isSmall(messages: readonly RawMessage[], partsOf: PartsOf): boolean {
-  if (messages.length > MESSAGES_AT_ONCE) return false;
+  let weight = 0;
   for (let i = 0; i < messages.length; i++) {
-    if (partsOf(messages[i] as RawMessage) !== undefined) return false;
+    const message = messages[i] as RawMessage;
+    weight += weightOf(message);
+    if (weight > MESSAGES_AT_ONCE || partsOf(message) !== undefined) return false;
   }
   return true;
 }
@@ -88,16 +95,20 @@ async function handleInTurns(
   partsOf: PartsOf,
 ): Promise<void> {
   let next: RawMessage[] = [];
+  let weight = 0;
   const handle = async (): Promise<void> => {
     const messages = next;
     next = [];
+    weight = 0;
     if (messages.length > 0) await onMessages(messages);
     await comm.pause();
   };
   for (const message of messages) {
     const parts = partsOf(message);
     if (parts === undefined) {
-      if (next.push(message) === MESSAGES_AT_ONCE) await handle();
+      next.push(message);
+      weight += weightOf(message);
+      if (weight >= MESSAGES_AT_ONCE) await handle();
       continue;
     }
     for (const part of parts) {

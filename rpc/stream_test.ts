@@ -26,3 +26,13 @@ for (const scheme of ["tcp", "tls"] as const) {
     await partWhileWriting(other.server, other.client);
   });
 }
+
+Deno.test("handleStream hands over few messages at a time if each is about many keys", async () => {
+  await using pair = await LinkPair.make("inproc");
+  const counts = [1000, 1000, 400, 400, 400, 0, 1];
+  const batch = counts.map((length) => ({ op: "many", keys: Array(length).fill("x") }));
+  await pair.client.write([...batch, { op: "close-stream" }]);
+  const seen: number[][] = [];
+  await handleStream(pair.server, (some) => void seen.push(some.map(({ keys }) => (keys as []).length)));
+  assertEquals(seen, [[1000], [1000], [400, 400, 400], [0, 1]]);
+});
