@@ -181,7 +181,7 @@ export class ClientState {
       case "abort":
         return this.#abort(stimulus);
       case "beat":
-        return this.#outbox.beat();
+        return this.#outbox.askForAnswer();
       case "retry":
         return this.#retry(stimulus.wants);
       case "retry-answer":

@@ -49,6 +49,8 @@ export class Outbox {
   #answered = 0;
   /** Whether a heartbeat has to follow, so that a report is not taken for one about later messages. */
   #isBeatDue = false;
+  /** Number of the last graph. */
+  #lastGraph = -1;
   readonly #tellsNumbers: boolean;
   #messages: ClientStreamMessage[] = [];
   /** The last message, if it is a graph. */
@@ -110,6 +112,13 @@ export class Outbox {
     this.#isBeatDue = false;
     if (!this.#tellsNumbers) this.#beats.push(this.last);
     this.push({ op: "heartbeat-client" });
+  }
+
+  /** Adds a heartbeat, so that {@linkcode Outbox.last} is answered when all messages are handled. */
+  askForAnswer(): void {
+    // A graph may be cut, and its number is heard with the first part. So another one follows.
+    if (this.#tellsNumbers && this.last === this.#lastGraph) this.desire([]);
+    this.beat();
   }
 
   /** Notes the answer to the oldest heartbeat. */
@@ -181,7 +190,7 @@ export class Outbox {
       functions: [],
       annotations,
       fifo_timeout: FIFO_TIMEOUT,
-      number: ++this.last,
+      number: this.#lastGraph = ++this.last,
     };
     this.push(graph);
     this.#graph = graph;

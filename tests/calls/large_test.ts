@@ -229,3 +229,13 @@ Deno.test("Client.replicate of a result that no other worker takes fails soon, w
   using small = first.submit(inc, 1);
   await client.replicate([small]);
 });
+
+Deno.test("Client.story knows the last task of a large map that was just submitted", async () => {
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" });
+  await using _worker = await Worker.start(scheduler.address, { nthreads: 1 });
+  await using client = await Client.connect(scheduler.address);
+  await client.submit(inc, 0).result(); // so the first part is answered at once
+  await client.nthreads(); // opens the link for requests
+  const last = client.map(inc, Array.from({ length: 20_000 }, (_, i) => i)).at(-1) as Future<number>;
+  assert((await client.story(last)).length > 0);
+});
