@@ -43,8 +43,9 @@ export function splitMessage<Message extends { readonly op: string }>(
 export function splitMap(message: ClientStreamMessage): readonly ClientStreamMessage[] | undefined {
   if (message.op !== "update-graph") return undefined;
   if (taskCount(message) <= PART_SIZE || takesResults(message)) return undefined;
+  // By a few tasks of several functions, the scheduler could not tell which of them are to be queued.
   return cutTo(message, PART_SIZE).flatMap((part, i) =>
-    i < FIRST_PARTS ? cutTo(part, FIRST_PART_SIZE) : part
+    i < FIRST_PARTS && part.groups.length === 1 ? cutTo(part, FIRST_PART_SIZE) : part
   );
 }
 

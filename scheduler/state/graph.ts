@@ -87,6 +87,8 @@ function addAlone(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): G
     }
   }
   maker?.end(created);
+  const group = created[0]?.group;
+  if (group !== undefined && message.more === true && message.groups.length === 1) group.isLarge = true;
   tellRedefined(m, cs, message, known);
   return { created, known };
 }

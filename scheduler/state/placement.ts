@@ -49,8 +49,10 @@ export function poolOf(ts: TaskState): Pool {
 /** Whether `ts` has few inputs and many siblings, so that it waits until a worker has room. */
 export function isRootish(ts: TaskState): boolean {
   if (ts.restrictions !== null || ts.resources !== null || !ts.isQueueable || ts.isActor) return false;
-  const { size, dependencies, rules } = ts.group;
-  if (size <= poolOf(ts).nthreads * 2 || dependencies.length >= rules.rootishGroups) return false;
+  const { size, isLarge, dependencies, rules } = ts.group;
+  if ((size <= poolOf(ts).nthreads * 2 && !isLarge) || dependencies.length >= rules.rootishGroups) {
+    return false;
+  }
   let tasks = 0;
   for (const group of dependencies) tasks += group.size;
   return tasks < rules.rootishTasks;

@@ -1,5 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../messages/common.ts";
+import type { UpdateGraph } from "../../messages/client_scheduler.ts";
+import { splitMap } from "../../messages/split.ts";
 import { A, ALICE, B, keys, METRICS, SchedulerFixture, status } from "../../testing/scheduler_fixture.ts";
 import { type GraphRowSpec, taskFinished, updateGraph } from "../../testing/scheduler_simulation.ts";
 import { MANY_WORKERS } from "./placement.ts";
@@ -204,4 +206,15 @@ Deno.test("SchedulerState does not ask all workers for their resources with each
   const able = join(101, { GPU: 1 });
   assertEquals(fixture.state.processing().get(able)?.length, 100);
   assert(reads < 1000, `Resources were read ${reads} times`);
+});
+
+Deno.test("SchedulerState queues the first parts of a map as it would the whole, also with many threads", () => {
+  const graph = manyTasks(3000);
+  const queuedBy = (messages: readonly UpdateGraph[]) => {
+    const fixture = new SchedulerFixture({ validate: false });
+    fixture.addWorker(A, 1000);
+    for (const message of messages) fixture.client(ALICE, message);
+    return [...fixture.state.tasks.values()].filter(({ processingOn }) => processingOn === null).length;
+  };
+  assertEquals(queuedBy(splitMap({ ...graph, number: 1 }) as UpdateGraph[]), queuedBy([graph]));
 });

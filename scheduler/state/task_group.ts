@@ -36,6 +36,8 @@ export class TaskGroup {
   readonly counts: number[] = new Array<number>(STATE_NAMES.length).fill(0);
   /** Number of tasks created since the group was last empty, including forgotten ones, as in Dask. */
   size = 0;
+  /** Whether its tasks filled a part of a large graph. Then it counts as large before all have come. */
+  isLarge = false;
   /** Bytes of the results that workers hold, without copies. Peers name them: the sum can be inexact. */
   heldBytes = 0;
   /** Bytes of the largest result since the group was last empty. */
@@ -113,6 +115,7 @@ export class TaskGroup {
     assert(this.waitedFor === 0, "A group without tasks is waited for");
     this.counts[State.FORGOTTEN] = 0; // all tasks are there
     this.size = 0;
+    this.isLarge = false;
     this.heldBytes = 0;
     this.largestBytes = 0;
     this.dependencies = NO_GROUPS;
