@@ -5,27 +5,14 @@
  */
 
 import { Gate } from "../internal/gate.ts";
-import { type Intent, pauseIfBusy } from "../internal/turns.ts";
+import { pauseIfBusy } from "../internal/turns.ts";
 import { decodeMessage, decodeMessageInSlices } from "../protocol/message.ts";
 import type { DecodeLimits } from "../protocol/decode_limits.ts";
 
 /** Bytes of a message that is decoded in one go. As each can be a value, that takes some milliseconds. */
 const SMALL_BYTES = 64 * 1024;
-/** A message of more bytes counts as long work: it can have some dozen tasks or results. */
-const QUICK_BYTES = 4 * 1024;
 /** Only one at a time, because a message takes up to sixty times its size while it is handled. */
 const large = new Gate(1);
-
-/** Says in which line a message waits if the process is busy. A heartbeat should not wait for all batches. */
-export function intentFor(frames: readonly Uint8Array[]): Intent { // hot: per message
-  return exceeds(frames, QUICK_BYTES) ? "go on" : "begin";
-}
-
-function exceeds(frames: readonly Uint8Array[], most: number): boolean { // hot: per message
-  let bytes = 0;
-  for (let i = 0; i < frames.length && bytes <= most; i++) bytes += frames[i]?.byteLength ?? 0;
-  return bytes > most;
-}
 
 /**
  * Decodes a message, at once if it is small.
@@ -38,7 +25,9 @@ export function decodeFairly(
   limits: DecodeLimits,
   isOver: () => boolean,
 ): unknown { // hot: per message
-  return exceeds(frames, SMALL_BYTES) ? decodeInTurns(frames, limits, isOver) : decodeMessage(frames, limits);
+  let bytes = 0;
+  for (let i = 0; i < frames.length && bytes <= SMALL_BYTES; i++) bytes += frames[i]?.byteLength ?? 0;
+  return bytes <= SMALL_BYTES ? decodeMessage(frames, limits) : decodeInTurns(frames, limits, isOver);
 }
 
 async function decodeInTurns(

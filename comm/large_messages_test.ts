@@ -1,5 +1,4 @@
 import { assert, assertEquals } from "@std/assert";
-import { pauseIfBusy } from "../internal/turns.ts";
 import { LinkPair } from "../testing/links.ts";
 
 /** More than what was sent before the message, such as the handshake. */
@@ -45,22 +44,4 @@ Deno.test("A small message waits for one of those who have much to do at each st
   isOver = true;
   await Promise.all(working);
   assert(Math.max(...most) <= 5, `${most} parts of other work were done meanwhile`);
-});
-
-Deno.test("A small message does not wait behind the batches of all other links in a busy process", async () => {
-  await using stack = new AsyncDisposableStack();
-  const readers = [];
-  for (const length of [5000, 5000, 5000, 5000, 1]) {
-    const { client, server } = stack.use(await LinkPair.make("tcp"));
-    await Promise.all([client.write("first"), client.write("x".repeat(length))]);
-    await server.read(); // the second one has come with it
-    readers.push(server);
-  }
-  while (pauseIfBusy("go on") === undefined);
-  const lengths: number[] = [];
-  await Promise.all(readers.map(async (comm) => {
-    lengths.push((await comm.read() as string).length);
-    for (const until = performance.now() + 6; performance.now() < until;);
-  }));
-  assert(lengths.at(-1) !== 1, `${lengths}`);
 });

@@ -34,7 +34,7 @@ import {
   SpeaksTlsError,
   wireFault,
 } from "./handshake.ts";
-import { decodeFairly, intentFor } from "./large_messages.ts";
+import { decodeFairly } from "./large_messages.ts";
 import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "./limits/limits.ts";
 import { type LinkMessageLimits, messageLimitsFor, NO_MESSAGE_LIMITS } from "./message_limits.ts";
 import { Prefault, type ZeroFill } from "./prefault.ts";
@@ -346,7 +346,7 @@ class StreamComm implements Comm {
         frames = this.#framesOf(chunk);
       }
       frames ??= await this.#restOfMessage();
-      const pause = pauseIfBusy(intentFor(frames));
+      const pause = pauseIfBusy("begin");
       if (pause !== undefined) await pause;
       if (this.#ended !== undefined) throw this.#ended; // meanwhile
       const message = decodeFairly(frames, this.#decoding, this.#isClosed);

@@ -85,7 +85,7 @@ function isSmall(messages: readonly RawMessage[], partsOf: PartsOf): boolean {
     weight += weightOf(message);
     if (weight > MESSAGES_AT_ONCE || partsOf(message) !== undefined) return false;
   }
-  return true;
+  return messages[0]?.["more"] !== true; // else it is a part of something that its sender has cut
 }
 
 async function handleInTurns(

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { Comm } from "../comm/comm.ts";
 import { LinkPair } from "../testing/links.ts";
 import { handleStream } from "./stream.ts";
@@ -35,4 +35,19 @@ Deno.test("handleStream hands over few messages at a time if each is about many 
   const seen: number[][] = [];
   await handleStream(pair.server, (some) => void seen.push(some.map(({ keys }) => (keys as []).length)));
   assertEquals(seen, [[1000], [1000], [400, 400, 400], [0, 1]]);
+});
+
+Deno.test("handleStream lets timers run between the parts of a message, also within a process", async () => {
+  await using pair = await LinkPair.make("inproc");
+  const parts = Array.from({ length: 100 }, () => ({ op: "part", more: true }));
+  const written = Promise.all([...parts, { op: "close-stream" }].map((one) => pair.client.write([one])));
+  let [hasRung, before] = [false, 0];
+  setTimeout(() => hasRung = true);
+  await handleStream(pair.server, () => {
+    if (hasRung) return;
+    before++;
+    for (const until = performance.now() + 5; performance.now() < until;);
+  });
+  await written;
+  assert(before < 100);
 });

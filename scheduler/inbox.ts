@@ -26,6 +26,9 @@ import type { Performer } from "./performer.ts";
 import type { GraphQueue } from "./python/graph_queue.ts";
 import { tellSkipped } from "./stream_log.ts";
 
+/** A batch of a worker with more messages counts as long work. */
+const QUICK_MESSAGES = 32;
+
 /** What the handling of messages needs from the scheduler. */
 export interface InboxHost {
   /** Notes what peers do wrong. */
@@ -65,9 +68,14 @@ export function clientInbox(
 /** Returns the handler of a worker's batches. */
 export function workerInbox(address: Address, peer: WorkerPeer, host: InboxHost): OnMessages {
   const onSkipped = tellSkipped(host.log, peer.comm, `worker ${address}`);
-  return (batch) => {
+  const handle = (batch: readonly RawMessage[]) => {
     const messages = parseBatch(batch, parseWorkerStreamMessage, onSkipped);
     if (host.peers.workers.get(address) === peer) host.performer.workerSays(address, messages);
+  };
+  return (batch) => {
+    // In a busy scheduler, heartbeats and requests would wait behind the batches of all workers.
+    const pause = batch.length > QUICK_MESSAGES ? peer.comm.pause() : undefined;
+    return pause === undefined ? handle(batch) : pause.then(() => handle(batch));
   };
 }
 
