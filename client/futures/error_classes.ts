@@ -56,7 +56,7 @@ export function errorClassOf({ name, classNames = [], fields }: RemoteErrorInfo)
     const known = registered.get(wanted) ?? ownErrorClass(wanted, fields?.["code"]) ??
       ownValue(globalThis, wanted) ??
       ownValue(runtime.errors, wanted) ??
-      ownValue(WebAssembly, wanted);
+      ownValue(globalThis.WebAssembly ?? {}, wanted); // absent with `--jitless`
     if (known !== Error && isErrorClass(known)) return known;
   }
   return undefined;
