@@ -26,6 +26,8 @@ import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 
 const CLIENT = "client" as ClientId;
+/** Time at which workers join and graphs begin. If they lay apart, the workers would count as silent. */
+const START = 2000;
 const BYTES = new Uint8Array(16);
 
 const [encoder, decoder, scratch] = [new TextEncoder(), new TextDecoder(), new Uint8Array(100)];
@@ -80,7 +82,7 @@ function schedulerWith(workers: number): SchedulerState {
     const worker = { address, status: "running", nthreads: 2, name: address, memory_limit: null } as const;
     stimuli.push({ op: "add-worker", ask: 1 + i, worker });
   }
-  scheduler.handle(stimuli, 2000);
+  scheduler.handle(stimuli, START);
   return scheduler;
 }
 
@@ -124,7 +126,7 @@ function answers(told: Map<Address, Told>): WorkerMessages[] {
 /** Takes tasks through their whole life. What the simulated workers do does not count. */
 function live(scheduler: SchedulerState, name: string, count: number, chain: number): Cost {
   const told = new Map<Address, Told>();
-  let [seconds, longestTurn, done, now] = [0, 0, 0, 2000];
+  let [seconds, longestTurn, done, now] = [0, 0, 0, START];
   const handle = (stimuli: readonly SchedulerStimulus[]): void => {
     for (const [worker, commands] of scheduler.handle(stimuli, now += 1e-5).toWorker) {
       let tasks = told.get(worker);
@@ -173,7 +175,7 @@ export function bytesOfTask(collectGarbage: () => void): number {
   collectGarbage();
   const before = getHeapStatistics().used_heap_size;
   const messages = [graphOf("queued", count, 1)];
-  scheduler.handle([{ op: "client-messages", client: CLIENT, messages }], 2000);
+  scheduler.handle([{ op: "client-messages", client: CLIENT, messages }], START);
   messages.pop(); // the tasks alone remain
   collectGarbage();
   const bytes = (getHeapStatistics().used_heap_size - before) / count;

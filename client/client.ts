@@ -207,7 +207,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
 
   /**
    * Runs `fn(...args)` on a worker and returns a Future at once. All tasks that are submitted in one turn of
-   * the event loop are sent as one message.
+   * the event loop are sent together.
    *
    * `fn` is sent as source: it can use its arguments and globals, but no names from the scope around it.
    * `args` can contain Futures at any depth; the function gets their values. The same function with the same

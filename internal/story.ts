@@ -152,13 +152,13 @@ export class Story<StateName extends string> {
   told(keysOrStimuli?: ReadonlySet<string>): ToldEntry<StateName>[] {
     const all: ToldEntry<StateName>[] = [];
     let open: Recommender<StateName>[] = [];
-    let cause = "";
+    let lastStimulus = "";
     for (let i = Math.max(this.#count - this.#length, 0); i < this.#count; i++) {
       const index = i % this.#length;
       const [key = "", stimulus = ""] = [this.#keys[index], this.#stimuli[this.#numberAt(index, CAUSE)]];
       const [before, after] = [this.#numberAt(index, BEFORE), this.#numberAt(index, AFTER)];
-      if (stimulus !== cause) open = [];
-      cause = stimulus;
+      if (stimulus !== lastStimulus) open = [];
+      lastStimulus = stimulus;
       while ((open.at(-1)?.begin ?? 0) > before) open.pop();
       const last = open.at(-1);
       if (last !== undefined && before < last.end) {

@@ -21,7 +21,7 @@ const ANSWER_STEPS = 8;
 /** A copy, because programs can replace the global function; that must not stop all links. */
 const later = globalThis.setTimeout;
 
-/** What somebody waits for: to begin with something short, or to go on with something long. */
+/** What somebody waits for: to begin with something new, or to go on with something long. */
 export type Intent = "begin" | "go on";
 
 /** Those who wait for their turn, in the order in which they asked. Both lines take turns. */
@@ -41,7 +41,7 @@ let since = -Infinity;
 /**
  * A pause, if nothing else had its turn for long; else nothing, and there is nothing to wait for. Who waited
  * may go on, and asks again when it has done something. Others have their turn before it then: whoever has
- * much to do would always be the first otherwise. What is short waits for a few milliseconds of what is
+ * much to do would always be the first otherwise. What is new waits for a few milliseconds of what is
  * long, or for one part of it, and the other way round. It does not wait for a part of each.
  *
  * @param began When the caller began something that never waits, by `performance.now()`. Without it nothing

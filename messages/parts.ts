@@ -123,6 +123,8 @@ type RawRow = readonly unknown[];
  * Cuts a graph. Its tasks come in the order in which a scheduler would run them: as they were submitted, but
  * a task that takes results directly behind the last of them. So a task must stand behind those that it
  * refers to.
+ *
+ * @param size See {@linkcode Cut}. Without it, the tasks within a part are grouped by function.
  */
 export function graphParts(message: RawMessage, size?: number): Parts | undefined {
   const { groups, functions } = message;
@@ -137,15 +139,15 @@ export function graphParts(message: RawMessage, size?: number): Parts | undefine
 }
 
 /**
- * @param isFinal Whether parts are not cut again. Then each has one group for a function, which is cheaper,
- * but can put a task before one that it refers to.
+ * @param mayRegroup Whether a part has one group for each function. That is cheaper, but can put a task
+ * before one that it refers to. So it is only for parts that are not cut again.
  */
 function* cutGraph(
   message: RawMessage,
   groups: readonly RawMessage[],
   functions: readonly unknown[],
   size: number,
-  isFinal: boolean,
+  mayRegroup: boolean,
 ): Parts {
   yield* cutList({ ...message, groups: [] }, "functions", functions, size);
   const rows: RawRow[] = [];
@@ -177,7 +179,7 @@ function* cutGraph(
       const index = order?.[i] ?? i;
       if (tasks === undefined || hashes[index] !== hash) {
         hash = hashes[index];
-        tasks = isFinal ? byFunction.get(hash) : undefined;
+        tasks = mayRegroup ? byFunction.get(hash) : undefined;
         if (tasks === undefined) {
           byFunction.set(hash, tasks = []);
           part.push({ function: hash, tasks });

@@ -11,7 +11,7 @@ import { graphParts, PART_SIZE, type Parts } from "./parts.ts";
 
 /** Number of tasks or keys in a part: the first number that cuts the message counts. */
 const SIZES = [10_000, 1000, 100, 10, 1];
-/** Tasks in the first parts of a large map. A scheduler takes five times as long for them if it is new. */
+/** Tasks in the first parts of a large map. A scheduler is slow until V8 has optimized its code. */
 const FIRST_PART_SIZE = 125;
 /** Number of usual parts that are cut to that size. The first may have only the function. */
 const FIRST_PARTS = 3;

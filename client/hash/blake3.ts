@@ -8,7 +8,7 @@
 import { assert } from "../../internal/assert.ts";
 import { BLOCK_BYTES, compileKernel, type Kernel, LANES, VALUE_BYTES } from "./blake3_kernel.ts";
 
-/** The longest input. It is copied, and should then still be in the processor's cache. */
+/** The longest input. Its copy fits into the processor's cache. To change it changes keys. */
 export const BLAKE3_BYTES_MAX: number = 256 * 1024;
 
 const CHUNK_BYTES = 1024;

@@ -67,7 +67,7 @@ function transpose(first: number): Code {
   return [interleave(first, SPARE), interleave(SPARE, first)];
 }
 
-/** V8 makes no faster code of a shuffle, where that would do. */
+/** Rotations by 8 and 16 could be shuffles, but those are no faster in V8. */
 function rotatedRight(words: Code, bits: number): Code {
   return v128.or(i32x4.shr_u(words, i32.const(bits)), i32x4.shl(words, i32.const(32 - bits)));
 }

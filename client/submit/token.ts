@@ -5,6 +5,7 @@
  * sent, so it is the same in every process. The order of properties, of entries in a `Map` and of elements in
  * a `Set` matters, because a function can observe it. A view of memory is hashed with its whole buffer. A
  * Future is hashed by its key. A long frame counts by the hashes of its pieces, which are faster to make.
+ * Only these differ in a process without WebAssembly.
  *
  * @module
  */
@@ -23,7 +24,7 @@ import { shortHash } from "../hash/short_hash.ts";
 
 /** Number of hexadecimal digits of a token, as in Dask. */
 const TOKEN_LENGTH = 32;
-/** Frames of more bytes are long. */
+/** Frames of more bytes are long. To change it changes keys (`docs/wire.md`). */
 const LONG_BYTES = 64 * 1024;
 
 /**
@@ -41,7 +42,7 @@ export function taskToken(
   const short = args instanceof Uint8Array ? shortHash(fn, args, rest) : undefined;
   if (short !== undefined) return short;
   if (!(args instanceof Uint8Array)) return tokenOf(fn + shapeOf(args), args.frames, rest);
-  // Else short arguments could pass for the hashes of long ones.
+  // The length keeps the hashes of long arguments from colliding with short arguments.
   return tokenOf(args.length > LONG_BYTES ? `${args.length}:${fn}` : fn, [args], rest);
 }
 
@@ -91,14 +92,14 @@ function* partsOf(frames: readonly Uint8Array[]): Generator<Uint8Array> {
       yield frame;
       continue;
     }
-    hashPiece ??= fastestHash();
+    hashPiece ??= blake3OrFallback();
     for (let at = 0; at < frame.length; at += BLAKE3_BYTES_MAX) {
       yield hashPiece(frame.subarray(at, at + BLAKE3_BYTES_MAX));
     }
   }
 }
 
-function fastestHash(): (piece: Uint8Array) => Uint8Array {
+function blake3OrFallback(): (piece: Uint8Array) => Uint8Array {
   try {
     return compileBlake3();
   } catch {
