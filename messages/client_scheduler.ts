@@ -6,6 +6,7 @@
  * @module
  */
 
+import { sum } from "../internal/sum.ts";
 import {
   type Address,
   checkAboutKey,
@@ -273,9 +274,7 @@ export function parseUpdateData(message: RawMessage): UpdateData {
 
 /** Returns the number of tasks of a graph. */
 export function taskCount({ groups }: UpdateGraph): number { // hot: per batch
-  let count = 0;
-  for (const { tasks } of groups) count += tasks.length;
-  return count;
+  return sum(groups, ({ tasks }) => tasks.length);
 }
 
 /** Whether any task of a graph takes the result of another, which may be of an earlier graph. */

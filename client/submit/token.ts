@@ -18,6 +18,7 @@ import type { FunctionHash, Key } from "../../messages/common.ts";
 import { KEY_MAX } from "../../messages/keys.ts";
 import { keyKind } from "../../messages/names.ts";
 import type { Reference } from "../../messages/run_spec.ts";
+import { splitFrame } from "../../protocol/payload.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import { BLAKE3_BYTES_MAX, compileBlake3 } from "../hash/blake3.ts";
 import { shortHash } from "../hash/short_hash.ts";
@@ -93,9 +94,7 @@ function* partsOf(frames: readonly Uint8Array[]): Generator<Uint8Array> {
       continue;
     }
     hashPiece ??= blake3OrFallback();
-    for (let at = 0; at < frame.length; at += BLAKE3_BYTES_MAX) {
-      yield hashPiece(frame.subarray(at, at + BLAKE3_BYTES_MAX));
-    }
+    for (const piece of splitFrame(frame, BLAKE3_BYTES_MAX)) yield hashPiece(piece);
   }
 }
 
