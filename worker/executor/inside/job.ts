@@ -8,63 +8,12 @@ import type { Address, FunctionHash, Key } from "../../../messages/common.ts";
 import { keyText } from "../../../protocol/keys.ts";
 import type { CurrentTask } from "../current_task.ts";
 import { DecodedLists } from "./decoded_lists.ts";
-import {
-  FunctionLoadError,
-  isHarmless,
-  isImmediate,
-  loadFunction,
-  type TaskFunction,
-} from "./load_function.ts";
+import type { LoadedFunction } from "./loaded_functions.ts";
 import type { PackedBytes, PackedReference, PackedTask, PackedValue } from "./packing.ts";
 import { type Slots, StopOrder } from "./slots.ts";
-import type { CheckTexts } from "./stop_checks.ts";
 import type { TaskRules } from "./task_rules.ts";
 import { cancelledError, timeoutError } from "../stop_errors.ts";
 import { FRACTION, keepSpecimen } from "../../../internal/specimens.ts";
-
-/** How fast the longest run of a function is forgotten. */
-const LONGEST_DECAY = 0.9;
-
-/** A body that came, compiled when the first task calls it. */
-export class LoadedFunction {
-  readonly #hash: FunctionHash;
-  #body: Uint8Array | undefined;
-  readonly #checks: CheckTexts | undefined;
-  #fn: TaskFunction | undefined = undefined;
-  /** Milliseconds of its longest recent run. */
-  longest = Infinity;
-  /** Whether it is known to leave the built-ins alone. */
-  isHarmless = false;
-  /** Whether nothing that it begins goes on when it has returned. */
-  isImmediate = false;
-
-  /** Takes a body. `checks`: for its loops. */
-  constructor(hash: FunctionHash, body: Uint8Array, checks: CheckTexts | undefined) {
-    this.#hash = hash;
-    this.#body = body;
-    this.#checks = checks;
-  }
-
-  /** Compiles at the first call. A body that can't be compiled fails each time. */
-  get(): TaskFunction {
-    if (this.#fn === undefined) {
-      if (this.#body === undefined) throw new FunctionLoadError("Cannot load a function: its body is gone");
-      this.#fn = loadFunction(this.#body, this.#checks, undefined, this.#hash);
-      this.#body = undefined;
-      this.isHarmless = isHarmless(this.#fn);
-      this.isImmediate = isImmediate(this.#fn);
-    }
-    return this.#fn;
-  }
-
-  /** Notes how long a run took. */
-  ran(milliseconds: number): void {
-    const before = this.longest === Infinity ? 0 : this.longest * LONGEST_DECAY;
-    this.longest = milliseconds > before ? milliseconds : before;
-  }
-}
-
-keepSpecimen(new LoadedFunction("" as FunctionHash, new Uint8Array(), undefined));
 
 /** What tells the clients of a task of its end. */
 interface Secession extends Readonly<Record<"stopped" | "ended", PromiseWithResolvers<void>>> {

@@ -1,5 +1,5 @@
 /**
- * Creates functions from their bodies. No other module of this package evaluates source text.
+ * Creates functions from their bodies. No other module of this package evaluates text that it was sent.
  *
  * @module
  */
@@ -13,6 +13,7 @@ import { type ActorPlace, THREAD } from "./actor.ts";
 import { isStopPoints, type StopPoints } from "../../../messages/stop_points.ts";
 import { currentTask } from "../current_task.ts";
 import { Reschedule } from "../reschedule.ts";
+import { loopsByCallbacks, optimizedEarly } from "./early_optimizing.ts";
 import { fetchModule } from "./fetch_module.ts";
 import { findLockedName } from "./locked_ranges.ts";
 import { nameCure } from "./missing_import.ts";
@@ -27,7 +28,7 @@ import {
 } from "./module_versions.ts";
 import { noteInsertions, PREFIX } from "./positions.ts";
 import { ReadArguments } from "./read_arguments.ts";
-import { CHECKS, type CheckTexts, withChecks } from "./stop_checks.ts";
+import { CHECKS, type CheckTexts, withChecks, withPauses } from "./stop_checks.ts";
 import { checkImport, importsCheck, isWebPins, prepareWebModules } from "./web_texts.ts";
 
 /** A function that tasks call. */
@@ -105,19 +106,24 @@ export function loadFunction(
   }
   const digest = hash ?? createHash("sha256").update(body).digest("hex");
   const url = `task:${encodeURIComponent(name)}/${digest.slice(0, 16)}`;
-  const fn = checks !== undefined && isStopPoints(stops, source.length)
-    ? evaluate(name, source, stops, checks, url)
+  const hasChecks = checks !== undefined && isStopPoints(stops, source.length);
+  // Only checks can interrupt the loops that V8 makes of callbacks, and other code has none.
+  const callsNoOtherCode = fields["harmless"] === true || fields["changes_nothing"] === true;
+  const isEarly = hasChecks && callsNoOtherCode && loopsByCallbacks(source);
+  const made = hasChecks
+    ? evaluate(name, source, stops, isEarly ? withPauses(checks) : checks, url)
     : evaluate(name, source, [], CHECKS, url);
-  if (typeof fn !== "function") {
+  if (typeof made !== "function") {
     throw new FunctionLoadError(
-      `Cannot load function "${name}": its source is no function, but ${typeof fn}`,
+      `Cannot load function "${name}": its source is no function, but ${typeof made}`,
     );
   }
-  if (Array.isArray(reads)) readers.set(fn as TaskFunction, reads);
-  if (fields["changes_nothing"] === true) unchanging.add(fn as TaskFunction);
-  if (fields["harmless"] === true) harmless.add(fn as TaskFunction);
-  if (fields["immediate"] === true) immediate.add(fn as TaskFunction);
-  return fn as TaskFunction;
+  const fn = isEarly ? optimizedEarly(made as TaskFunction) : made as TaskFunction;
+  if (Array.isArray(reads)) readers.set(fn, reads);
+  if (fields["changes_nothing"] === true) unchanging.add(fn);
+  if (fields["harmless"] === true) harmless.add(fn);
+  if (fields["immediate"] === true) immediate.add(fn);
+  return fn;
 }
 
 function decodeBody(body: Uint8Array): Readonly<Record<string, unknown>> {

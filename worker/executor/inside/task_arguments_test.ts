@@ -5,7 +5,8 @@ import { encodeMsgpack } from "../../../protocol/msgpack.ts";
 import { bytesPayload } from "../../../protocol/values.ts";
 import { DecodedLists } from "./decoded_lists.ts";
 import { TaskPacker } from "./handover.ts";
-import { Job, LoadedFunction } from "./job.ts";
+import { Job } from "./job.ts";
+import { LoadedFunction } from "./loaded_functions.ts";
 import { type PackedTask, type PackedTasks, shared } from "./packing.ts";
 import { decodeArguments } from "./task_arguments.ts";
 

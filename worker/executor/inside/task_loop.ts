@@ -17,9 +17,10 @@ import type { Builtins, Change } from "./builtins.ts";
 import type { CurrentTask } from "../current_task.ts";
 import { isReschedule } from "../reschedule.ts";
 import { DecodedLists } from "./decoded_lists.ts";
-import { type Batch, Job, JobFacts, LoadedFunction } from "./job.ts";
+import { type Batch, Job, JobFacts } from "./job.ts";
 import { LeftGarbage } from "./left_garbage.ts";
 import { callImportedBy, type TaskFunction } from "./load_function.ts";
+import { LoadedFunctions } from "./loaded_functions.ts";
 import { nameCure } from "./missing_import.ts";
 import { nameWorkerFlag } from "./missing_permission.ts";
 import { type LinkPauses, LONG_MS } from "./link_pauses.ts";
@@ -37,7 +38,7 @@ import {
 import { RunSpans } from "./run_spans.ts";
 import { Series } from "./series.ts";
 import { NOBODY, type Slots, STOP, StopOrder } from "./slots.ts";
-import { announceChecks, CHECKS, type CheckTexts, SHARED_CHECKS, type StopChecks } from "./stop_checks.ts";
+import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./stop_checks.ts";
 import { checkLent, decodeArguments, functionOf } from "./task_arguments.ts";
 import type { TaskRules } from "./task_rules.ts";
 import { callLater, callWithin } from "./time_guard.ts";
@@ -102,10 +103,8 @@ export class TaskLoop<Large> {
   readonly #parts: TaskLoopParts<Large>;
   readonly #slots: Slots;
   readonly #rules: TaskRules;
-  /** What is inserted into loops. */
-  readonly #texts: CheckTexts | undefined;
   readonly #checks: StopChecks;
-  readonly #functions = new Map<FunctionHash, LoadedFunction>();
+  readonly #functions: LoadedFunctions;
   readonly #outcomes: OutcomeBatch<Large>;
   readonly #spans = RunSpans.open();
   readonly #garbage: LeftGarbage;
@@ -158,7 +157,8 @@ export class TaskLoop<Large> {
     this.#garbage = new LeftGarbage(parts.rules.garbageBytes);
     this.#series = parts.rules.keepsState ? new Series() : undefined;
     const { loopChecks, tasksPerThread } = parts.rules;
-    this.#texts = !loopChecks ? undefined : tasksPerThread > 1 ? SHARED_CHECKS : CHECKS;
+    const texts = tasksPerThread > 1 ? SHARED_CHECKS : CHECKS;
+    this.#functions = new LoadedFunctions(loopChecks ? texts : undefined);
     const flag = parts.slots.stops;
     this.#checks = { flag, error: () => this.#stopError(this.#checks.error), look: () => this.#look() };
     announceChecks(this.#checks);
@@ -287,11 +287,10 @@ export class TaskLoop<Large> {
 
   #take({ text, bytes }: RunTasks): void {
     const { functions, values, tasks, bodies = [], forgotten = [] } = JSON.parse(text) as PackedTasks;
-    for (let i = 0; i < forgotten.length; i++) this.#functions.delete(forgotten[i] as FunctionHash);
+    for (let i = 0; i < forgotten.length; i++) this.#functions.release(forgotten[i] as FunctionHash);
     for (let i = 0; i < bodies.length; i += 3) {
       const hash = functions[bodies[i] as number] as FunctionHash;
-      const body = frameView(bytes, bodies[i + 1] as number, bodies[i + 2] as number).slice();
-      this.#functions.set(hash, new LoadedFunction(hash, body, this.#texts));
+      this.#functions.add(hash, frameView(bytes, bodies[i + 1] as number, bodies[i + 2] as number));
     }
     const batch: Batch = { bytes, values, lists: new DecodedLists() };
     this.#inputs.add(sum(bytes.buffers, (buffer) => isShared(buffer) ? buffer.byteLength : 0));

@@ -1,0 +1,71 @@
+/**
+ * Has V8 optimize functions of tasks that work through `map`, `filter`, `reduce` and the like
+ * (`docs/decisions/0133-tasks-are-optimized-early.md`).
+ *
+ * V8 counts the bytecode that a function runs itself, not its time. So it optimizes `xs.reduce(add)` only
+ * after some 16,000 calls, however long `xs` is. Here such a function gets a caller with an empty loop,
+ * whose rounds stand for its time. V8 soon optimizes that caller, and inlines the function and its callbacks.
+ *
+ * @module
+ */
+
+type Callable = (...args: unknown[]) => unknown;
+
+/** Calls of the methods that V8 turns into loops. */
+const ARRAY_METHOD = /\.(?:every|filter|find|findIndex|forEach|map|reduce|reduceRight|some)\(/;
+/** V8 counts the rounds of these by itself. */
+const LOOP = /\b(?:for|while) ?\(/;
+
+/** Calls of fewer milliseconds have little to gain. */
+const SHORT_MS = 0.005;
+/** Longer calls before a caller is made. V8 notes types after eight calls, and inlines nothing without. */
+const CALLS_MIN = 12;
+/** Rounds of the empty loop for each millisecond of the last call. They take at most 1 % of that. */
+const ROUNDS_PER_MS = 10_000;
+/** Maximum number of rounds in one call. V8 optimizes after about 70,000 in all. */
+const ROUNDS_MAX = 20_000;
+/** Maximum number of arguments of a caller. */
+const ARGUMENTS_MAX = 16;
+
+// Tasks may replace these.
+const now = performance.now.bind(performance);
+const evaluate = eval;
+
+let callers = 0;
+
+/** Whether a function with this source may gain by {@linkcode optimizedEarly}. A wrong guess does no harm. */
+export function loopsByCallbacks(source: string): boolean {
+  return ARRAY_METHOD.test(source) && !LOOP.test(source);
+}
+
+/** Returns a function that does the same as `fn`, and has V8 optimize that by the time which it takes. */
+export function optimizedEarly(fn: Callable): Callable {
+  let caller: Callable | undefined;
+  let arity = 0;
+  let longCalls = 0;
+  let rounds = 0;
+  return (...args) => { // hot: per task
+    const start = now();
+    const result = caller !== undefined && args.length === arity ? caller(rounds, args) : fn(...args);
+    const ms = now() - start;
+    rounds = ms < ROUNDS_MAX / ROUNDS_PER_MS ? (ms * ROUNDS_PER_MS) | 0 : ROUNDS_MAX;
+    if (caller === undefined && ms >= SHORT_MS && ++longCalls >= CALLS_MIN && args.length <= ARGUMENTS_MAX) {
+      arity = args.length;
+      caller = callerOf(fn, arity);
+    }
+    return result;
+  };
+}
+
+/** V8 inlines no call with a spread, and none in a text that other functions share. So this is evaluated. */
+function callerOf(fn: Callable, arity: number): Callable {
+  let args = "";
+  for (let i = 0; i < arity; i++) args += `args[${i}],`;
+  // By its name, stacks and profiles leave it out.
+  return evaluate(`"use strict";
+    (fn) => (rounds, args) => {
+      while (rounds > 0) rounds--;
+      return fn(${args});
+    }
+    //# sourceURL=${import.meta.url}/${++callers}`)(fn);
+}

@@ -1,0 +1,33 @@
+import { assertEquals, assertNotStrictEquals, assertStrictEquals } from "@std/assert";
+import { functionBody } from "../../../client/functions/function_source.ts";
+import type { TaskFunction } from "./load_function.ts";
+import { LoadedFunctions } from "./loaded_functions.ts";
+
+/** Adds a function, compiles it, and releases it. */
+function use(functions: LoadedFunctions, source: string): TaskFunction | undefined {
+  const { hash, body } = functionBody((0, eval)(`(${source})`));
+  functions.add(hash, body);
+  const fn = functions.get(hash)?.get();
+  functions.release(hash);
+  assertEquals(functions.get(hash), undefined);
+  return fn;
+}
+
+Deno.test("LoadedFunctions compiles a released function again only after many others", () => {
+  const functions = new LoadedFunctions(undefined);
+  const useOthers = (count: number) => {
+    for (let i = 0; i < count; i++) use(functions, `() => ${i}`);
+  };
+  const first = use(functions, "(x) => x + 1");
+  useOthers(31);
+  assertStrictEquals(use(functions, "(x) => x + 1"), first);
+  useOthers(32);
+  assertNotStrictEquals(use(functions, "(x) => x + 1"), first);
+});
+
+Deno.test("LoadedFunctions keeps no released function that is large, or that may hold values", () => {
+  const functions = new LoadedFunctions(undefined);
+  for (const source of [`() => "${"x".repeat(20_000)}"`, "function keep(x) { keep.last = x; }"]) {
+    assertNotStrictEquals(use(functions, source), use(functions, source));
+  }
+});
