@@ -41,7 +41,7 @@ import {
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { isBorrowed } from "../submit/isolate.ts";
-import { keyOf, randomToken, valueToken, valueTokenInTurns } from "../submit/token.ts";
+import { keyOf, valueToken, valueTokenInTurns } from "../submit/token.ts";
 import { JointScatters } from "./joint_scatters.ts";
 import { JointStores } from "./joint_stores.ts";
 import { ScatteredKeys } from "./scattered_keys.ts";
@@ -178,7 +178,7 @@ export class Scatterer {
     // A simulated cluster does not wait for turns of the real event loop.
     const isLarge = hash && sent.nbytes > HASHED_AT_ONCE_BYTES && platform.isSimulated !== true;
     // The key of a large value is not known yet.
-    let key = isLarge ? undefined : keyOf(name, hash ? valueToken(sent) : randomToken(platform.ids));
+    let key = isLarge ? undefined : keyOf(name, hash ? valueToken(sent) : platform.ids.token());
     using deadline = this.#host.deadline(options, `workers to take "${key ?? `${name}-…`}"`);
     key ??= keyOf(name, await valueTokenInTurns(sent, deadline.signal));
     const store = (under: Key) => this.#store(under, sent, options, deadline);

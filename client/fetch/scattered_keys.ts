@@ -11,7 +11,7 @@ import { TextMap } from "../../internal/text_map.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Future } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
-import { keyOf, randomToken } from "../submit/token.ts";
+import { keyOf } from "../submit/token.ts";
 
 /** Values that are remembered. With more, any value may be a forgotten one that was just released. */
 const REMEMBERED = 10_000;
@@ -96,7 +96,7 @@ export class ScatteredKeys {
   #begin(hashed: Key, name: string): Storing {
     const last = this.#last.get(hashed) ?? (this.#hasForgotten ? hashed : undefined);
     const held = last !== undefined && this.#host.get(last)?.status === "finished" ? last : undefined;
-    const key = last === undefined ? hashed : held ?? keyOf(name, randomToken(this.#host.platform.ids));
+    const key = last === undefined ? hashed : held ?? keyOf(name, this.#host.platform.ids.token());
     const storing = this.#underWay.get(key) ?? { key, calls: 0, hold: undefined, isDisowned: false };
     if (held !== undefined) storing.hold ??= this.#hold(held);
     this.#underWay.set(key, storing);

@@ -1,5 +1,5 @@
 import { assertEquals, assertNotEquals } from "@std/assert";
-import type { Ids } from "../../internal/ids.ts";
+import { systemIds } from "../../internal/ids.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Future } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
@@ -9,7 +9,7 @@ Deno.test("ScatteredKeys gives a released value a new key, however many others c
   const future = { release: () => {} } as Future<unknown>;
   const finished = { status: "finished" } as KeyState;
   const keys = new ScatteredKeys({
-    platform: { ids: { uuid: () => crypto.randomUUID() as string } as Ids },
+    platform: { ids: systemIds },
     get: (key) => key === "held" ? finished : undefined,
     desire: () => finished,
     future: () => future,

@@ -22,7 +22,6 @@ import { pythonKey } from "../../protocol/python_values.ts";
 import { Pickled, Serialized } from "../../protocol/serialized.ts";
 import { aliasOf, EVAL, pickleOf, TASK } from "./python_task.ts";
 import { SentTasks } from "./sent_tasks.ts";
-import { randomToken } from "./token.ts";
 
 const LOADS = new PyGlobal("pickle", "loads");
 const EXPRESSION = new PyGlobal("dask._expr", "LLGExpr");
@@ -98,7 +97,7 @@ export class DaskMessages {
     const submitting_task = this.#task === undefined ? null : pythonKey(this.#task);
     const end = () => {
       if (tasks.size > 0) {
-        const token = randomToken(this.#ids);
+        const token = this.#ids.token();
         graphs.push({ ...graphOf(tasks, token, annotations, fifo_timeout, isNative), submitting_task });
       }
       tasks = new Map();

@@ -15,7 +15,6 @@ import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts"
 import { type PathStep, replaceHandles, WITHOUT_PATHS } from "./structure.ts";
 import { type LinkedArguments, ownStates, refusalBy, type SubmitHost, TaskSubmitter } from "./submit.ts";
 import { type TaskOptions, withSignal } from "./task_options.ts";
-import { randomToken } from "./token.ts";
 
 /** Stands for a result in the arguments of a delayed task. */
 type Handle = Delayed<unknown> | Future<unknown>;
@@ -188,7 +187,7 @@ export class GraphSubmission {
     const submitter = name === undefined
       ? this.#submitterOf(options)
       : new TaskSubmitter(this.#host, { ...this.#optionsOf(options), key: name });
-    const token = hasKey ? undefined : call.token ??= randomToken(this.#host.platform.ids);
+    const token = hasKey ? undefined : call.token ??= this.#host.platform.ids.token();
     const state = submitter.submitPart(fn, args, token);
     if (!state.ended) noteRun(state);
     if (options.signal !== undefined) this.#signalled.add(state);

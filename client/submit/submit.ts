@@ -34,7 +34,7 @@ import type { SubmitSpans } from "./submit_spans.ts";
 import type { KeyState } from "../state/key_state.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { annotationsOf, checkTaskOptions, type TaskOptions, withSignal } from "./task_options.ts";
-import { KEY_PREFIX, keyOf, randomToken, taskToken } from "./token.ts";
+import { KEY_PREFIX, keyOf, taskToken } from "./token.ts";
 import { checkIterables, zip } from "./zip.ts";
 
 const logger = getLogger("distributed.client");
@@ -187,7 +187,7 @@ export class TaskSubmitter {
     const { args, references, futures } = extractFutures(given, this.#refusal, () => resultAt(count++));
     const call = pickleCall(fn, args);
     this.#host.largeArguments.note(fn, call.byteLength);
-    const token = this.#isPure ? taskToken(fn.hash, call, references) : randomToken(this.#host.platform.ids);
+    const token = this.#isPure ? taskToken(fn.hash, call, references) : this.#host.platform.ids.token();
     const key = this.#key === undefined ? keyOf(fn.name, token) : keyOf(this.#key);
     const spec = pythonTask(key, call, futures.map(keyOfFuture));
     checkTaskSize(key, pickleOf(spec).byteLength, NO_ARGUMENTS, references, this.#host.limits);
@@ -269,7 +269,7 @@ export class TaskSubmitter {
       name,
       this.#isPure
         ? taskToken(fn.hash, packed, references, this.#permissionsText)
-        : impureToken ?? randomToken(this.#host.platform.ids),
+        : impureToken ?? this.#host.platform.ids.token(),
     );
     checkTaskSize(key, fn.body.byteLength, packed, references, this.#host.limits);
     return { row: [key, argumentsToSend(packed, this.#host.sharesMemory), references], inputs };

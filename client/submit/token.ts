@@ -11,7 +11,6 @@
  */
 
 import { createHash } from "node:crypto";
-import type { Ids } from "../../internal/ids.ts";
 import type { Kind } from "../../internal/kinds.ts";
 import { pauseIfBusy } from "../../internal/turns.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
@@ -62,11 +61,6 @@ export async function valueTokenInTurns(value: Serialized, signal: AbortSignal |
     signal?.throwIfAborted();
   }
   return hash.digest("hex").slice(0, TOKEN_LENGTH);
-}
-
-/** Random token, for a unique key. */
-export function randomToken(ids: Pick<Ids, "uuid">): string {
-  return ids.uuid().replaceAll("-", "");
 }
 
 /** Names that a program may choose for keys; a dash and a token follow. */

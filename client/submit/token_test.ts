@@ -1,12 +1,11 @@
 import { assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
-import { systemIds } from "../../internal/ids.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
 import { toInline } from "../../protocol/payload_kinds.ts";
 import { serializeArguments, serializeValue } from "../../protocol/values.ts";
 import { runToEnd } from "../../testing/processes.ts";
 import { BLAKE3_BYTES_MAX, compileBlake3 } from "../hash/blake3.ts";
-import { keyOf, randomToken, taskToken, valueToken, valueTokenInTurns } from "./token.ts";
+import { keyOf, taskToken, valueToken, valueTokenInTurns } from "./token.ts";
 
 const F = "f".repeat(64) as FunctionHash;
 const G = "0".repeat(64) as FunctionHash;
@@ -53,7 +52,7 @@ Deno.test("taskToken of equal arguments is equal, whatever the objects are", () 
   assertEquals(token([new Float64Array([1, 2])]), token([new Float64Array([1, 2])]));
 });
 
-Deno.test("valueToken tells values and their types apart, randomToken everything", () => {
+Deno.test("valueToken tells values and their types apart", () => {
   const values = [
     1,
     "1",
@@ -65,8 +64,6 @@ Deno.test("valueToken tells values and their types apart, randomToken everything
   ];
   assertEquals(new Set(values.map((value) => valueToken(serializeValue(value)))).size, values.length);
   assertEquals(valueToken(serializeValue([1])), valueToken(serializeValue([1])));
-  assertNotEquals(randomToken(systemIds), randomToken(systemIds));
-  assertMatch(randomToken(systemIds), /^[0-9a-f]{32}$/);
 });
 
 Deno.test("keyOf joins a name and a token as Dask does", () => {

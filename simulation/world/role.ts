@@ -233,6 +233,10 @@ class SeededIds implements Ids {
     }`;
   }
 
+  token(): string {
+    return this.uuid().replaceAll("-", "");
+  }
+
   random(): number {
     return this.#random.next();
   }
