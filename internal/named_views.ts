@@ -1,5 +1,5 @@
 /**
- * Finds typed arrays that have properties besides their elements. Usual ways to list properties make a text
+ * Finds arrays that have properties besides their elements. Usual ways to list properties make a text
  * of each index first, which takes a second for four million elements. V8 can leave the elements out, and
  * Node's `inspect` has it do so.
  *
@@ -37,7 +37,12 @@ export function nameOn(view: ArrayBufferView): PropertyKey | undefined {
     .find((name) => Object.prototype.propertyIsEnumerable.call(view, name));
 }
 
-/** The same on Node, for a view with more than a few elements; the name of a symbol comes as text. */
+/** Whether an array is known to have no property besides its elements, without a look at each of them. */
+export function isSurelyNameless(array: readonly unknown[]): boolean {
+  return listNames?.(array, ENUMERABLE).length === 0;
+}
+
+/** The same as {@linkcode nameOn} on Node, for a view of more than a few elements; a symbol comes as text. */
 function nameInspected(view: ArrayBufferView): string | undefined {
   const options = { maxArrayLength: 0, depth: 0, customInspect: false, breakLength: Infinity } as const;
   return / more items, (.*?): /s.exec(inspect(view, options))?.[1];

@@ -8,6 +8,8 @@ import { MARK_CODE, rawKey } from "./keys.ts";
 import { classNameOf } from "../internal/short_names.ts";
 import type { Slab } from "../internal/slab.ts";
 import { codeAt } from "../internal/code_at.ts";
+import { mayBeFloatList } from "../internal/float_lists.ts";
+import { NUMBER_BYTES, writeFloat, writeNumber } from "./msgpack_numbers.ts";
 import { hasOnlyElements, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
 import {
   EnumMember,
@@ -263,7 +265,7 @@ export class Encoder implements ValueWriter {
     this.#enter(value);
     const length = value.length;
     this.#head(length, 0x90, 0xdc);
-    for (let i = 0; i < length; i++) {
+    for (let i = mayBeFloatList(value) ? this.#floats(value, length) : 0; i < length; i++) {
       if (typeof value[i] === "number") i = this.#numbers(value, i);
       if (i < length) this.value(value[i]);
     }
@@ -273,32 +275,28 @@ export class Encoder implements ValueWriter {
   /** Writes numbers from a position on. Returns the position of the next value, which mostly is none. */
   #numbers(values: readonly unknown[], from: number): number { // hot: per value
     const end = Math.min(values.length, from + NUMBERS_AT_ONCE);
-    this.#room(9 * (end - from));
-    const bytes = this.#bytes;
+    this.#room(NUMBER_BYTES * (end - from));
     const view = this.#view;
     let at = this.#length;
     let i = from;
     for (; i < end; i++) {
       const value = values[i];
       if (typeof value !== "number") break;
-      if (value > 0 && value < 0x10000 && (value | 0) === value) {
-        if (value >= 0x100) {
-          bytes[at++] = 0xcd;
-          bytes[at++] = value >> 8;
-        } else if (value >= 0x80) bytes[at++] = 0xcc;
-        bytes[at++] = value;
-      } else if (Number.isInteger(value)) {
-        this.#length = at;
-        this.#number(value);
-        at = this.#length;
-      } else {
-        bytes[at] = 0xcb;
-        view.setFloat64(at + 1, value);
-        at += 9;
-      }
+      at = writeNumber(view, at, value);
     }
     this.#length = at;
     return i;
+  }
+
+  /** Writes the numbers at the start of a list (`internal/float_lists.ts`). Returns how many there are. */
+  #floats(values: readonly unknown[], length: number): number { // hot: per value
+    for (let i = 0; i < length; i++) {
+      const value = values.at(i);
+      if (typeof value !== "number") return i;
+      if (i % NUMBERS_AT_ONCE === 0) this.#room(NUMBER_BYTES * Math.min(length - i, NUMBERS_AT_ONCE));
+      this.#length = writeNumber(this.#view, this.#length, value);
+    }
+    return length;
   }
 
   #record(value: object): void {
@@ -425,57 +423,13 @@ export class Encoder implements ValueWriter {
   }
 
   #number(value: number): void {
-    this.#room(9);
-    const at = this.#length;
-    if (!Number.isSafeInteger(value) || (value === 0 && 1 / value < 0)) return this.#float(value);
-    if (value >= 0) {
-      if (value < 0x80) {
-        this.#bytes[at] = value;
-        this.#length = at + 1;
-      } else if (value < 0x100) {
-        this.#bytes[at] = 0xcc;
-        this.#bytes[at + 1] = value;
-        this.#length = at + 2;
-      } else if (value < 0x10000) {
-        this.#bytes[at] = 0xcd;
-        this.#view.setUint16(at + 1, value);
-        this.#length = at + 3;
-      } else if (value < 0x100000000) {
-        this.#bytes[at] = 0xce;
-        this.#view.setUint32(at + 1, value);
-        this.#length = at + 5;
-      } else this.#wide(0xcf, value);
-    } else if (value >= -0x20) {
-      this.#bytes[at] = value & 0xff;
-      this.#length = at + 1;
-    } else if (value >= -0x80) {
-      this.#bytes[at] = 0xd0;
-      this.#view.setInt8(at + 1, value);
-      this.#length = at + 2;
-    } else if (value >= -0x8000) {
-      this.#bytes[at] = 0xd1;
-      this.#view.setInt16(at + 1, value);
-      this.#length = at + 3;
-    } else if (value >= -0x80000000) {
-      this.#bytes[at] = 0xd2;
-      this.#view.setInt32(at + 1, value);
-      this.#length = at + 5;
-    } else this.#wide(0xd3, value);
-  }
-
-  #wide(tag: number, value: number): void {
-    const high = Math.floor(value / 0x100000000);
-    this.#bytes[this.#length] = tag;
-    this.#view.setInt32(this.#length + 1, high);
-    this.#view.setUint32(this.#length + 5, value - high * 0x100000000);
-    this.#length += 9;
+    this.#room(NUMBER_BYTES);
+    this.#length = writeNumber(this.#view, this.#length, value);
   }
 
   #float(value: number): void {
-    this.#room(9);
-    this.#bytes[this.#length] = 0xcb;
-    this.#view.setFloat64(this.#length + 1, value);
-    this.#length += 9;
+    this.#room(NUMBER_BYTES);
+    this.#length = writeFloat(this.#view, this.#length, value);
   }
 
   #bigint(value: bigint): void {

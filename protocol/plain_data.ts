@@ -4,6 +4,8 @@
  * @module
  */
 
+import { isSurelyNameless } from "../internal/named_views.ts";
+
 /**
  * Thrown by an encoder of plain data at the first value that is none. A constant, because this is not a
  * failure and needs no stack.
@@ -16,15 +18,19 @@ export function isMarker(key: string): boolean {
     (key === "__Set__" || key === "__Enum__" || key === "__Serialized__" || key === "__Pickled__");
 }
 
-/** For a longer array, a list of its values takes less time than a list of its keys. */
+/** For a longer array there are quicker ways than to list its keys. */
 const SHORT_ARRAY = 16;
 
-/** Whether an array, also of another realm, has no holes, no other properties, and no class of its own. */
+/**
+ * Whether an array, also of another realm, has no other properties, and no class of its own. If it has holes,
+ * the answer can be either: look for `undefined` in it.
+ */
 export function hasOnlyElements(array: readonly unknown[]): boolean { // hot: per array
   const prototype: unknown = Object.getPrototypeOf(array);
   if (prototype !== Array.prototype && !Array.isArray(prototype)) return false;
   const { length } = array;
-  return (length > SHORT_ARRAY ? Object.values(array) : Object.keys(array)).length === length;
+  if (length <= SHORT_ARRAY) return Object.keys(array).length === length;
+  return isSurelyNameless(array) || Object.values(array).length === length;
 }
 
 /** Whether objects with this prototype are plain, in this realm or another. */

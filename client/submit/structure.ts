@@ -5,6 +5,7 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
+import { isFloatList } from "../../internal/float_lists.ts";
 import { keepSpecimen } from "../../internal/specimens.ts";
 import { MessageTooLarge } from "../../protocol/message_limits.ts";
 import { isIndex } from "../../protocol/msgpack_containers.ts";
@@ -97,6 +98,7 @@ const STEPS_MAX = 10_000_000;
 /** Returns the parts of a container; undefined if the object is opaque. */
 function partsOf(object: object): Parts | undefined {
   if (Array.isArray(object)) {
+    if (isFloatList(object)) return NO_PARTS;
     const isDense = object.length <= DENSE_MAX || Object.values(object).length >= object.length;
     return isDense ? { values: object } : propertiesOf(object);
   }
