@@ -43,6 +43,16 @@ interface Kept {
 export class KeptOperands {
   /** By a checksum, the least recently used first. Most are used once, and would only fill the old heap. */
   readonly #recent = new Map<number, WeakRef<Kept> | "used once" | "not to be shared">();
+  /** By their rows in batches. The bytes of a row need to be compared only once. */
+  readonly #byRow = new WeakMap<object, WeakRef<Kept>>();
+
+  /** Returns the value that an earlier task got for the same row, if that is kept. */
+  again(task: object, row: object): unknown { // hot: per input
+    const known = this.#byRow.get(row)?.deref();
+    if (known === undefined || known.task === task) return undefined;
+    known.task = task;
+    return known.value;
+  }
 
   /**
    * Returns the value of an operand. Other tasks may get the same object.
@@ -50,8 +60,9 @@ export class KeptOperands {
    * @param task Who asks. It never gets an object twice: two operands with equal bytes are still two.
    * @param payload The operand; its frames are only read.
    * @param decode Returns a value of it that nobody else has.
+   * @param row Stands for the operand in its batch, if {@linkcode KeptOperands.again} is to find it.
    */
-  get(task: object, payload: Serialized, decode: () => unknown): unknown {
+  get(task: object, payload: Serialized, decode: () => unknown, row?: object): unknown {
     const { header, frames, nbytes } = payload;
     // The order in the header of one of Python's collections matters, and is not compared.
     if (nbytes > KEPT_BYTES_MAX || header["is-collection"] === true) return decode();
@@ -65,6 +76,7 @@ export class KeptOperands {
     if (known?.task === task) return decode();
     if (known !== undefined && isDeepStrictEqual(known.header, header) && areEqual(known.frames, frames)) {
       known.task = task;
+      if (row !== undefined) this.#byRow.set(row, seen as WeakRef<Kept>);
       return known.value;
     }
     const kept: Kept = { header, frames: frames.map(lasting), value: decode(), task };

@@ -69,3 +69,14 @@ Deno.test("KeptOperands shares only objects whose changes show in the source of 
   }
   assertEquals([isShared(1, { size: 2n ** 60n }), isShared(1, { "is-collection": true })], [true, false]);
 });
+
+Deno.test("KeptOperands finds an operand again by its row, but not for a task that has it", () => {
+  const kept = new KeptOperands();
+  const [row, twin, task] = [{}, {}, {}];
+  const use = (at: object) => kept.get({}, new Serialized({}, [frameOf(1)]), () => [], at);
+  use(row);
+  assertEquals(kept.again(task, row), undefined);
+  const value = [row, row, twin].map(use).at(-1);
+  assertEquals(kept.again(task, row) === value, true);
+  assertEquals([kept.again(task, twin), kept.again({}, {})], [undefined, undefined]);
+});
