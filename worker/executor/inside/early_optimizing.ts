@@ -22,6 +22,8 @@ const SHORT_MS = 0.005;
 const CALLS_MIN = 12;
 /** Rounds of the empty loop for each millisecond of the last call. They take at most 1 % of that. */
 const ROUNDS_PER_MS = 10_000;
+/** Rounds in the first call: V8 then notes what the caller calls, and does not compile it yet. */
+const FIRST_ROUNDS = 50;
 /** Maximum number of rounds in one call. V8 optimizes after about 70,000 in all. */
 const ROUNDS_MAX = 20_000;
 /** Maximum number of arguments of a caller. */
@@ -52,6 +54,7 @@ export function optimizedEarly(fn: Callable): Callable {
     if (caller === undefined && ms >= SHORT_MS && ++longCalls >= CALLS_MIN && args.length <= ARGUMENTS_MAX) {
       arity = args.length;
       caller = callerOf(fn, arity);
+      rounds = FIRST_ROUNDS;
     }
     return result;
   };
@@ -61,11 +64,13 @@ export function optimizedEarly(fn: Callable): Callable {
 function callerOf(fn: Callable, arity: number): Callable {
   let args = "";
   for (let i = 0; i < arity; i++) args += `args[${i}],`;
+  // The call is within the loop: V8 keeps code that it made for a loop, even if that fails behind the loop.
   // By its name, stacks and profiles leave it out.
   return evaluate(`"use strict";
     (fn) => (rounds, args) => {
-      while (rounds > 0) rounds--;
-      return fn(${args});
+      let result;
+      for (; rounds >= 0; rounds--) if (rounds === 0) result = fn(${args});
+      return result;
     }
     //# sourceURL=${import.meta.url}/${++callers}`)(fn);
 }
