@@ -12,9 +12,12 @@
 /** For a shorter array it does not pay to look. */
 const LENGTH_MIN = 64;
 
+const { at } = Array.prototype; // tasks may replace it
+
 /** Whether an array is long, and seems to hold floats. */
 export function mayBeFloatList(list: readonly unknown[]): boolean { // hot: per array
-  if (list.length < LENGTH_MIN || list.at !== Array.prototype.at) return false;
+  if (list.length < LENGTH_MIN || list.at !== at) return false;
+  // Many begin with 0. Frozen arrays would be a fifth kind.
   return (isFloat(list.at(1)) || isFloat(list.at(-1))) && Object.isExtensible(list);
 }
 

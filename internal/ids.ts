@@ -16,7 +16,8 @@ export interface Ids {
   random(): number;
 }
 
-const TOKEN_DIGITS = 32;
+/** Number of hexadecimal digits of a token, as in Dask. */
+export const TOKEN_LENGTH = 32;
 /** Tokens that are made in one go. One by one they took a sixth of the time to submit a task. */
 const TOKENS_AT_ONCE = 64;
 
@@ -25,10 +26,10 @@ let used = 0;
 
 function token(): string { // hot: per task
   if (used === digits.length) {
-    digits = crypto.getRandomValues(Buffer.alloc(TOKENS_AT_ONCE * TOKEN_DIGITS / 2)).toString("hex");
+    digits = crypto.getRandomValues(Buffer.alloc(TOKENS_AT_ONCE * TOKEN_LENGTH / 2)).toString("hex");
     used = 0;
   }
-  return digits.slice(used, used += TOKEN_DIGITS);
+  return digits.slice(used, used += TOKEN_LENGTH);
 }
 
 /** The real one. */

@@ -10,7 +10,7 @@ import type { Slab } from "../internal/slab.ts";
 import { codeAt } from "../internal/code_at.ts";
 import { mayBeFloatList } from "../internal/float_lists.ts";
 import { NUMBER_BYTES, writeFloat, writeNumber } from "./msgpack_numbers.ts";
-import { hasOnlyElements, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
+import { isBareArray, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
 import {
   EnumMember,
   Float,
@@ -261,7 +261,7 @@ export class Encoder implements ValueWriter {
   }
 
   #array(value: readonly unknown[]): void {
-    if (this.#plain && !hasOnlyElements(value)) throw NOT_PLAIN;
+    if (this.#plain && !isBareArray(value)) throw NOT_PLAIN; // a hole is refused as `undefined`
     this.#enter(value);
     const length = value.length;
     this.#head(length, 0x90, 0xdc);
@@ -288,7 +288,7 @@ export class Encoder implements ValueWriter {
     return i;
   }
 
-  /** Writes the numbers at the start of a list (`internal/float_lists.ts`). Returns how many there are. */
+  /** As {@linkcode Encoder.#numbers} from the start, but reads by `at`: see `internal/float_lists.ts`. */
   #floats(values: readonly unknown[], length: number): number { // hot: per value
     for (let i = 0; i < length; i++) {
       const value = values.at(i);

@@ -11,7 +11,7 @@ export const NUMBER_BYTES = 9;
 export function writeNumber(view: DataView, at: number, value: number): number { // hot: per value
   if (value >>> 0 !== value || Object.is(value, -0)) {
     return Number.isSafeInteger(value) && value !== 0
-      ? writeRare(view, at, value)
+      ? writeNegativeOrWide(view, at, value)
       : writeFloat(view, at, value);
   }
   if (value < 0x80) {
@@ -40,7 +40,7 @@ export function writeFloat(view: DataView, at: number, value: number): number { 
 }
 
 /** Writes an integer that is negative, or has more than 32 bits. */
-function writeRare(view: DataView, at: number, value: number): number {
+function writeNegativeOrWide(view: DataView, at: number, value: number): number {
   if (value > 0 || value < -0x80000000) {
     const high = Math.floor(value / 0x100000000);
     view.setUint8(at, value > 0 ? 0xcf : 0xd3);

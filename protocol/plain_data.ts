@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isSurelyNameless } from "../internal/named_views.ts";
+import { isSurelyNameless } from "../internal/named_properties.ts";
 
 /**
  * Thrown by an encoder of plain data at the first value that is none. A constant, because this is not a
@@ -25,7 +25,7 @@ const SHORT_ARRAY = 16;
  * Whether an array, also of another realm, has no other properties, and no class of its own. If it has holes,
  * the answer can be either: look for `undefined` in it.
  */
-export function hasOnlyElements(array: readonly unknown[]): boolean { // hot: per array
+export function isBareArray(array: readonly unknown[]): boolean { // hot: per array
   const prototype: unknown = Object.getPrototypeOf(array);
   if (prototype !== Array.prototype && !Array.isArray(prototype)) return false;
   const { length } = array;

@@ -25,3 +25,14 @@ Deno.test("encodePlain leaves long lists with holes or names to the form that ke
     assertEquals(Object.entries(deserializeValue(serializeValue(list)) as object), Object.entries(list));
   }
 });
+
+Deno.test("encodePlain is not misled by a task that has replaced the method at", () => {
+  const { at } = Array.prototype;
+  const expected = encodePlain(floats(100));
+  Array.prototype.at = () => 1.5;
+  try {
+    assertEquals(encodePlain(floats(100)), expected);
+  } finally {
+    Array.prototype.at = at;
+  }
+});

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { nameOn } from "../internal/named_views.ts";
+import { nameOn } from "../internal/named_properties.ts";
 import { rawKey } from "./keys.ts";
 import { putRare, type Rare } from "./msgpack_containers.ts";
-import { hasOnlyElements, isPlainPrototype } from "./plain_data.ts";
+import { isBareArray, isPlainPrototype } from "./plain_data.ts";
 import { ownBytes } from "./payload.ts";
 import { dtypeOf, numpyValue } from "./numpy.ts";
 import { dateValue } from "./python_dates.ts";
@@ -275,7 +275,7 @@ function hasLooseNames(value: object): boolean {
   if (isContainer && Object.keys(value).length > 0) return true;
   if (Array.isArray(value)) {
     // To list the keys of a long array takes longer than all else. A hole could hide a property.
-    const isDense = hasOnlyElements(value) && !value.includes(undefined);
+    const isDense = isBareArray(value) && !value.includes(undefined);
     const last = isDense ? undefined : Object.keys(value).at(-1); // properties stand behind the elements
     if (last !== undefined && stepTo(last) !== `[${last}]`) return true;
   } else if (!isContainer && !isPlainPrototype(Object.getPrototypeOf(value) as object | null)) return false;

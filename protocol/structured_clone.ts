@@ -17,12 +17,12 @@
  * @module
  */
 
-import { nameOn } from "../internal/named_views.ts";
+import { nameOn } from "../internal/named_properties.ts";
 import { classNameOf } from "../internal/short_names.ts";
 import { BIG_FRAME_BYTES } from "./frames.ts";
 import { isIndex } from "./msgpack_containers.ts";
 import { encodeMsgpack } from "./msgpack_encode.ts";
-import { hasOnlyElements, isPlainPrototype } from "./plain_data.ts";
+import { isBareArray, isPlainPrototype } from "./plain_data.ts";
 import { SerializationError, shownPath } from "./serialized.ts";
 import { adviceFor } from "./unsendable.ts";
 import { ALIGNMENT, withoutGaps } from "./view_gaps.ts";
@@ -292,7 +292,7 @@ class CloneWriter {
 
   #array(array: readonly unknown[], id: number): Node {
     // To list the keys of a long array takes longer than all else. A hole could hide a property.
-    if (hasOnlyElements(array) && !array.includes(undefined)) {
+    if (isBareArray(array) && !array.includes(undefined)) {
       return [CloneKind.Array, this.#elements(array, id, false)];
     }
     const keys = Object.keys(array);

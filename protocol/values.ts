@@ -5,7 +5,7 @@
  */
 
 import { messageOf } from "../internal/errors.ts";
-import { nameOn } from "../internal/named_views.ts";
+import { nameOn } from "../internal/named_properties.ts";
 import { classNameOf } from "../internal/short_names.ts";
 import { decodeMsgpack } from "./msgpack_decode.ts";
 import { typedArrayOf } from "./numpy.ts";

@@ -11,6 +11,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { TOKEN_LENGTH } from "../../internal/ids.ts";
 import type { Kind } from "../../internal/kinds.ts";
 import { pauseIfBusy } from "../../internal/turns.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
@@ -22,8 +23,6 @@ import type { Serialized } from "../../protocol/serialized.ts";
 import { BLAKE3_BYTES_MAX, compileBlake3 } from "../hash/blake3.ts";
 import { shortHash } from "../hash/short_hash.ts";
 
-/** Number of hexadecimal digits of a token, as in Dask. */
-const TOKEN_LENGTH = 32;
 /** Frames of more bytes are long. To change it changes keys (`docs/wire.md`). */
 const LONG_BYTES = 64 * 1024;
 

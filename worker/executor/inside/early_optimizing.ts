@@ -3,8 +3,8 @@
  * (`docs/decisions/0133-tasks-are-optimized-early.md`).
  *
  * V8 counts the bytecode that a function runs itself, not its time. So it optimizes `xs.reduce(add)` only
- * after some 16,000 calls, however long `xs` is. Here such a function gets a caller with an empty loop,
- * whose rounds stand for its time. V8 soon optimizes that caller, and inlines the function and its callbacks.
+ * after some 16,000 calls, however long `xs` is. Here such a function gets a caller with a loop, whose
+ * idle rounds stand for its time. V8 soon optimizes that caller, and inlines the function and its callbacks.
  *
  * @module
  */
@@ -15,12 +15,14 @@ type Callable = (...args: unknown[]) => unknown;
 const ARRAY_METHOD = /\.(?:every|filter|find|findIndex|forEach|map|reduce|reduceRight|some)\(/;
 /** V8 counts the rounds of these by itself. */
 const LOOP = /\b(?:for|while) ?\(/;
+/** Ways to code that has no checks. Nothing could stop its loops if V8 inlined it. */
+const OTHER_CODE = /\b(?:Function|constructor|eval|global|globalThis|import|process|self)\b/;
 
 /** Calls of fewer milliseconds have little to gain. */
 const SHORT_MS = 0.005;
-/** Longer calls before a caller is made. V8 notes types after eight calls, and inlines nothing without. */
+/** Number of calls, not counting short ones, before a caller is made. V8 notes types only after eight. */
 const CALLS_MIN = 12;
-/** Rounds of the empty loop for each millisecond of the last call. They take at most 1 % of that. */
+/** Rounds of the loop for each millisecond of the last call. They take at most 1 % of that. */
 const ROUNDS_PER_MS = 10_000;
 /** Rounds in the first call: V8 then notes what the caller calls, and does not compile it yet. */
 const FIRST_ROUNDS = 50;
@@ -33,11 +35,12 @@ const ARGUMENTS_MAX = 16;
 const now = performance.now.bind(performance);
 const evaluate = eval;
 
-let callers = 0;
+/** Makes the text of each caller unique. */
+let callerCount = 0;
 
-/** Whether a function with this source may gain by {@linkcode optimizedEarly}. A wrong guess does no harm. */
-export function loopsByCallbacks(source: string): boolean {
-  return ARRAY_METHOD.test(source) && !LOOP.test(source);
+/** Whether a function with this source may gain by {@linkcode optimizedEarly}, and stays stoppable. */
+export function suitsEarlyOptimizing(source: string): boolean {
+  return ARRAY_METHOD.test(source) && !LOOP.test(source) && !OTHER_CODE.test(source);
 }
 
 /** Returns a function that does the same as `fn`, and has V8 optimize that by the time which it takes. */
@@ -64,13 +67,13 @@ export function optimizedEarly(fn: Callable): Callable {
 function callerOf(fn: Callable, arity: number): Callable {
   let args = "";
   for (let i = 0; i < arity; i++) args += `args[${i}],`;
-  // The call is within the loop: V8 keeps code that it made for a loop, even if that fails behind the loop.
-  // By its name, stacks and profiles leave it out.
+  // The call is within the loop: V8 keeps a loop's optimized code even if that deoptimizes after the loop.
+  // The `sourceURL` hides the caller from stacks and profiles.
   return evaluate(`"use strict";
     (fn) => (rounds, args) => {
       let result;
       for (; rounds >= 0; rounds--) if (rounds === 0) result = fn(${args});
       return result;
     }
-    //# sourceURL=${import.meta.url}/${++callers}`)(fn);
+    //# sourceURL=${import.meta.url}/${++callerCount}`)(fn);
 }

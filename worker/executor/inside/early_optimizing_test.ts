@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertNotMatch } from "@std/assert";
-import { optimizedEarly } from "./early_optimizing.ts";
+import { optimizedEarly, suitsEarlyOptimizing } from "./early_optimizing.ts";
 
 /**
  * Runs `fn` on a hundred lists in a thread, then the statements of `rest`, and returns what was printed. V8
@@ -65,5 +65,18 @@ Deno.test("optimizedEarly passes any number of arguments as they are, and no thi
   for (let i = 0; i < 60; i++) {
     const args = Array.from({ length: i % 20 }, (_, j) => j);
     assertEquals(fn(...args), [undefined, ...args]);
+  }
+});
+
+Deno.test("suitsEarlyOptimizing leaves out functions with loops, and those that reach code without checks", () => {
+  const sources = {
+    "(xs) => xs.reduce((seen, x) => { seen[x] = true; return seen; }, {})": true,
+    "(xs) => { for (const x of xs.map(Number)) return x; }": false,
+    "(xs) => xs.map(globalThis.helper)": false,
+    "(xs, text) => xs.map(eval(text))": false,
+    "(x) => x + 1": false,
+  };
+  for (const [source, suits] of Object.entries(sources)) {
+    assertEquals(suitsEarlyOptimizing(source), suits, source);
   }
 });

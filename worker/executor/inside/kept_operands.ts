@@ -47,7 +47,7 @@ export class KeptOperands {
   readonly #byRow = new WeakMap<object, WeakRef<Kept>>();
 
   /** Returns the value that an earlier task got for the same row, if that is kept. */
-  again(task: object, row: object): unknown { // hot: per input
+  getByRow(task: object, row: object): unknown { // hot: per input
     const known = this.#byRow.get(row)?.deref();
     if (known === undefined || known.task === task) return undefined;
     known.task = task;
@@ -60,7 +60,7 @@ export class KeptOperands {
    * @param task Who asks. It never gets an object twice: two operands with equal bytes are still two.
    * @param payload The operand; its frames are only read.
    * @param decode Returns a value of it that nobody else has.
-   * @param row Stands for the operand in its batch, if {@linkcode KeptOperands.again} is to find it.
+   * @param row Stands for the operand in its batch, if {@linkcode KeptOperands.getByRow} is to find it.
    */
   get(task: object, payload: Serialized, decode: () => unknown, row?: object): unknown {
     const { header, frames, nbytes } = payload;

@@ -75,8 +75,8 @@ Deno.test("KeptOperands finds an operand again by its row, but not for a task th
   const [row, twin, task] = [{}, {}, {}];
   const use = (at: object) => kept.get({}, new Serialized({}, [frameOf(1)]), () => [], at);
   use(row);
-  assertEquals(kept.again(task, row), undefined);
+  assertEquals(kept.getByRow(task, row), undefined);
   const value = [row, row, twin].map(use).at(-1);
-  assertEquals(kept.again(task, row) === value, true);
-  assertEquals([kept.again(task, twin), kept.again({}, {})], [undefined, undefined]);
+  assertEquals(kept.getByRow(task, row) === value, true);
+  assertEquals([kept.getByRow(task, twin), kept.getByRow({}, {})], [undefined, undefined]);
 });

@@ -13,7 +13,7 @@ import { type ActorPlace, THREAD } from "./actor.ts";
 import { isStopPoints, type StopPoints } from "../../../messages/stop_points.ts";
 import { currentTask } from "../current_task.ts";
 import { Reschedule } from "../reschedule.ts";
-import { loopsByCallbacks, optimizedEarly } from "./early_optimizing.ts";
+import { optimizedEarly, suitsEarlyOptimizing } from "./early_optimizing.ts";
 import { fetchModule } from "./fetch_module.ts";
 import { findLockedName } from "./locked_ranges.ts";
 import { nameCure } from "./missing_import.ts";
@@ -107,18 +107,17 @@ export function loadFunction(
   const digest = hash ?? createHash("sha256").update(body).digest("hex");
   const url = `task:${encodeURIComponent(name)}/${digest.slice(0, 16)}`;
   const hasChecks = checks !== undefined && isStopPoints(stops, source.length);
-  // Only checks can interrupt the loops that V8 makes of callbacks, and other code has none.
-  const callsNoOtherCode = fields["harmless"] === true || fields["changes_nothing"] === true;
-  const isEarly = hasChecks && callsNoOtherCode && loopsByCallbacks(source);
+  // Only checks can interrupt the loops that V8 makes of callbacks.
+  const optimizesEarly = hasChecks && suitsEarlyOptimizing(source);
   const made = hasChecks
-    ? evaluate(name, source, stops, isEarly ? withPauses(checks) : checks, url)
+    ? evaluate(name, source, stops, optimizesEarly ? withPauses(checks) : checks, url)
     : evaluate(name, source, [], CHECKS, url);
   if (typeof made !== "function") {
     throw new FunctionLoadError(
       `Cannot load function "${name}": its source is no function, but ${typeof made}`,
     );
   }
-  const fn = isEarly ? optimizedEarly(made as TaskFunction) : made as TaskFunction;
+  const fn = optimizesEarly ? optimizedEarly(made as TaskFunction) : made as TaskFunction;
   if (Array.isArray(reads)) readers.set(fn, reads);
   if (fields["changes_nothing"] === true) unchanging.add(fn);
   if (fields["harmless"] === true) harmless.add(fn);

@@ -36,7 +36,7 @@ export class LoadedFunction {
   /** Whether nothing that it begins goes on when it has returned. */
   isImmediate = false;
   /** Whether it is compiled, small, and keeps nothing of its tasks, as it could in its own properties. */
-  mayStay = false;
+  outlivesRelease = false;
 
   /** Takes a body. `checks`: for its loops. */
   constructor(hash: FunctionHash, body: Uint8Array, checks: CheckTexts | undefined) {
@@ -50,7 +50,7 @@ export class LoadedFunction {
     if (this.#fn === undefined) {
       if (this.#body === undefined) throw new FunctionLoadError("Cannot load a function: its body is gone");
       this.#fn = loadFunction(this.#body, this.#checks, undefined, this.#hash);
-      this.mayStay = this.#body.length <= RELEASED_BYTES_MAX && changesNothing(this.#fn);
+      this.outlivesRelease = this.#body.length <= RELEASED_BYTES_MAX && changesNothing(this.#fn);
       this.#body = undefined;
       this.isHarmless = isHarmless(this.#fn);
       this.isImmediate = isImmediate(this.#fn);
@@ -97,7 +97,8 @@ export class LoadedFunctions {
   release(hash: FunctionHash): void {
     const fn = this.#given.get(hash);
     this.#given.delete(hash);
-    if (fn?.mayStay !== true) return;
+    if (fn?.outlivesRelease !== true) return;
+    fn.longest = Infinity; // a small trial may be followed by the real work
     this.#released.set(hash, fn);
     if (this.#released.size <= RELEASED_MAX) return;
     this.#released.delete(this.#released.keys().next().value as FunctionHash);

@@ -31,3 +31,14 @@ Deno.test("LoadedFunctions keeps no released function that is large, or that may
     assertNotStrictEquals(use(functions, source), use(functions, source));
   }
 });
+
+Deno.test("LoadedFunctions forgets that a released function was short: outcomes would wait for its next task", () => {
+  const functions = new LoadedFunctions(undefined);
+  const { hash, body } = functionBody((x: number) => x);
+  functions.add(hash, body);
+  functions.get(hash)?.get();
+  functions.get(hash)?.ran(0.01);
+  functions.release(hash);
+  functions.add(hash, body);
+  assertEquals(functions.get(hash)?.longest, Infinity);
+});

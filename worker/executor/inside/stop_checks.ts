@@ -35,7 +35,7 @@ export const CHECKS: CheckTexts = textsWith(`if(${FLAG}[0]<0)throw ${ERROR}();`)
 /** For threads in which tasks overlap: it may be the turn of another one. */
 export const SHARED_CHECKS: CheckTexts = textsWith(`if(${FLAG}[1]!==0||${FLAG}[0]<0)${LOOK}();`);
 
-/** The call that checks in expressions make from time to time, as a statement. */
+/** The call that `Slots.setPause` asks for, as a statement. Checks in expressions always have it. */
 const PAUSE = `if(${FLAG}[2]!==0)${LOOK}();`;
 
 /** For code that V8 does not interrupt when its heap is full: all checks make a call from time to time. */

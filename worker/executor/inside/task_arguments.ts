@@ -83,7 +83,7 @@ function decodeDependency(job: Job, position: number, index: number, validate: b
   if (lent !== undefined) return lent;
   const isSmall = row.length === 4 && (row[3] as number) < KEPT_BYTES_MIN; // most have one frame
   if (isSmall || !changesNothing(functionOf(job))) return decodeOwn(batch, row, index);
-  let value = kept.again(job.task, row);
+  let value = kept.getByRow(job.task, row);
   if (value === undefined) {
     const payload = unpackPayload(batch.bytes, row[0], row, 2, Copied.small);
     value = kept.get(job.task, payload, () => decodeOwn(batch, row, index), row);

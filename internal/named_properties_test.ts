@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { nameOn } from "./named_views.ts";
+import { nameOn } from "./named_properties.ts";
 
 Deno.test("nameOn finds properties of views of any length besides their elements", () => {
   const symbol = Symbol("s");
