@@ -119,7 +119,9 @@ Deno.test("Functions mean the same with checks", async (t) => {
 Deno.test("Functions with checks tell their text as it was written, once the checks are taken out", () => {
   for (const source of [...ENDLESS, ...MEANINGS.map(([text]) => text)]) {
     if (source.startsWith("{")) continue; // methods are sent in an object
-    assertEquals(withoutChecks(String(withChecks(source, 0))), source);
+    // As a task sees it: what is loaded may be a caller around the function.
+    const text = withChecks(`() => String(${source}\n)`, 0)() as string;
+    assertEquals(withoutChecks(text), source);
   }
 });
 
