@@ -51,7 +51,9 @@ const exit = process.exit.bind(process, 0);
 const { handle } = beginTasks({ slots, rules, post, large: (frame) => frame, exit });
 startRelay({ states: slots.states, stops: slots.stops, lock, memoryBytes }).addEventListener(
   "message",
-  ({ data }: MessageEvent<Parcel>) => {
+  ({ data }: MessageEvent<Parcel | "reading">) => {
+    // Not sooner: the worker would take the start of the relay for the time of a task.
+    if (data === "reading") return post({ op: "ready", timeOrigin: performance.timeOrigin });
     try {
       handle(commandFrom(data, frames));
     } catch (error) { // else its tasks would be forgotten
@@ -59,4 +61,3 @@ startRelay({ states: slots.states, stops: slots.stops, lock, memoryBytes }).addE
     }
   },
 );
-post({ op: "ready", timeOrigin: performance.timeOrigin });

@@ -59,7 +59,7 @@ Deno.test("ProcessExecutor pipes an operand of many tasks a few times, and no ta
   const { write } = WritableStreamDefaultWriter.prototype;
   let piped = 0;
   WritableStreamDefaultWriter.prototype.write = function (bytes) {
-    if (bytes === operand.frames[0]) piped++;
+    if (bytes.buffer === operand.frames[0]?.buffer) piped += bytes.length / size;
     return write.call(this, bytes);
   };
   try {

@@ -31,7 +31,7 @@ type Parts = typeof PARTS & {
   readonly lookMs: number;
 };
 
-/** Starts the relay of this process. Its messages are parcels for the task loop. */
+/** Starts the relay of this process. Its messages are `"reading"`, and then parcels for the task loop. */
 export function startRelay(start: RelayStart): Worker {
   const parts = `{ ...${
     JSON.stringify(PARTS)
@@ -77,6 +77,8 @@ function relay(
       const count = await stdin.read(view);
       return count === null ? undefined : view.subarray(0, count);
     });
+    const main = globalThis as unknown as Worker;
+    main.postMessage("reading");
     for (;;) {
       const parcel = await reader.next();
       if (parcel === undefined) return end(); // the worker has ended, or wants this process to end
@@ -101,7 +103,7 @@ function relay(
           Atomics.store(states, slot, SlotState.queued);
         }
         const { kind, text } = parcel;
-        (globalThis as unknown as Worker).postMessage({ kind, text, buffers }, [text.buffer, ...buffers]);
+        main.postMessage({ kind, text, buffers }, [text.buffer, ...buffers]);
       }
     }
   };

@@ -26,7 +26,7 @@ import {
   stopParcel,
   withdrawParcel,
 } from "./messages.ts";
-import { ParcelReader } from "./parcel.ts";
+import { Pipes } from "./pipes.ts";
 import { mostMemory, possibleUsage } from "./possible_usage.ts";
 
 const NO_BODY = new Uint8Array(0);
@@ -40,10 +40,6 @@ const START_LOOKS = 1200;
 const ANSWER_MS = 500;
 /** Milliseconds to export spans before the end. */
 const EXPORT_MS = 2000;
-/** Characters of what a process wrote last that may say why it ended. */
-const LAST_WORDS = 4096;
-/** Milliseconds to read what a process wrote before its end. */
-const LAST_WORDS_MS = 500;
 
 /** A request inside the executor. */
 export class Entry {
@@ -59,6 +55,8 @@ export class Entry {
   slot = -1;
   /** When that process got it; once `hasBegun`, when it began at the latest. By `performance.now()`. */
   since = 0;
+  /** Whether all of it was written to that process. Large operands take seconds. */
+  isPiped = false;
   /** Whether it was found to run there. */
   hasBegun = false;
   /** Seconds that it ran in a process that has ended. */
@@ -142,7 +140,7 @@ export class TaskProcess {
   readonly ended: Promise<void>;
   readonly #listener: ProcessListener;
   readonly #child: Launched;
-  readonly #stdin: WritableStreamDefaultWriter<Uint8Array>;
+  readonly #pipes: Pipes;
   readonly #packer = new TaskPacker<Frame>((frame) => frame);
   readonly #frames: PipedFrames;
   /** Entries by slot, in the order they were given. */
@@ -160,7 +158,6 @@ export class TaskProcess {
   #isEnded = false;
   /** `performance.now()` of this thread when that of the process was 0. */
   #zeroAt = 0;
-  #lastWords = "";
   #reason: string | undefined = undefined;
   #functionHash: FunctionHash | undefined = undefined;
   #tooManyBytes = 0;
@@ -183,6 +180,8 @@ export class TaskProcess {
   /** `performance.now()` when it was given requests, or has ended one; and that at the last look. */
   #progressAt = 0;
   #seenAt = 0;
+  /** Batches of requests that are not written yet. */
+  #piping = 0;
   /** Whether something waits in it behind a task that blocks it. */
   #isBlocked = false;
   /** Looks without progress, … */
@@ -205,8 +204,16 @@ export class TaskProcess {
     this.#mostMemory = mostMemory(options.memoryBytes);
     this.#frames = new PipedFrames(options.memoryBytes);
     this.#child = launch(options, sandbox.permissions, sandbox.byClient);
-    this.#stdin = this.#child.stdin.getWriter();
-    this.#stdin.closed.catch(() => {}); // it has ended, which its status tells
+    this.#pipes = new Pipes(this.#child, {
+      // Tasks share the process with what reports, so nothing of it is trusted.
+      read: (given) => this.#read(reportFrom(given)),
+      onUnreadable: (error) =>
+        this.kill(
+          `what it reported can't be read (${String(error)}): a task wrote to file descriptor 1, which ` +
+            `belongs to the worker. Use console.log or Deno.stdout`,
+        ),
+      onText: (bytes) => this.#isReady && writeAll(bytes), // what tasks write past their console
+    });
     this.ended = this.#watch();
   }
 
@@ -266,12 +273,25 @@ export class TaskProcess {
       entry.process = this;
       if (entry.isAlone) this.#suspect = entry;
       entry.since = now;
-      entry.hasBegun = entry.hasSeceded = false;
+      entry.isPiped = entry.hasBegun = entry.hasSeceded = false;
       entry.slot = this.#freeSlots.pop() as number;
       this.#entries.set(entry.slot, entry);
       slots.push(entry.slot);
     }
-    this.#write(runParcel(this.#packer.pack(entries), slots, this.#frames));
+    this.#piping++;
+    const pieces = runParcel(this.#packer.pack(entries), slots, this.#frames);
+    this.#pipes.write(pieces, () => this.#onPiped(entries));
+  }
+
+  #onPiped(entries: readonly Entry[]): void {
+    this.#piping--;
+    const now = performance.now();
+    for (let i = 0; i < entries.length; i++) { // hot: per task
+      const entry = entries[i] as Entry;
+      if (entry.process !== this) continue;
+      entry.isPiped = true;
+      entry.since = now;
+    }
   }
 
   /**
@@ -281,6 +301,7 @@ export class TaskProcess {
   runningFor(entry: Entry): number | undefined {
     if (!entry.hasBegun) {
       if (!this.#isReady) return undefined;
+      if (!entry.isPiped && !this.#pipes.isStuck) return undefined; // a time-out still ends a stopped process
       const running = this.#entries.values().filter((one) => !this.#seceded.has(one));
       if (!running.take(this.#tasksPerThread).some((one) => one === entry)) return undefined;
       this.#noteBegun(entry, this.#progressAt);
@@ -297,7 +318,7 @@ export class TaskProcess {
   stop(entry: Entry, reason: StopReason): void {
     entry.stopReason = reason;
     this.#stopped.add(entry);
-    this.#write(stopParcel(entry.slot, StopOrder[reason], this.#stopped.size));
+    this.#pipes.write(stopParcel(entry.slot, StopOrder[reason], this.#stopped.size));
     this.#tell({ op: "interrupt", slot: entry.slot });
   }
 
@@ -305,7 +326,7 @@ export class TaskProcess {
   takeBack(entries: Iterable<Entry>, isLate = false): void {
     const asked = new Set(entries);
     this.#asked.push(asked);
-    this.#write(withdrawParcel(Array.from(asked, ({ slot }) => slot), isLate));
+    this.#pipes.write(withdrawParcel(Array.from(asked, ({ slot }) => slot), isLate));
   }
 
   /**
@@ -313,6 +334,8 @@ export class TaskProcess {
    * end that is also what has ended, and whose outcomes wait for the end of a long task, if it can run again.
    */
   releaseWaiting(): void {
+    // These wait behind no task. Taken back, they would wait as long in the next process, and never run.
+    if (!this.#isReady || this.#piping > 0 || this.taskCount === 1) return;
     const isSilent = this.#entries.size > 0 && this.#progressAt === this.#seenAt;
     this.#seenAt = this.#progressAt;
     this.#silentLooks = isSilent ? this.#silentLooks + 1 : 0;
@@ -339,9 +362,10 @@ export class TaskProcess {
 
   /** Called at regular intervals: tells an idle process what it can forget, as the next tasks would. */
   tidy(): void {
-    if (this.#silentLooks === 0) this.#frames.look(); // the task after a long one may take the same
+    // The task after a long one may take the same.
+    if (this.#silentLooks === 0 && this.#piping === 0) this.#frames.look();
     const hasNews = this.#packer.hasForgotten || this.#frames.hasDropped;
-    if (this.isIdle && hasNews) this.#write(runParcel(this.#packer.pack([]), [], this.#frames));
+    if (this.isIdle && hasNews) this.#pipes.write(runParcel(this.#packer.pack([]), [], this.#frames));
   }
 
   /** Has it free what its tasks have left. */
@@ -395,31 +419,14 @@ export class TaskProcess {
   }
 
   #tell(command: Exclude<ThreadCommand, { op: "run" }>): void {
-    this.#write(commandParcel(command));
-  }
-
-  /** Writes without waiting; if the process has ended, nobody reads it. */
-  #write(pieces: readonly Uint8Array[]): void {
-    if (this.#isEnded) return;
-    for (let i = 0; i < pieces.length; i++) this.#stdin.write(pieces[i]).catch(() => {});
+    this.#pipes.write(commandParcel(command));
   }
 
   async #watch(): Promise<void> {
-    const stdout = this.#child.stdout.getReader({ mode: "byob" });
-    const stderr = this.#child.stderr.getReader();
-    const reads = Promise.all([this.#readReports(stdout), this.#readText(stderr)]);
-    const { code, signal } = await this.#child.status;
-    // Programs that a task has started may hold the pipes open.
-    const timer = setTimeout(() => {
-      stdout.cancel().catch(() => {});
-      stderr.cancel().catch(() => {});
-    }, LAST_WORDS_MS);
-    await reads;
-    clearTimeout(timer);
+    const { code, signal } = await this.#pipes.ended;
     this.#isEnded = true;
     this.#links?.close();
     clearTimeout(this.#endTimer);
-    this.#stdin.close().catch(() => {});
     this.#listener.onEnd(this, {
       code,
       signal,
@@ -429,40 +436,8 @@ export class TaskProcess {
       culprit: this.#culprit,
       isLeftOver: this.#isLeftOver,
       wasReady: this.#isReady,
-      lastWords: this.#lastWords,
+      lastWords: this.#pipes.lastWords,
     });
-  }
-
-  async #readReports(stream: ReadableStreamBYOBReader): Promise<void> {
-    const reader = new ParcelReader(async (view) => {
-      const { value, done } = await stream.read(view);
-      return done ? undefined : value;
-    });
-    for (;;) {
-      let act: () => void;
-      try {
-        const given = await reader.next();
-        if (given === undefined) return;
-        act = this.#read(reportFrom(given));
-      } catch (error) {
-        // Tasks share the process with what reports, so nothing of it is trusted.
-        this.kill(
-          `what it reported can't be read (${String(error)}): a task wrote to file descriptor 1, which ` +
-            `belongs to the worker. Use console.log or Deno.stdout`,
-        );
-        return await stream.cancel().catch(() => {});
-      }
-      act();
-    }
-  }
-
-  /** Passes on what tasks write past their console. */
-  async #readText(stream: ReadableStreamDefaultReader<Uint8Array>): Promise<void> {
-    const decoder = new TextDecoder();
-    for (let { value } = await stream.read(); value !== undefined; { value } = await stream.read()) {
-      this.#lastWords = (this.#lastWords + decoder.decode(value, { stream: true })).slice(-LAST_WORDS);
-      if (this.#isReady) writeAll(value);
-    }
   }
 
   /** Reads a report. Returns what tells the listener. */
@@ -565,7 +540,7 @@ export class TaskProcess {
     entry.process = undefined;
     this.#progressAt = performance.now();
     if (entry.stopReason === undefined || !this.#stopped.delete(entry)) return;
-    this.#write(stopParcel(-1, StopOrder.none, this.#stopped.size));
+    this.#pipes.write(stopParcel(-1, StopOrder.none, this.#stopped.size));
   }
 
   /** Forgets requests. Their slots are free when the process says that it passed them. */

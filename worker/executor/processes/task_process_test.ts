@@ -17,8 +17,10 @@ async function startPlayed(keepsState = false, isReady = true) {
   const status = Promise.withResolvers<unknown>();
   const closed = Promise.withResolvers<void>();
   let reports!: ReadableByteStreamController;
+  const pipe = { room: Promise.resolve() };
+  const write = (bytes: Uint8Array) => (written.push(bytes), pipe.room);
   const child = {
-    stdin: new WritableStream({ write: (bytes) => void written.push(bytes), close: closed.resolve }),
+    stdin: new WritableStream({ write, close: closed.resolve }),
     stdout: new ReadableStream({ type: "bytes", start: (controller) => void (reports = controller) }),
     stderr: ReadableStream.from([]),
     status: status.promise,
@@ -51,6 +53,11 @@ async function startPlayed(keepsState = false, isReady = true) {
     process.run([entry]);
     return entry;
   };
+  /** Looks for tasks that wait, more often than its patience lasts. */
+  const look = async () => {
+    await new Promise((resolve) => setImmediate(resolve)); // writes end, if the pipe has room
+    for (let i = 0; i < 20; i++) process.releaseWaiting();
+  };
   /** Ends it. Returns all that it was sent. */
   const end = async () => {
     reports.close();
@@ -60,7 +67,7 @@ async function startPlayed(keepsState = false, isReady = true) {
     return written;
   };
   if (isReady) await report(reportParcel({ op: "ready", timeOrigin: 0 }));
-  return { process, run, report, takenBack, end };
+  return { process, pipe, run, look, report, takenBack, end };
 }
 
 function row({ slot }: Entry, kind: "skipped" | "rescheduled"): Uint8Array[] {
@@ -85,9 +92,10 @@ for (const first of ["withdrawn", "skipped"]) {
 }
 
 Deno.test("TaskProcess keeps a request that got the slot of one which it asked for too late", async () => {
-  const { process, run, report, takenBack } = await startPlayed();
+  const { process, run, look, report, takenBack } = await startPlayed();
+  await report(row(run("first"), "rescheduled"));
   const ended = run("a");
-  for (let look = 0; look < 20; look++) process.releaseWaiting();
+  await look();
   await report(row(ended, "rescheduled"));
   assertEquals(run("b").slot, ended.slot);
   await report(withdrawn(ended));
@@ -96,19 +104,67 @@ Deno.test("TaskProcess keeps a request that got the slot of one which it asked f
 
 Deno.test("TaskProcess asks for requests that have ended only if they can run again", async () => {
   for (const keepsState of [false, true]) {
-    const { process, run, end } = await startPlayed(keepsState);
+    const { run, look, report, end } = await startPlayed(keepsState);
+    await report(row(run("first"), "rescheduled"));
     const { slot } = run("a");
-    for (let look = 0; look < 20; look++) process.releaseWaiting();
-    assertEquals((await end()).slice(1), withdrawParcel([slot], !keepsState));
+    await look();
+    assertEquals((await end()).slice(2), withdrawParcel([slot], !keepsState));
   }
 });
 
+Deno.test("TaskProcess takes nothing back while the process starts", async () => {
+  const { run, look, end } = await startPlayed(false, false);
+  run("a");
+  run("b");
+  await look();
+  assertEquals((await end()).slice(2), []);
+});
+
+Deno.test("TaskProcess takes nothing back that is still being piped", async () => {
+  const { pipe, run, look, end } = await startPlayed();
+  const { promise, resolve } = Promise.withResolvers<void>();
+  pipe.room = promise;
+  run("a");
+  run("b");
+  await look();
+  resolve();
+  assertEquals((await end()).slice(2), []);
+});
+
+Deno.test("TaskProcess leaves a process the only task that it ever got", async () => {
+  const { run, look, end } = await startPlayed();
+  run("a");
+  await look();
+  assertEquals((await end()).slice(1), []);
+});
+
 Deno.test("TaskProcess counts no time for a task while the process starts", async () => {
-  const { process, run, report, end } = await startPlayed(false, false);
+  const { process, run, look, report, end } = await startPlayed(false, false);
   const entry = run("a");
+  await look();
   assertEquals(process.runningFor(entry), undefined);
   const before = performance.now();
   await report(reportParcel({ op: "ready", timeOrigin: 0 }));
   assertEquals([typeof process.runningFor(entry), entry.since >= before], ["number", true]);
+  await end();
+});
+
+Deno.test("TaskProcess counts no time for a task while it is piped, unless the process reads nothing", async () => {
+  const { process, pipe, run, look, end } = await startPlayed();
+  const { promise, resolve } = Promise.withResolvers<void>();
+  pipe.room = promise;
+  let now = performance.now() + 1;
+  performance.now = () => now;
+  try {
+    const entry = run("a");
+    assertEquals(process.runningFor(entry), undefined);
+    now += 60_000;
+    assertEquals(process.runningFor(entry)?.toFixed(), "60");
+    resolve();
+    await look();
+    assertEquals(process.runningFor(entry), 0);
+  } finally {
+    Reflect.deleteProperty(performance, "now");
+  }
   await end();
 });
