@@ -11,9 +11,11 @@ import { shared } from "../inside/packing.ts";
 
 /** A frame is kept when it is piped this often. To keep it costs a copy, and most are used once or twice. */
 const PIPED_TIMES = 3;
-/** Bytes that a process keeps at most, and that as a part of its memory limit. */
-const BYTES_MAX = 256 * 2 ** 20;
-const MEMORY_PART = 1 / 16;
+/** Part of the memory limit that one process keeps at most, and that all of a worker do, … */
+const PART_OF_ONE = 1 / 16;
+const PART_OF_ALL = 1 / 4;
+/** … unless that leaves each less than this. Also what each keeps without a limit. */
+const USUAL_BYTES = 256 * 2 ** 20;
 /** Looks after which a frame is dropped that no task took. None is dropped for another: it might be next. */
 const UNUSED_LOOKS = 10;
 
@@ -36,6 +38,12 @@ interface Piped {
   unusedLooks: number;
 }
 
+/** Returns the bytes that each of `processes` may keep, given their memory limit; that is 0 for none. */
+export function keptBytesOf(memoryBytes: number, processes: number): number {
+  if (memoryBytes === 0) return USUAL_BYTES;
+  return Math.min(memoryBytes * PART_OF_ONE, Math.max(memoryBytes * PART_OF_ALL / processes, USUAL_BYTES));
+}
+
 /** The worker's end: knows which frames one process keeps. */
 export class PipedFrames {
   readonly #piped = new WeakMap<Uint8Array, Piped>();
@@ -44,9 +52,9 @@ export class PipedFrames {
   #room: number;
   #lastNumber = 0;
 
-  /** @param memoryBytes Bytes that the process may use; 0 for no limit. */
-  constructor(memoryBytes: number) {
-    this.#room = Math.min((memoryBytes || Infinity) * MEMORY_PART, BYTES_MAX);
+  /** @param keptBytes Bytes that the process may keep. */
+  constructor(keptBytes: number) {
+    this.#room = keptBytes;
   }
 
   /** Whether the process has frames that are dropped here. The next batch tells it. */

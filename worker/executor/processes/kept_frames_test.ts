@@ -3,11 +3,11 @@ import { remoteModule } from "../../../client/functions/remote_module.ts";
 import type { Key } from "../../../messages/common.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values.ts";
 import { type AnyFunction, Harness, success } from "../../../testing/executor_harness.ts";
-import { KeptFrames, PipedFrames } from "./kept_frames.ts";
+import { keptBytesOf, KeptFrames, PipedFrames } from "./kept_frames.ts";
 
 /** Both ends, for a process that may keep 100 bytes. */
 function ends() {
-  const [worker, process] = [new PipedFrames(1600), new KeptFrames()];
+  const [worker, process] = [new PipedFrames(100), new KeptFrames()];
   /** Sends a batch, and checks what arrives. Returns the bytes that were piped. */
   const send = (...frames: Uint8Array[]) => {
     const [piped, keeping = { numbers: [], dropped: [] }] = worker.pipe(frames);
@@ -19,6 +19,11 @@ function ends() {
   const look = (times: number) => Array.from({ length: times }, () => worker.look());
   return { worker, send, look };
 }
+
+Deno.test("keptBytesOf grows with the memory limit, which all processes share", () => {
+  const mib = (gib: number, processes: number) => keptBytesOf(gib * 2 ** 30, processes) / 2 ** 20;
+  assertEquals([mib(0, 1), mib(1, 1), mib(16, 2), mib(16, 8), mib(16, 64)], [256, 64, 1024, 512, 256]);
+});
 
 Deno.test("PipedFrames pipes a frame three times, and those that don't fit each time", () => {
   const { send } = ends();

@@ -30,6 +30,8 @@ export interface ProcessOptions extends EntryArguments {
   readonly entry: string;
   /** Limit of its JavaScript heap in MiB. */
   readonly heapMib: number;
+  /** Bytes of operands that it may keep for further tasks. */
+  readonly keptBytes: number;
   /** Opens links for its tasks, if they can have any. */
   readonly serveLinks?: ServeLinks | undefined;
 }

@@ -80,9 +80,12 @@ export function recordOf({ text }: Pick<Parcel, "text">): Readonly<Record<string
 
 /**
  * Reads into the beginning of a buffer and returns what was read, which may lie in another buffer then;
- * nothing at the end.
+ * nothing at the end. `isLarge` says that much more is on its way.
  */
-export type ReadInto = (view: Uint8Array<ArrayBuffer>) => Promise<Uint8Array<ArrayBuffer> | undefined>;
+export type ReadInto = (
+  view: Uint8Array<ArrayBuffer>,
+  isLarge: boolean,
+) => Promise<Uint8Array<ArrayBuffer> | undefined>;
 
 /** Reads parcels. Large buffers are read to where they stay. */
 export class ParcelReader {
@@ -126,7 +129,7 @@ export class ParcelReader {
       at += some.byteLength;
       if (at === size) return bytes;
       const isLarge = size - at >= this.#chunk.byteLength;
-      const read = await this.#read(isLarge ? bytes.subarray(at) : this.#chunk);
+      const read = await this.#read(isLarge ? bytes.subarray(at) : this.#chunk, isLarge);
       if (read === undefined) return undefined;
       if (isLarge) {
         bytes = new Uint8Array(read.buffer, 0, size);

@@ -25,6 +25,7 @@ import { heapMibOf, rulesOf } from "../inside/task_rules.ts";
 import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
 import type {} from "./entry.ts"; // for `deno install`: see `internal/package_files.ts`
+import { keptBytesOf } from "./kept_frames.ts";
 import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions } from "./launch.ts";
 import { TaskPermissionError } from "./permission_error.ts";
 import { Entry, type ProcessEnd, type ProcessListener, type Sandbox, TaskProcess } from "./task_process.ts";
@@ -102,6 +103,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       entry: options.entry ?? ENTRY,
       heapMib: heapMibOf(options),
       memoryBytes: options.memoryBytes ?? 0,
+      keptBytes: keptBytesOf(options.memoryBytes ?? 0, this.nthreads),
       serveLinks: options.serveLinks,
       rules: rulesOf(options),
     };

@@ -73,8 +73,10 @@ function relay(
       toldSeconds = seconds;
       send(ParcelKind.usage, [rss, seconds]);
     }, lookMs);
-    const reader = new Reader(async (view) => {
-      const count = await stdin.read(view);
+    let reads = 0;
+    const reader = new Reader(async (view, isLarge) => {
+      // `read` goes through another thread, for each 64 KiB. But the timer needs a turn now and then.
+      const count = isLarge && ++reads % 64 !== 0 ? stdin.readSync(view) : await stdin.read(view);
       return count === null ? undefined : view.subarray(0, count);
     });
     const main = globalThis as unknown as Worker;

@@ -202,7 +202,7 @@ export class TaskProcess {
     this.#keepsState = options.rules.keepsState;
     this.#tasksPerThread = options.rules.tasksPerThread;
     this.#mostMemory = mostMemory(options.memoryBytes);
-    this.#frames = new PipedFrames(options.memoryBytes);
+    this.#frames = new PipedFrames(options.keptBytes);
     this.#child = launch(options, sandbox.permissions, sandbox.byClient);
     this.#pipes = new Pipes(this.#child, {
       // Tasks share the process with what reports, so nothing of it is trusted.

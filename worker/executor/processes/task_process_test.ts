@@ -28,7 +28,14 @@ async function startPlayed(keepsState = false, isReady = true) {
   let heard = () => {};
   const ignore = () => {};
   const rules = rulesOf({ nthreads: 1, onOutcomes: ignore, keepsState });
-  const options = { command: "deno", entry: import.meta.url, heapMib: 64, memoryBytes: 0, rules };
+  const options = {
+    command: "deno",
+    entry: import.meta.url,
+    heapMib: 64,
+    memoryBytes: 0,
+    keptBytes: 0,
+    rules,
+  };
   const { spawn } = Deno.Command.prototype;
   Deno.Command.prototype.spawn = () => child as unknown as Deno.ChildProcess;
   const process = new TaskProcess(1, SANDBOX, options, {
