@@ -34,6 +34,13 @@ export function sharedMemory(bytes: number): Uint8Array<SharedArrayBuffer> {
   return new Uint8Array(new SharedArrayBuffer(bytes));
 }
 
+/** Returns a copy of `bytes` in new shared memory. */
+export function sharedCopy(bytes: Uint8Array): Uint8Array<SharedArrayBuffer> {
+  const copy = sharedMemory(bytes.byteLength);
+  copy.set(bytes);
+  return copy;
+}
+
 /** Notes that this thread refers no more to `bytes` of shared memory, or will soon not. */
 export function noteDropped(bytes: number): void { // hot: per task
   dropped += bytes;

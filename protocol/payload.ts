@@ -122,7 +122,9 @@ export function rejoined(payload: Serialized): Serialized {
   if (header["split-num-sub-frames"] === undefined) return payload;
   const names = header["compression"];
   if (Array.isArray(names) && names.some((name) => name !== null)) return payload;
-  if (frames.some(({ buffer }) => buffer !== frames[0]?.buffer)) return payload;
+  const offsets = header["split-offsets"];
+  const firsts = new Set(isIndexList(offsets) ? offsets : []);
+  if (frames.some(({ buffer }, i) => !firsts.has(i) && buffer !== frames[i - 1]?.buffer)) return payload;
   const { "split-num-sub-frames": _, "split-offsets": __, "compression": ___, ...rest } = header;
   try {
     const joined = joinFrames(payload);

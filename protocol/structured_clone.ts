@@ -20,6 +20,7 @@
 import { nameOn } from "../internal/named_properties.ts";
 import { classNameOf } from "../internal/short_names.ts";
 import { BIG_FRAME_BYTES } from "./frames.ts";
+import { isLent, memoryOf } from "./lent_arrays.ts";
 import { isIndex } from "./msgpack_containers.ts";
 import { encodeMsgpack } from "./msgpack_encode.ts";
 import { isBareArray, isPlainPrototype } from "./plain_data.ts";
@@ -226,6 +227,7 @@ class CloneWriter {
     }
     if (ArrayBuffer.isView(object)) return this.#view(object, id);
     const tag = tagOf(object);
+    if (tag === "SharedArrayBuffer" && this.#partial.has(id)) return LATER; // of lent arrays
     if (tag === "Error") return this.#error(object as Error, id);
     if (!isPlainPrototype(Object.getPrototypeOf(prototype))) throw this.#classLost(object, id);
     const node = this.#builtin(object, tag, id);
@@ -353,13 +355,20 @@ class CloneWriter {
     return family === undefined ? node : [...node, textSlot(family)];
   }
 
-  #view(view: ArrayBufferView, id: number): Node {
+  #checkView(view: ArrayBufferView, id: number): void {
     if (tagOf(view.buffer) !== "ArrayBuffer") throw this.#refusedAt("shared memory can't be sent", id);
     if ((view.buffer as ArrayBuffer).detached) throw this.#refusedAt(TRANSFERRED, id);
     if (!isBuiltinView(view) && !isNodeBuffer(view)) throw this.#classLost(view, id);
+  }
+
+  #view(view: ArrayBufferView, id: number): Node {
+    const lentMemory = isLent(view) ? memoryOf(view) : undefined;
+    if (lentMemory === undefined) this.#checkView(view, id);
     const name = nameOn(view);
     if (name !== undefined) throw this.#refused(withoutProperties(viewName(view)), id, name);
-    const { buffer, byteOffset, byteLength } = mayBeInPool(view) ? new Uint8Array(view) : view;
+    const sent = mayBeInPool(view) ? new Uint8Array(view) : view;
+    const { byteOffset, byteLength } = sent;
+    const buffer = lentMemory ?? sent.buffer;
     // If a buffer itself is not part of the value, only the bytes that views show are sent.
     let bufferId = this.#ids.get(buffer);
     if (bufferId === undefined) {

@@ -6,9 +6,10 @@
  */
 
 import { codeOf, ownErrorClass } from "../internal/errors.ts";
+import { lend } from "./lent_arrays.ts";
 import { define, expectElements, isIndex } from "./msgpack_containers.ts";
 import { decodeMsgpack } from "./msgpack_decode.ts";
-import { ownBytes } from "./payload.ts";
+import { ownBytes, sharedBytes } from "./payload.ts";
 import { SerializationError } from "./serialized.ts";
 import { CloneKind, DECIMALS_MAX, DENO_ERRORS, ERROR_FIELDS } from "./structured_clone.ts";
 
@@ -55,7 +56,7 @@ export function viewClass(name: string): ViewClass | undefined {
 /** Returns a view of a class by name; undefined if there is no such class here. */
 function makeView(
   name: string,
-  ...place: readonly [buffer: ArrayBuffer, byteOffset: number, length: number]
+  ...place: readonly [buffer: ArrayBufferLike, byteOffset: number, length: number]
 ): ArrayBufferView | undefined {
   const { Buffer } = globalThis as { readonly Buffer?: { from(...place: unknown[]): Uint8Array } };
   if (name === "Buffer") return Buffer?.from(...place); // Node's class for bytes has no constructor
@@ -69,15 +70,36 @@ function makeView(
  * @throws {SerializationError} If they are damaged.
  */
 export function decodeClone(body: Uint8Array, buffers: readonly Uint8Array[]): unknown {
+  const [root, nodes] = partsOf(body);
+  return new CloneReader(nodes, buffers, ownBytes).read(root);
+}
+
+/**
+ * As {@linkcode decodeClone}, but typed arrays in shared memory are lent. All is copied if the value has such
+ * memory in another form, too: an `ArrayBuffer`, `Buffer` or `DataView` can't be lent.
+ */
+export function decodeLentClone(body: Uint8Array, buffers: readonly Uint8Array[]): unknown {
+  const [root, nodes] = partsOf(body);
+  const reader = new CloneReader(nodes, buffers, sharedBytes);
+  const value = reader.read(root);
+  return reader.exposesShared ? new CloneReader(nodes, buffers, ownBytes).read(root) : value;
+}
+
+function partsOf(body: Uint8Array): readonly [root: unknown, nodes: readonly unknown[]] {
   const parts = decodeMsgpack(body);
   if (!Array.isArray(parts) || parts.length !== 2 || !Array.isArray(parts[1])) {
     throw damaged("no list of nodes");
   }
-  const reader = new CloneReader(parts[1], buffers);
-  return reader.read(parts[0]);
+  return [parts[0], parts[1]];
 }
 
 class CloneReader {
+  /** Whether the value has shared memory other than in lent arrays. */
+  exposesShared = false;
+  /** Returns the bytes that the value gets for those of a frame. */
+  readonly #take: (bytes: Uint8Array) => Uint8Array;
+  /** Nodes of buffers that are shared memory. */
+  #shared: Set<number> | undefined = undefined;
   readonly #nodes: readonly unknown[];
   readonly #buffers: readonly Uint8Array[];
   /** Buffers that belong to an object already. */
@@ -86,7 +108,12 @@ class CloneReader {
   /** Offset of the first byte that was sent, for each buffer. */
   readonly #starts: number[] = [];
 
-  constructor(nodes: readonly unknown[], buffers: readonly Uint8Array[]) {
+  constructor(
+    nodes: readonly unknown[],
+    buffers: readonly Uint8Array[],
+    take: (bytes: Uint8Array) => Uint8Array,
+  ) {
+    this.#take = take;
     this.#nodes = nodes;
     this.#buffers = buffers;
   }
@@ -133,7 +160,7 @@ class CloneReader {
         );
       case CloneKind.Buffer:
         this.#starts[id] = indexOf(node[1]);
-        return this.#buffer(node[2]);
+        return this.#buffer(node[2], id);
       case CloneKind.View:
         return undefined;
       case CloneKind.Boxed:
@@ -226,21 +253,24 @@ class CloneReader {
     }
   }
 
-  #buffer(data: unknown): ArrayBuffer {
+  #buffer(data: unknown, id: number): ArrayBufferLike {
     if (data instanceof Uint8Array) return ownBytes(data).buffer;
     const index = indexOf(data);
     const bytes = this.#buffers[index];
     if (bytes === undefined) throw damaged("a missing buffer");
     if (this.#taken.has(index)) throw damaged("a buffer that occurs twice"); // each may be a copy
     this.#taken.add(index);
-    return ownBytes(bytes).buffer;
+    const { buffer } = this.#take(bytes);
+    if (!(buffer instanceof ArrayBuffer)) (this.#shared ??= new Set()).add(id);
+    return buffer;
   }
 
   #view(node: readonly unknown[]): unknown {
     const name = textOf(node[1]);
     const bufferId = indexOf(listOf(node[2])[0]);
-    const buffer = this.#objects[bufferId];
-    if (!(buffer instanceof ArrayBuffer)) throw damaged("a view of no buffer");
+    const buffer = this.#objects[bufferId] as ArrayBufferLike;
+    const isShared = this.#shared?.has(bufferId) === true;
+    if (!isShared && !(buffer instanceof ArrayBuffer)) throw damaged("a view of no buffer");
     let view: ArrayBufferView | undefined;
     try {
       view = makeView(name, buffer, indexOf(node[3]) - (this.#starts[bufferId] ?? 0), indexOf(node[4]));
@@ -248,6 +278,9 @@ class CloneReader {
       throw damaged("a view beyond its buffer", cause);
     }
     if (view === undefined) throw damaged(`no views are called "${name}" here`);
+    if (!isShared) return view;
+    if (name !== "Buffer" && name !== "DataView") return lend(view);
+    this.exposesShared = true;
     return view;
   }
 
@@ -258,6 +291,7 @@ class CloneReader {
     if (id === -2 && typeof slot[1] === "string") return bigintOf(slot[1]);
     if (id === -3 && slot[1] instanceof Uint8Array) return fromUtf16(slot[1]);
     if (id < 0 || id >= this.#objects.length) throw damaged(`no node ${id}`);
+    if (this.#shared?.has(id) === true) this.exposesShared = true;
     return this.#objects[id];
   }
 }

@@ -7,6 +7,7 @@
 import { messageOf } from "../internal/errors.ts";
 import { nameOn } from "../internal/named_properties.ts";
 import { classNameOf } from "../internal/short_names.ts";
+import { isLent, lend, memoryOf } from "./lent_arrays.ts";
 import { decodeMsgpack } from "./msgpack_decode.ts";
 import { typedArrayOf } from "./numpy.ts";
 import { joinBytes, joinFrames, ownBytes, sharedBytes } from "./payload.ts";
@@ -17,7 +18,7 @@ import { encodePlain } from "./plain_encode.ts";
 import { type KnownObjects, plainFromPython, valueForPython } from "./python_values.ts";
 import { SerializationError, Serialized, type SerializedHeader } from "./serialized.ts";
 import { encodeClone, isBuiltinView, viewName } from "./structured_clone.ts";
-import { decodeClone } from "./structured_clone_decode.ts";
+import { decodeClone, decodeLentClone } from "./structured_clone_decode.ts";
 
 export { SerializationError };
 
@@ -44,11 +45,16 @@ export function serializeValue(value: unknown, path = "value"): Serialized {
 }
 
 function viewPayload(view: ArrayBufferView): Serialized | undefined {
-  if (!(view.buffer instanceof ArrayBuffer) || view.buffer.detached || !isBuiltinView(view)) return undefined;
-  if (nameOn(view) !== undefined) return undefined;
-  const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
+  const buffer = isLent(view) ? memoryOf(view) : bufferIfUsual(view);
+  if (buffer === undefined || nameOn(view) !== undefined) return undefined;
+  const bytes = new Uint8Array(buffer, view.byteOffset, view.byteLength);
   const kind = kindOfArray(viewName(view));
   return kind === undefined ? undefined : payloadOfKind(kind, bytes);
+}
+
+function bufferIfUsual(view: ArrayBufferView): ArrayBuffer | undefined {
+  const { buffer } = view;
+  return buffer instanceof ArrayBuffer && !buffer.detached && isBuiltinView(view) ? buffer : undefined;
 }
 
 function clonePayload(value: unknown, path: string): Serialized {
@@ -73,15 +79,21 @@ export function deserializeValue(payload: Serialized, known?: KnownObjects): unk
 }
 
 /**
- * Deserializes a typed array, for somebody who only reads it: shared memory is not copied. Returns undefined
- * for other values.
+ * Deserializes a value for somebody who changes nothing in it: typed arrays in shared memory are lent, not
+ * copied (`lent_arrays.ts`). Returns undefined for a value that can't be read this way.
  *
  * @throws {SerializationError} If JavaScript can't represent it.
  */
-export function deserializeShared(payload: Serialized): ArrayBufferView | undefined {
+export function deserializeLent(payload: Serialized): unknown {
   const { header } = payload;
-  if (header["serializer"] !== "dask" || header["is-collection"] === true) return undefined;
-  return daskValue(header, joinFrames(payload), sharedBytes);
+  if (header["is-collection"] === true) return undefined;
+  if (header["serializer"] === "javascript") {
+    const [body = missing(), ...buffers] = joinFrames(payload);
+    return buffers.length === 0 ? undefined : decodeLentClone(body, buffers);
+  }
+  if (header["serializer"] !== "dask") return undefined;
+  const array = daskValue(header, joinFrames(payload), sharedBytes);
+  return array.buffer instanceof ArrayBuffer ? array : lend(array);
 }
 
 /** Deserializes a value from the body of a message. It shares no memory with `inline`. */

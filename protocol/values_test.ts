@@ -9,7 +9,7 @@ import { decodeClone } from "./structured_clone_decode.ts";
 import {
   deserializeArguments,
   deserializeFrame,
-  deserializeShared,
+  deserializeLent,
   deserializeValue,
   payloadForPython,
   serializeArguments,
@@ -517,9 +517,9 @@ Deno.test("serializeValue says how many frames there are, and deserializeValue j
   assertEquals(deserializeValue(cut), ["text"]);
 });
 
-Deno.test("deserializeShared reads a typed array, and leaves other values and collections alone", () => {
+Deno.test("deserializeLent reads a typed array, and leaves plain data and collections alone", () => {
   const payload = serializeValue(Float64Array.of(1, 2));
-  assertEquals(deserializeShared(payload), Float64Array.of(1, 2));
+  assertEquals(deserializeLent(payload), Float64Array.of(1, 2));
   const collection = new Serialized({ ...payload.header, "is-collection": true }, payload.frames);
-  assertEquals([serializeValue("text"), collection].map(deserializeShared), [undefined, undefined]);
+  assertEquals([serializeValue("text"), collection].map(deserializeLent), [undefined, undefined]);
 });

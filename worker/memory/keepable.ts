@@ -7,6 +7,7 @@
  * @module
  */
 
+import { sharedCopy } from "../../internal/shared_memory.ts";
 import { Slab } from "../../internal/slab.ts";
 import { isRecord } from "../../messages/common.ts";
 import { BIG_FRAME_BYTES } from "../../protocol/frames.ts";
@@ -19,11 +20,27 @@ const slab = new Slab(BLOCK_BYTES);
 
 /** Returns a result that came in a message, without a hold on the message, and in one piece for threads. */
 export function keepable(received: Serialized): Serialized { // hot: per result
-  const payload = rejoined(received);
+  const payload = apart(rejoined(received));
   const { header, frames } = payload;
   const isConstant = Object.isFrozen(header); // not from a message
   if (isConstant && !frames.some(keepsOthers)) return payload;
   return new Serialized(isConstant ? header : copied(header), copied(frames));
+}
+
+/**
+ * A frame of just the size of shards is read into one buffer with the next. Threads share only whole buffers,
+ * so both would be copied for each task.
+ */
+function apart(payload: Serialized): Serialized {
+  const { header, frames } = payload;
+  if (frames.length < 2 || header["split-num-sub-frames"] !== undefined || !frames.some(isBigPart)) {
+    return payload;
+  }
+  return new Serialized(header, frames.map((frame) => isBigPart(frame) ? sharedCopy(frame) : frame));
+}
+
+function isBigPart({ byteLength, buffer }: Uint8Array): boolean {
+  return byteLength >= BIG_FRAME_BYTES && byteLength < buffer.byteLength;
 }
 
 function keepsOthers({ byteLength, buffer }: Uint8Array): boolean {

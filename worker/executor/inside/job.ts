@@ -39,11 +39,9 @@ const NO_BATCH: Batch = {
 
 /** A result that a task reads where it is. */
 export interface LentValue {
-  /** Index of the argument that it is. */
-  readonly argument: number;
-  /** Its memory. */
-  readonly bytes: Uint8Array;
-  /** Checksum of the memory before the task. */
+  /** Its position among the dependencies of the task. */
+  readonly position: number;
+  /** Checksum of the memory before the task; 0 unless the worker validates. */
   readonly sum: number;
 }
 
@@ -69,8 +67,8 @@ export class Job {
   waited = 0;
   /** Whether its outcome is known. */
   isEnded = false;
-  /** Results in shared memory that it reads. */
-  readonly lent: LentValue[] = [];
+  /** Results in shared memory that it reads, by that memory. */
+  lent: Map<ArrayBufferLike, LentValue> | undefined = undefined;
   /** Its references by dependency, once one of these may be lent. */
   places: ReadonlyMap<unknown, readonly PackedReference[]> | undefined = undefined;
   /** Whether a check has thrown in it. */
@@ -95,6 +93,7 @@ export class Job {
   end(): void { // hot: per task
     this.isEnded = true;
     this.batch = NO_BATCH;
+    this.lent = undefined;
     this.seceded?.ended.resolve();
   }
 

@@ -59,27 +59,27 @@ export class KeptOperands {
    *
    * @param task Who asks. It never gets an object twice: two operands with equal bytes are still two.
    * @param payload The operand; its frames are only read.
-   * @param decode Returns a value of it that nobody else has.
+   * @param decode Returns a value of it that nobody else has. It is told whether that is to be kept.
    * @param row Stands for the operand in its batch, if {@linkcode KeptOperands.getByRow} is to find it.
    */
-  get(task: object, payload: Serialized, decode: () => unknown, row?: object): unknown {
+  get(task: object, payload: Serialized, decode: (isKept: boolean) => unknown, row?: object): unknown {
     const { header, frames, nbytes } = payload;
     // The order in the header of one of Python's collections matters, and is not compared.
-    if (nbytes > KEPT_BYTES_MAX || header["is-collection"] === true) return decode();
+    if (nbytes > KEPT_BYTES_MAX || header["is-collection"] === true) return decode(false);
     const sum = frames.reduce(withSample, nbytes);
     const seen = this.#recent.get(sum);
     this.#recent.delete(sum);
     this.#recent.set(sum, seen ?? "used once");
     if (this.#recent.size > RECENT_MAX) this.#recent.delete(this.#recent.keys().next().value as number);
-    if (seen === undefined || seen === "not to be shared") return decode();
+    if (seen === undefined || seen === "not to be shared") return decode(false);
     const known = seen === "used once" ? undefined : seen.deref();
-    if (known?.task === task) return decode();
+    if (known?.task === task) return decode(false);
     if (known !== undefined && isDeepStrictEqual(known.header, header) && areEqual(known.frames, frames)) {
       known.task = task;
       if (row !== undefined) this.#byRow.set(row, seen as WeakRef<Kept>);
       return known.value;
     }
-    const kept: Kept = { header, frames: frames.map(lasting), value: decode(), task };
+    const kept: Kept = { header, frames: frames.map(lasting), value: decode(true), task };
     this.#recent.set(sum, mayBeShared(kept.value) ? new WeakRef(kept) : "not to be shared");
     return kept.value;
   }

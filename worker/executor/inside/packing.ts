@@ -16,7 +16,7 @@ import type { CarriedInputs } from "../../../messages/run_spec.ts";
 import type { LineLevel } from "../executor.ts";
 import type { LinkMessage } from "../links.ts";
 import type { TaskRules } from "./task_rules.ts";
-import { sharedMemory } from "../../../internal/shared_memory.ts";
+import { sharedCopy } from "../../../internal/shared_memory.ts";
 import { copiedPayload, kindOf, PayloadKind, payloadOfKind } from "../../../protocol/payload_kinds.ts";
 import { Serialized, type SerializedHeader } from "../../../protocol/serialized.ts";
 
@@ -278,10 +278,7 @@ export function isShared(buffer: ArrayBufferLike): buffer is SharedArrayBuffer {
 /** Returns the memory of a large frame if threads share it; else a copy that they can share. */
 export function shared(frame: Uint8Array): SharedArrayBuffer {
   const { buffer, byteLength } = frame;
-  if (isShared(buffer) && buffer.byteLength === byteLength) return buffer;
-  const copy = sharedMemory(byteLength);
-  copy.set(frame);
-  return copy.buffer;
+  return isShared(buffer) && buffer.byteLength === byteLength ? buffer : sharedCopy(frame).buffer;
 }
 
 /** Gathers the bytes of a batch. Reused from batch to batch. */

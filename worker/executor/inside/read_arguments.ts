@@ -5,7 +5,7 @@
  * @module
  */
 
-import { isLent, ownValue } from "./lent_arrays.ts";
+import { isLent, ownValue } from "../../../protocol/lent_arrays.ts";
 
 /** A function, as far as it matters here. */
 type AnyFunction = (...args: unknown[]) => unknown;
@@ -36,7 +36,7 @@ export class ReadArguments {
   /** Returns the arguments for a call of `fn`, with copies of lent arrays that it does not only read. */
   async settle(fn: AnyFunction, args: readonly unknown[]): Promise<readonly unknown[]> {
     this.isWanted = false;
-    const lent = args.filter(isLent);
+    const lent = args.filter(isLent) as ArrayBufferView[];
     if (lent.length === 0) return args;
     if (copiedBytes < PARSER_BYTES) {
       for (const { byteLength } of lent) copiedBytes += byteLength;

@@ -1,9 +1,10 @@
 /**
  * The arguments of a task: what its client gave, with the results of other tasks in their places.
  *
- * A task may change what it gets, so it gets a copy of memory that others use. Only for a function that reads
- * a typed array and does nothing else with it, the copy is left out (`internal/syntax/read_parameters.ts`).
- * Functions that change nothing at all can get an operand that was decoded for an earlier task.
+ * A task may change what it gets, so it gets a copy of memory that others use. That copy is left out for a
+ * parameter that is a typed array, and is only read (`internal/syntax/read_parameters.ts`). Functions that
+ * change nothing at all (`changes_nothing.ts` there) are lent typed arrays at any depth, or get an operand
+ * that was decoded for an earlier task.
  *
  * @module
  */
@@ -11,10 +12,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { crc32 } from "node:zlib";
 import type { Serialized } from "../../../protocol/serialized.ts";
-import { deserializeArguments, deserializeShared, deserializeValue } from "../../../protocol/values.ts";
+import { deserializeArguments, deserializeLent, deserializeValue } from "../../../protocol/values.ts";
 import type { Batch, Job } from "./job.ts";
 import { KEPT_BYTES_MIN, KeptOperands } from "./kept_operands.ts";
-import { lend } from "./lent_arrays.ts";
 import { changesNothing, FunctionLoadError, onlyReads, type TaskFunction } from "./load_function.ts";
 import {
   Copied,
@@ -79,16 +79,34 @@ function decodeDependency(job: Job, position: number, index: number, validate: b
   const { batch } = job;
   const row = batch.values[index];
   if (row === undefined) throw noValue(index);
-  const lent = row[0] === PLAIN ? undefined : lendDependency(job, position, row, validate);
-  if (lent !== undefined) return lent;
-  const isSmall = row.length === 4 && (row[3] as number) < KEPT_BYTES_MIN; // most have one frame
-  if (isSmall || !changesNothing(functionOf(job))) return decodeOwn(batch, row, index);
-  let value = kept.getByRow(job.task, row);
+  if (row.length === 4 && (row[3] as number) < KEPT_BYTES_MIN) return decodeOwn(batch, row, index);
+  return decodeLarge(job, position, row, index, validate);
+}
+
+function decodeLarge(
+  job: Job,
+  position: number,
+  row: PackedValue,
+  index: number,
+  validate: boolean,
+): unknown {
+  const { batch } = job;
+  const own = () => decodeOwn(batch, row, index);
+  const lent = () => lendDependency(job, position, row, validate);
+  if (!changesNothing(functionOf(job))) {
+    return (isReadArray(job, position, row) ? lent() : undefined) ?? own();
+  }
+  let value = hasLittleToDecode(row) ? lent() : undefined;
+  if (value !== undefined) return value;
+  value = kept.getByRow(job.task, row);
   if (value === undefined) {
     const payload = unpackPayload(batch.bytes, row[0], row, 2, Copied.small);
-    value = kept.get(job.task, payload, () => decodeOwn(batch, row, index), row);
+    // What is kept stands for any operand with equal bytes, so it must not be in the memory of one.
+    value = kept.get(job.task, payload, (isKept) => (isKept ? undefined : lent()) ?? own(), row);
   }
-  if (validate) checkKept(job, value, unpackPayload(batch.bytes, row[0], row, 2, Copied.all));
+  if (validate && !isLentTo(job, position)) {
+    checkKept(job, value, unpackPayload(batch.bytes, row[0], row, 2, Copied.all));
+  }
   return value;
 }
 
@@ -109,24 +127,42 @@ function noValue(index: number): RangeError {
   return new RangeError(`A batch has no value ${index}`);
 }
 
-/** Returns a typed array in shared memory, if the function only reads it where it gets it. */
-function lendDependency(job: Job, position: number, row: PackedValue, validate: boolean): unknown {
-  const { bytes } = job.batch;
-  const [header, , place = 0, length = 0] = row;
-  if (row.length !== 4 || place >= 0 || !isShared(frameView(bytes, place, length).buffer)) return undefined;
+/** Whether an operand may be a large typed array, and is only read wherever the function gets it. */
+function isReadArray(job: Job, position: number, row: PackedValue): boolean {
+  if (row[0] === PLAIN || row.length !== 4 || (row[2] as number) >= 0) return false;
   job.places ??= Map.groupBy(job.task[5], (reference) => reference[0]);
   const places = job.places.get(position) ?? [];
-  const isRead = places.every(([, argument, ...path]) =>
-    path.length === 0 && onlyReads(functionOf(job), argument)
-  );
-  if (!isRead) return undefined;
-  const lent = deserializeShared(unpackPayload(bytes, header, row, 2, Copied.small));
-  if (lent === undefined) return undefined;
-  if (validate) {
-    const all = new Uint8Array(lent.buffer);
-    job.lent.push({ argument: Number(places[0]?.[1]), bytes: all, sum: crc32(all) });
+  return places.every(([, argument, ...path]) => path.length === 0 && onlyReads(functionOf(job), argument));
+}
+
+/** Whether an operand is one frame, or its first is short: that describes the objects around its arrays. */
+function hasLittleToDecode(row: PackedValue): boolean {
+  return row.length === 4 || (row[3] as number) < KEPT_BYTES_MIN;
+}
+
+/** Returns an operand whose large typed arrays are lent; undefined if it has none that can be. */
+function lendDependency(job: Job, position: number, row: PackedValue, validate: boolean): unknown {
+  if (row[0] === PLAIN) return undefined;
+  const { bytes } = job.batch;
+  const buffers: ArrayBufferLike[] = [];
+  for (let i = 2; i < row.length; i += 2) {
+    if ((row[i] as number) < 0) buffers.push(frameView(bytes, row[i] as number, 0).buffer);
   }
-  return lend(lent);
+  // Two operands in one memory would be one array in a result that has both.
+  if (buffers.length === 0 || buffers.some((one) => !isShared(one) || job.lent?.has(one))) return undefined;
+  const value = deserializeLent(unpackPayload(bytes, row[0], row, 2, Copied.small));
+  if (value === undefined) return undefined;
+  job.lent ??= new Map();
+  for (const buffer of buffers) job.lent.set(buffer, { position, sum: validate ? sumOf(buffer) : 0 });
+  return value;
+}
+
+function isLentTo({ lent }: Job, position: number): boolean {
+  return lent?.values().some((one) => one.position === position) === true;
+}
+
+function sumOf(buffer: ArrayBufferLike): number {
+  return crc32(new Uint8Array(buffer));
 }
 
 /**
@@ -134,10 +170,12 @@ function lendDependency(job: Job, position: number, row: PackedValue, validate: 
  *
  * @throws {Error} If it has changed one: then its client was wrong about its function.
  */
-export function checkLent({ key, lent }: Job): void {
-  const changed = lent.find(({ bytes, sum }) => crc32(bytes) !== sum);
-  if (changed === undefined) return;
-  throw new Error(
-    `Task "${key}" has changed the result in args[${changed.argument}], which others use: please report this bug`,
-  );
+export function checkLent({ key, lent, task }: Job): void {
+  for (const [buffer, { position, sum }] of lent ?? []) {
+    if (sumOf(buffer) === sum) continue;
+    const [, argument] = task[5].find((reference) => reference[0] === position) ?? [];
+    throw new Error(
+      `Task "${key}" has changed the result in args[${argument}], which others use: please report this bug`,
+    );
+  }
 }

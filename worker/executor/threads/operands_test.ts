@@ -1,13 +1,16 @@
-import { assertEquals, assertStringIncludes } from "@std/assert";
+import { Buffer } from "node:buffer";
+import { isDeepStrictEqual } from "node:util";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
 import { sharedMemory } from "../../../internal/shared_memory.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack.ts";
-import type { Serialized } from "../../../protocol/serialized.ts";
+import { Serialized } from "../../../protocol/serialized.ts";
 import { bytesPayload, deserializeValue, serializeValue } from "../../../protocol/values.ts";
 import { copied } from "../../../testing/counted_copies.ts";
 import { type AnyFunction, failure, Harness, success } from "../../../testing/executor_harness.ts";
 import type { ExecutionRequest } from "../executor.ts";
+import { shared } from "../inside/packing.ts";
 
 const SIZE = 1 << 20;
 
@@ -41,12 +44,12 @@ function ofModule(fn: AnyFunction | string, declarations = ""): AnyFunction {
 }
 
 /** Returns a function that counts how often a task copies its operand. */
-function countCopies(harness: Harness): (fn: AnyFunction) => Promise<number> {
+function countCopies(harness: Harness): (fn: AnyFunction, operand?: Serialized) => Promise<number> {
   const inThread = () =>
     harness.run(() => (globalThis as unknown as { copiedForTest: typeof copied }).copiedForTest.bytes);
-  return async (fn) => {
+  return async (fn, operand = stored()) => {
     const before = copied.bytes + Number(await inThread());
-    await apply(harness, fn, stored());
+    await apply(harness, fn, operand);
     return (copied.bytes + Number(await inThread()) - before) / SIZE;
   };
 }
@@ -274,4 +277,65 @@ Deno.test("A worker that validates gives no task an operand that another has cha
     }
   }
   throw new Error("All tasks got it");
+});
+
+/** Any value, as a worker keeps it. */
+function storedValue(value: unknown): Serialized {
+  const { header, frames } = serializeValue(value);
+  return new Serialized(header, frames.map((frame) => new Uint8Array(shared(frame))));
+}
+
+type Table = Readonly<Record<"a" | "b", Uint8Array>>;
+
+const column = (byte: number) => new Uint8Array(SIZE).fill(byte);
+
+Deno.test("A task that changes nothing gets the columns of a table without a copy, and passes them on", async () => {
+  await using harness = await Harness.start({ entry, validate: true });
+  const table = { a: column(1), b: column(2) };
+  const operand = storedValue(table);
+  const copies = countCopies(harness);
+  const uses: readonly (readonly [(table: Table) => unknown, number])[] = [
+    [({ a, b }) => [a[9], b.at(-1)], 0],
+    [(t) => t.a, 0],
+    [(t) => ({ ...t, again: t.a, head: t.b.subarray(1, 9) }), 0],
+    [(t) => t.b.subarray(t.b.length / 2), 0.5], // a part must not keep the whole
+    [(t) => [t.a.subarray(0, 9), t.a.subarray(-9)], 0],
+    [(t) => t.a.fill(0).length, 2],
+  ];
+  for (const [use, expected] of uses) {
+    assertEquals(await copies(use, operand), expected, `${use}`);
+    assert(isDeepStrictEqual(await apply(harness, use, operand), use(structuredClone(table))), `${use}`);
+  }
+  assert(isDeepStrictEqual(deserializeValue(operand), table));
+});
+
+Deno.test("A task that seems to change nothing can't reach the memory of a stored table", async () => {
+  await using harness = await Harness.start();
+  const a = column(1);
+  type Memory = Readonly<Record<string, ArrayBuffer>>;
+  const uses: readonly (readonly [unknown, AnyFunction])[] = [
+    [[a, a.buffer], ([x, all]: [Uint8Array, ArrayBuffer]) => new Uint8Array(all).fill(9) && x[0]],
+    [[a, Buffer.from(a.buffer)], ([x, all]: [Uint8Array, Buffer]) => all.slice().fill(9) && x[0]],
+    [[a], ([x]: [Memory], name = "buffer") => new Uint8Array(x[name] as ArrayBuffer).fill(9)[0]],
+    [
+      [new DataView(a.buffer)],
+      ([x]: [Memory], name = "buffer") => new Uint8Array(x[name] as ArrayBuffer).fill(9)[0],
+    ],
+  ];
+  for (const [value, use] of uses) {
+    const operand = storedValue(value);
+    assertEquals([await apply(harness, use, operand), operand.frames[1]?.[0]], [9, 1], `${use}`);
+  }
+});
+
+Deno.test("Two results in the same memory are two arrays for a task that passes them on", async () => {
+  await using harness = await Harness.start();
+  const operand = stored();
+  const request: ExecutionRequest = {
+    ...harness.request((both: unknown) => both, [[null, null]], { references: [["x", 0, 0], ["y", 0, 1]] }),
+    dependencies: [["x" as Key, operand], ["y" as Key, operand]],
+  };
+  harness.executor.execute([request]);
+  const [x, y] = deserializeValue(success(await harness.outcome(request.key)).result) as Uint8Array[];
+  assertEquals([x?.fill(0)[0], y?.[0]], [0, 65]);
 });
