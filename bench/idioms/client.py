@@ -7,6 +7,7 @@ import random
 import sys
 import time
 
+import numpy
 from distributed import Client, Lock, Queue, wait, worker_client
 from distributed.security import Security
 
@@ -71,6 +72,18 @@ async def table(client, count, start):
     start()
     values = await client.gather([client.submit(find, shared, i) for i in range(count)])
     return all(x == find(entries, i) for i, x in enumerate(values))
+
+
+def sum_of_part(table, i):
+    return table["a"][i * 10_000 : (i + 1) * 10_000].sum()
+
+
+async def columns(client, count, start):
+    made = {name: numpy.ones(2_500_000) for name in "abcd"}
+    [shared] = await client.scatter([made], broadcast=True, hash=False)
+    start()
+    sums = await client.gather([client.submit(sum_of_part, shared, i) for i in range(count)])
+    return all(x == 10_000 for x in sums)
 
 
 def fail(x):

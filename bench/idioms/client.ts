@@ -71,6 +71,15 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     const values = await client.gather(indices(count).map((i) => client.submit(find, table, i)));
     return values.every((x, i) => x === entries[i]?.[1]);
   },
+  async columns(client, count, start) {
+    const column = () => new Float64Array(2_500_000).fill(1);
+    const made = { a: column(), b: column(), c: column(), d: column() };
+    using table = await client.scatter(made, { broadcast: true, hash: false });
+    start();
+    const sum = ({ a }: typeof made, i: number) => a.subarray(i * 1e4, (i + 1) * 1e4).reduce((x, y) => x + y);
+    const sums = await client.gather(indices(count).map((i) => client.submit(sum, table, i)));
+    return sums.every((x) => x === 1e4);
+  },
   async chunks(client, count, start) {
     const chunks = indices(count).map((i) => noise(i, 2 ** 20));
     start();

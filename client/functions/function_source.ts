@@ -9,7 +9,7 @@ import { DISTRIBUTED } from "../../internal/errors.ts";
 import { shortName } from "../../internal/short_names.ts";
 import type { SyntaxNode } from "../../internal/syntax/node.ts";
 import { type ParsedFunction, parseFunction } from "../../internal/syntax/parse_function.ts";
-import { changesNothing } from "../../internal/syntax/changes_nothing.ts";
+import { changesNothing, changesNoTypedArray } from "../../internal/syntax/changes_nothing.ts";
 import {
   findOwnProperties,
   findStaticProperties,
@@ -213,6 +213,7 @@ function makeBody(name: string, text: string): NamedFunctionBody {
     stops: stops.length > 0 ? stops : undefined,
     reads: reads.length > 0 ? reads : undefined,
     changes_nothing: changesNothing || undefined,
+    changes_no_typed_array: (standalone.changesNoTypedArray && !changesNothing) || undefined,
     harmless: isHarmless || undefined,
     immediate: isImmediate || undefined,
   });
@@ -247,6 +248,8 @@ interface Standalone extends Pick<NamedFunctionBody, "impurity" | "usesProperty"
   readonly isImmediate: boolean;
   /** Whether it changes nothing in its arguments. */
   readonly changesNothing: boolean;
+  /** Whether it changes at least no typed array in them. */
+  readonly changesNoTypedArray: boolean;
 }
 
 function standaloneSource(name: string, source: string): Standalone {
@@ -295,11 +298,13 @@ function standaloneSource(name: string, source: string): Standalone {
   const [sent, shift] = node.type === "ArrowFunctionExpression" || offset === 1
     ? [source, offset]
     : asExpression(source, node, offset);
+  const isUnchanging = changesNothing(node, globals);
   return {
     source: sent,
     stops: findStopPoints(node, shift),
     reads: findReadParameters(node, globals),
-    changesNothing: changesNothing(node, globals),
+    changesNothing: isUnchanging,
+    changesNoTypedArray: isUnchanging || changesNoTypedArray(node, globals),
     isHarmless: isHarmless(node),
     isImmediate: isImmediate(source, globals),
     impurity: findImpurity(node, globals),

@@ -6,6 +6,9 @@
  * changed only by assignments, by built-in methods, and by global functions. A function counts if it uses the
  * first two only on objects that it has made itself, and names only globals that are known to read.
  *
+ * More functions change at least no typed array. Theirs need not be copied
+ * (`docs/decisions/0134-columns-are-lent.md`).
+ *
  * @module
  */
 
@@ -24,9 +27,11 @@ const READING = setOf(`
   parseInt performance undefined`);
 const OF_OBJECT = setOf("entries fromEntries groupBy hasOwn is keys values");
 
-/** Built-in methods that change their object, besides those of {@linkcode SETTER}. */
-const CHANGERS = setOf(`
-  add clear copyWithin delete fill getOrInsert getOrInsertComputed pop push reverse shift sort splice unshift`);
+/** Built-in methods that change a typed array, besides those of {@linkcode SETTER}; and other objects. */
+const ARRAY_CHANGERS = setOf("copyWithin fill reverse sort");
+const OTHER_CHANGERS = setOf(
+  "add clear delete getOrInsert getOrInsertComputed pop push shift splice unshift",
+);
 const SETTER = /^set([A-Z]|$)/;
 /** Those of them that return their object. */
 const CHAINED = setOf("fill reverse sort");
@@ -43,7 +48,7 @@ const NAMED = setOf("ArrowFunctionExpression FunctionExpression Identifier");
 
 /** Whether a built-in method of this name may change its object. */
 export function isChanger(name: string): boolean {
-  return CHANGERS.has(name) || SETTER.test(name);
+  return ARRAY_CHANGERS.has(name) || OTHER_CHANGERS.has(name) || SETTER.test(name);
 }
 
 /**
@@ -52,28 +57,42 @@ export function isChanger(name: string): boolean {
  * @param globals Names that the function does not declare itself.
  */
 export function changesNothing(fn: SyntaxNode, globals: ReadonlySet<string>): boolean {
+  return spares("everything", fn, globals);
+}
+
+/** As {@linkcode changesNothing}, for the elements of typed arrays. It may change the objects around them. */
+export function changesNoTypedArray(fn: SyntaxNode, globals: ReadonlySet<string>): boolean {
+  return spares("typed arrays", fn, globals);
+}
+
+/** What a function must not change, unless it has made it. */
+type Spared = "everything" | "typed arrays";
+
+function spares(spared: Spared, fn: SyntaxNode, globals: ReadonlySet<string>): boolean {
   for (const name of globals) if (!READING.has(name) && !MAKERS.has(name)) return false;
   const nodes = nodesIn(fn);
   if (globals.has("Object")) { // alone it could reach `assign`
     const uses = nodes.filter((node) => node.type === "Identifier" && node["name"] === "Object");
     if (uses.length !== nodes.filter(isOfObject).length) return false;
   }
-  const writes = new Writes(nodes);
+  const writes = new Writes(nodes, spared);
   return nodes.every((node) => writes.isSafe(node));
 }
 
 /** The places where one function changes objects. */
 class Writes {
   readonly #nodes: readonly SyntaxNode[];
+  readonly #spared: Spared;
   /** Nodes by their names. They are looked for at the first write: most functions have none. */
   #declared: ReadonlyMap<unknown, readonly SyntaxNode[]> | undefined = undefined;
   #newConstants: ReadonlyMap<unknown, readonly SyntaxNode[]> | undefined = undefined;
 
-  constructor(nodes: readonly SyntaxNode[]) {
+  constructor(nodes: readonly SyntaxNode[], spared: Spared) {
     this.#nodes = nodes;
+    this.#spared = spared;
   }
 
-  /** Whether a node itself changes only what the function has made. */
+  /** Whether a node itself changes only what the function has made, or need not spare. */
   isSafe(node: SyntaxNode): boolean {
     switch (node.type) {
       case "MemberExpression":
@@ -107,12 +126,16 @@ class Writes {
   #isSafeToCall(node: SyntaxNode | undefined): boolean {
     if (node?.type === "ChainExpression") return this.#isSafeToCall(asNode(node["expression"]));
     if (node?.type !== "MemberExpression") return true;
+    if (this.#spared === "typed arrays" && OTHER_CHANGERS.has(nameOf(node))) return true;
     return !INDIRECT.has(nameOf(node)) && (!isChanger(nameOf(node)) || this.#isNew(node["object"]));
   }
 
   #isOwnTarget(value: unknown): boolean {
     const node = asNode(value);
-    if (node?.type === "MemberExpression") return !COPIERS.has(keyOf(node)) && this.#isNew(node["object"]);
+    if (node?.type === "MemberExpression") {
+      const isNoElement = this.#spared === "typed arrays" && node["computed"] !== true;
+      return !COPIERS.has(keyOf(node)) && (isNoElement || this.#isNew(node["object"]));
+    }
     if (node?.type === "ArrayPattern") return childrenOf(node).every((one) => this.#isOwnTarget(one));
     return node?.type === "Identifier" || node?.type === "VariableDeclaration";
   }

@@ -2,11 +2,11 @@ import { assert, assertEquals } from "@std/assert";
 import { serialize } from "node:v8";
 import { findDependencies } from "./free_variables.ts";
 import { parseFunction } from "./parse_function.ts";
-import { changesNothing, isChanger } from "./changes_nothing.ts";
+import { changesNothing, changesNoTypedArray, isChanger } from "./changes_nothing.ts";
 
-function verdict(source: string): boolean | undefined {
+function verdict(source: string, ask = changesNothing): boolean | undefined {
   const node = parseFunction(source)?.node;
-  return node && changesNothing(node, new Set(findDependencies(node).free.map(({ name }) => name)));
+  return node && ask(node, new Set(findDependencies(node).free.map(({ name }) => name)));
 }
 
 Deno.test("changesNothing is true for functions that change only what they have made", () => {
@@ -112,4 +112,30 @@ Deno.test("isChanger knows each method of this Deno that changes an object which
   }
   assert(changers.has("sort") && changers.has("setFullYear"));
   assertEquals([...changers].filter((name) => !isChanger(name)), []);
+});
+
+Deno.test("changesNoTypedArray allows only changes that no typed array can have", () => {
+  const sparing = [
+    "(t) => { t.z = t.x.map((x) => 2 * x); delete t.y; t.version++; return t; }",
+    "(t) => { const by = new Map(); t.key.forEach((key, i) => by.get(key).sum += t.x[i]); }",
+    "(t) => { const by = {}; t.key.forEach((key, i) => (by[key] ??= []).push(t.x[i])); }",
+    "(parts) => { const all = parts.pop().slice(); for (const part of parts) all[0] += part[0]; }",
+  ];
+  for (const source of sparing) {
+    assertEquals([verdict(source), verdict(source, changesNoTypedArray)], [false, true], source);
+  }
+  const changing = [
+    ...["copyWithin", "fill", "reverse", "set", "setFromHex", "sort"].map((name) =>
+      `(t) => t.x.${name}(t.y)`
+    ),
+    "(t) => t.x[0]++",
+    "(t) => t.x['0'] = 1",
+    "(t) => [t.y, t.x[0]] = t.z",
+    "(t) => { const own = {}; own.x = t.x; own.x[0] = 1; }",
+    "(t) => { t.slice = () => t.x; t.slice().fill(0); }",
+    "(t) => new Uint8Array(t.x.buffer).fill(0)",
+    "(t) => structuredClone(t).x.fill(0)",
+    "(t) => crypto.getRandomValues(t.x)",
+  ];
+  for (const source of changing) assertEquals(verdict(source, changesNoTypedArray), false, source);
 });

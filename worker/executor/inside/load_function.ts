@@ -50,6 +50,14 @@ export function changesNothing(fn: TaskFunction): boolean {
   return unchanging.has(fn);
 }
 
+/** Further functions whose client found that they change no typed array in their arguments. */
+const sparingArrays = new WeakSet<TaskFunction>();
+
+/** Whether a loaded function is known to change no typed array in its arguments, at any depth. */
+export function changesNoTypedArray(fn: TaskFunction): boolean {
+  return unchanging.has(fn) || sparingArrays.has(fn);
+}
+
 /** Functions whose client found that they leave the built-ins alone. */
 const harmless = new WeakSet<TaskFunction>();
 
@@ -120,6 +128,7 @@ export function loadFunction(
   const fn = optimizesEarly ? optimizedEarly(made as TaskFunction) : made as TaskFunction;
   if (Array.isArray(reads)) readers.set(fn, reads);
   if (fields["changes_nothing"] === true) unchanging.add(fn);
+  if (fields["changes_no_typed_array"] === true) sparingArrays.add(fn);
   if (fields["harmless"] === true) harmless.add(fn);
   if (fields["immediate"] === true) immediate.add(fn);
   return fn;

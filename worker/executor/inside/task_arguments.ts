@@ -1,10 +1,12 @@
 /**
  * The arguments of a task: what its client gave, with the results of other tasks in their places.
  *
- * A task may change what it gets, so it gets a copy of memory that others use. That copy is left out for a
- * parameter that is a typed array, and is only read (`internal/syntax/read_parameters.ts`). Functions that
- * change nothing at all (`changes_nothing.ts` there) are lent typed arrays at any depth, or get an operand
- * that was decoded for an earlier task.
+ * A task may change what it gets, so it gets a copy of memory that others use, unless its source shows more
+ * (`read_parameters.ts` and `changes_nothing.ts` in `internal/syntax/`):
+ *
+ * - It only reads a parameter: a typed array there is lent.
+ * - It changes no typed array: those at any depth are lent.
+ * - It changes nothing at all: it may also get an operand that was decoded for an earlier task.
  *
  * @module
  */
@@ -15,7 +17,13 @@ import type { Serialized } from "../../../protocol/serialized.ts";
 import { deserializeArguments, deserializeLent, deserializeValue } from "../../../protocol/values.ts";
 import type { Batch, Job } from "./job.ts";
 import { KEPT_BYTES_MIN, KeptOperands } from "./kept_operands.ts";
-import { changesNothing, FunctionLoadError, onlyReads, type TaskFunction } from "./load_function.ts";
+import {
+  changesNothing,
+  changesNoTypedArray,
+  FunctionLoadError,
+  onlyReads,
+  type TaskFunction,
+} from "./load_function.ts";
 import {
   Copied,
   frameView,
@@ -93,8 +101,9 @@ function decodeLarge(
   const { batch } = job;
   const own = () => decodeOwn(batch, row, index);
   const lent = () => lendDependency(job, position, row, validate);
-  if (!changesNothing(functionOf(job))) {
-    return (isReadArray(job, position, row) ? lent() : undefined) ?? own();
+  const fn = functionOf(job);
+  if (!changesNothing(fn)) {
+    return (changesNoTypedArray(fn) || isReadArray(job, position, row) ? lent() : undefined) ?? own();
   }
   let value = hasLittleToDecode(row) ? lent() : undefined;
   if (value !== undefined) return value;

@@ -285,11 +285,11 @@ function storedValue(value: unknown): Serialized {
   return new Serialized(header, frames.map((frame) => new Uint8Array(shared(frame))));
 }
 
-type Table = Readonly<Record<"a" | "b", Uint8Array>>;
+type Table = Record<"a" | "b", Uint8Array>;
 
 const column = (byte: number) => new Uint8Array(SIZE).fill(byte);
 
-Deno.test("A task that changes nothing gets the columns of a table without a copy, and passes them on", async () => {
+Deno.test("A task that changes no array gets the columns of a table without a copy, and passes them on", async () => {
   await using harness = await Harness.start({ entry, validate: true });
   const table = { a: column(1), b: column(2) };
   const operand = storedValue(table);
@@ -300,6 +300,7 @@ Deno.test("A task that changes nothing gets the columns of a table without a cop
     [(t) => ({ ...t, again: t.a, head: t.b.subarray(1, 9) }), 0],
     [(t) => t.b.subarray(t.b.length / 2), 0.5], // a part must not keep the whole
     [(t) => [t.a.subarray(0, 9), t.a.subarray(-9)], 0],
+    [(t) => (t.b = t.a, t), 0], // the objects around them are its own
     [(t) => t.a.fill(0).length, 2],
   ];
   for (const [use, expected] of uses) {
