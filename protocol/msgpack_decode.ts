@@ -39,6 +39,7 @@ import {
   type ValueReader,
 } from "./short_forms.ts";
 import { RecordSpecimens } from "./record_specimens.ts";
+import { readShortUtf8 } from "./short_utf8.ts";
 import { decodeUtf8 } from "./utf8.ts";
 
 /** Returns the payloads for placeholders in the body of a message. */
@@ -539,7 +540,7 @@ export class Decoder implements ValueReader {
       );
     }
     try {
-      return decodeUtf8(this.#bytes.subarray(at, at + count));
+      return readShortUtf8(this.#bytes, at, at + count) ?? decodeUtf8(this.#bytes.subarray(at, at + count));
     } catch (cause) {
       throw new MsgpackError(`Cannot decode: the string at ${at} is not UTF-8`, { cause });
     }

@@ -28,6 +28,7 @@ import {
   type ShortForms,
   type ValueWriter,
 } from "./short_forms.ts";
+import { writeShortUtf8 } from "./short_utf8.ts";
 
 /** Bytes are not MessagePack in Dask's dialect, or a value can't be written in it. */
 export class MsgpackError extends Error {
@@ -509,7 +510,9 @@ export class Encoder implements ValueWriter {
       throw new MsgpackError("Cannot encode a message: a string holds half of a surrogate pair");
     }
     const guess = stringHeadBytes(value.length);
-    const { written } = textEncoder.encodeInto(value, this.#bytes.subarray(start + guess));
+    const written = value.length <= LOOP_LENGTH
+      ? writeShortUtf8(value, this.#bytes, start + guess)
+      : textEncoder.encodeInto(value, this.#bytes.subarray(start + guess)).written;
     const head = stringHeadBytes(written);
     if (head !== guess) this.#bytes.copyWithin(start + head, start + guess, start + guess + written);
     this.#stringHead(start, written);
