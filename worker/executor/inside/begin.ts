@@ -5,6 +5,7 @@
  */
 
 import process from "node:process";
+import { getHeapStatistics } from "node:v8";
 import { makeRoom } from "../../../internal/shared_memory.ts";
 import { announcePlace } from "../../../internal/task_place.ts";
 import { setErrorLength } from "../../../protocol/error_length.ts";
@@ -18,6 +19,7 @@ import { captureConsole } from "./console.ts";
 import { announceTasks } from "../current_task.ts";
 import type { ThreadCommand, ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
+import { keptOperands } from "./kept_operands.ts";
 import { LinkPauses } from "./link_pauses.ts";
 import { rehearse } from "./rehearsal.ts";
 import type { Slots } from "./slots.ts";
@@ -58,6 +60,11 @@ function onExit(act: () => void): void {
   addEventListener("unload", act);
 }
 
+function freeAll(): void {
+  keptOperands.release();
+  makeRoom();
+}
+
 /** Begins. */
 export function beginTasks<Large>(
   { slots, rules, post, large, exit, onAwait = () => {}, takeWithin }: Surroundings<Large>,
@@ -74,6 +81,7 @@ export function beginTasks<Large>(
     }
   };
   setErrorLength(rules.errorLength);
+  keptOperands.setLimits(getHeapStatistics().heap_size_limit, rules.garbageBytes || Infinity);
   cleanStacksBy(cleanStack);
   cleanMessagesBy(withoutChecks);
   if (rules.loopChecks) hideChecks();
@@ -116,7 +124,7 @@ export function beginTasks<Large>(
 
   const handle = (command: ThreadCommand): void => {
     if (command.op === "close") end();
-    else if (command.op === "collect-garbage") makeRoom();
+    else if (command.op === "collect-garbage") freeAll();
     else if (command.op === "interrupt") loop.interrupt(command.slot);
     else if (command.op === "link") links.handle(command.message);
     else loop.handle(command);

@@ -3,7 +3,7 @@
  * To decode one takes a hundred times as long as to see that its bytes are the same.
  *
  * They are only for functions that change nothing (`internal/syntax/changes_nothing.ts`), and are kept only
- * until garbage is collected.
+ * until garbage is collected, unless `held_operands.ts` holds them.
  *
  * @module
  */
@@ -12,12 +12,17 @@ import { Buffer } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { crc32 } from "node:zlib";
 import type { Serialized, SerializedHeader } from "../../../protocol/serialized.ts";
+import { HeldOperands, type Operand } from "./held_operands.ts";
 import { isShared } from "./packing.ts";
 
 /** Smaller operands are decoded for each task: to keep them saves little. */
 export const KEPT_BYTES_MIN = 4096;
 /** Larger ones are not kept: a `WeakRef` holds its value until the turn ends, whatever comes next. */
 const KEPT_BYTES_MAX = 64 * 2 ** 20;
+/** Part of the limit of the heap that takes its place, if that is more. Held ones take no more together. */
+const HEAP_PART = 1 / 32;
+/** A decoded operand usually takes about this many times the bytes of its frames. */
+const DECODED_TIMES = 4;
 /** Number of operands that are remembered. */
 const RECENT_MAX = 64;
 /** Bytes at each end of a frame by which an operand is looked up. */
@@ -31,7 +36,7 @@ const LEAVES: ReadonlySet<unknown> = new Set(
   ].map(({ prototype }) => prototype),
 );
 
-interface Kept {
+interface Kept extends Operand {
   readonly header: SerializedHeader;
   readonly frames: readonly Uint8Array[];
   readonly value: unknown;
@@ -45,6 +50,24 @@ export class KeptOperands {
   readonly #recent = new Map<number, WeakRef<Kept> | "used once" | "not to be shared">();
   /** By their rows in batches. The bytes of a row need to be compared only once. */
   readonly #byRow = new WeakMap<object, WeakRef<Kept>>();
+  #most = KEPT_BYTES_MAX;
+  #held = new HeldOperands(0);
+
+  /**
+   * Sets the limits of the thread. Until then nothing is held.
+   *
+   * @param heapBytes Limit of its heap.
+   * @param spareBytes Memory that it may use for what no running task needs.
+   */
+  setLimits(heapBytes: number, spareBytes: number): void {
+    this.#most = Math.max(heapBytes * HEAP_PART, KEPT_BYTES_MAX);
+    this.#held = new HeldOperands(Math.min(heapBytes * HEAP_PART, spareBytes / DECODED_TIMES));
+  }
+
+  /** Leaves all to the next collection of garbage. */
+  release(): void {
+    this.#held.clear();
+  }
 
   /** Returns the value that an earlier task got for the same row, if that is kept. */
   getByRow(task: object, row: object): unknown { // hot: per input
@@ -65,7 +88,7 @@ export class KeptOperands {
   get(task: object, payload: Serialized, decode: (isKept: boolean) => unknown, row?: object): unknown {
     const { header, frames, nbytes } = payload;
     // The order in the header of one of Python's collections matters, and is not compared.
-    if (nbytes > KEPT_BYTES_MAX || header["is-collection"] === true) return decode(false);
+    if (nbytes > this.#most || header["is-collection"] === true) return decode(false);
     const sum = frames.reduce(withSample, nbytes);
     const seen = this.#recent.get(sum);
     this.#recent.delete(sum);
@@ -76,14 +99,20 @@ export class KeptOperands {
     if (known?.task === task) return decode(false);
     if (known !== undefined && isDeepStrictEqual(known.header, header) && areEqual(known.frames, frames)) {
       known.task = task;
+      this.#held.use(known);
       if (row !== undefined) this.#byRow.set(row, seen as WeakRef<Kept>);
       return known.value;
     }
-    const kept: Kept = { header, frames: frames.map(lasting), value: decode(true), task };
-    this.#recent.set(sum, mayBeShared(kept.value) ? new WeakRef(kept) : "not to be shared");
+    const kept: Kept = { header, nbytes, frames: frames.map(lasting), value: decode(true), task };
+    const isKept = mayBeShared(kept.value);
+    this.#recent.set(sum, isKept ? new WeakRef(kept) : "not to be shared");
+    if (isKept && seen !== "used once" && known === undefined) this.#held.use(kept); // it was collected
     return kept.value;
   }
 }
+
+/** Those of this thread. */
+export const keptOperands: KeptOperands = new KeptOperands();
 
 function withSample(sum: number, frame: Uint8Array): number {
   return crc32(frame.subarray(-SAMPLE_BYTES), crc32(frame.subarray(0, SAMPLE_BYTES), sum));

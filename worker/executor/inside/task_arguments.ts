@@ -16,7 +16,7 @@ import { crc32 } from "node:zlib";
 import type { Serialized } from "../../../protocol/serialized.ts";
 import { deserializeArguments, deserializeLent, deserializeValue } from "../../../protocol/values.ts";
 import type { Batch, Job } from "./job.ts";
-import { KEPT_BYTES_MIN, KeptOperands } from "./kept_operands.ts";
+import { KEPT_BYTES_MIN, keptOperands } from "./kept_operands.ts";
 import {
   changesNothing,
   changesNoTypedArray,
@@ -34,8 +34,6 @@ import {
   unpackPayload,
 } from "./packing.ts";
 import { placeAt, placeCarried } from "./references.ts";
-
-const kept = new KeptOperands();
 
 /**
  * Returns the function of a task.
@@ -107,11 +105,11 @@ function decodeLarge(
   }
   let value = hasLittleToDecode(row) ? lent() : undefined;
   if (value !== undefined) return value;
-  value = kept.getByRow(job.task, row);
+  value = keptOperands.getByRow(job.task, row);
   if (value === undefined) {
     const payload = unpackPayload(batch.bytes, row[0], row, 2, Copied.small);
     // What is kept stands for any operand with equal bytes, so it must not be in the memory of one.
-    value = kept.get(job.task, payload, (isKept) => (isKept ? undefined : lent()) ?? own(), row);
+    value = keptOperands.get(job.task, payload, (isKept) => (isKept ? undefined : lent()) ?? own(), row);
   }
   if (validate && !isLentTo(job, position)) {
     checkKept(job, value, unpackPayload(batch.bytes, row[0], row, 2, Copied.all));

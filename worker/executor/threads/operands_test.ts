@@ -259,6 +259,31 @@ Deno.test("A thread decodes an operand for few of the tasks that only read it", 
   assertEquals(uses, 3);
 });
 
+Deno.test("A thread keeps a table that tasks go on using over collections of garbage, unless memory is scarce", async () => {
+  await using harness = await Harness.start();
+  const source = "(table) => table.uses = (table.uses ?? 0) + 1";
+  const functionHash = "wrong" as FunctionHash;
+  harness.executor.addFunction(
+    functionHash,
+    encodeMsgpack({ kind: "source", name: "f", source, changes_nothing: true }),
+  );
+  const collect = ofModule(
+    "async () => (await new Promise((resolve) => setTimeout(resolve)), collectAtOnce())",
+    `import { collectAtOnce } from "${import.meta.resolve("../../../internal/garbage.ts")}"`,
+  );
+  const operand = serializeValue({ text: "x".repeat(SIZE) });
+  const use = async () => {
+    await harness.run(collect);
+    const request = requestFor(harness, () => {}, operand);
+    harness.executor.execute([{ ...request, functionHash }]);
+    return deserializeValue(success(await harness.outcome(request.key)).result);
+  };
+  // On a busy machine, it may be unused for too long.
+  for (let tries = 0; await use() !== 2; tries++) assert(tries < 30, "it is decoded each time");
+  harness.executor.collectGarbage();
+  assertEquals(await use(), 1);
+});
+
 Deno.test("A worker that validates gives no task an operand that another has changed", async () => {
   await using harness = await Harness.start({ validate: true });
   const functionHash = "wrong" as FunctionHash;
