@@ -13,7 +13,7 @@ const LAST_WORDS = 4096;
 const LAST_WORDS_MS = 500;
 /** Large pieces are written in slices, whose ends show that the process reads. */
 const SLICE_BYTES = 4 * 2 ** 20;
-/** A process that reads no slice for so long is stopped. */
+/** A process that reads no slice for so long counts as stuck, as after SIGSTOP. */
 const STUCK_MS = 5000;
 
 /** Callbacks of {@linkcode Pipes}. */

@@ -69,6 +69,11 @@ export class Entry {
   isAlone = false;
   /** Whether it has seceded in its last run. It still tells when that has ended with its place. */
   hasSeceded = false;
+  /**
+   * How many times longer than usual it may wait as the next one. That doubles when it is taken back from
+   * there: its process may only have been slow, and be so each time.
+   */
+  patience = 1;
   /** Written by `blame.ts`. */
   doubts = 0;
 
@@ -339,9 +344,15 @@ export class TaskProcess {
     const isSilent = this.#entries.size > 0 && this.#progressAt === this.#seenAt;
     this.#seenAt = this.#progressAt;
     this.#silentLooks = isSilent ? this.#silentLooks + 1 : 0;
-    const isFirst = this.#silentLooks === 1 && this.#entries.size > 1;
-    if (!isFirst && this.#silentLooks !== PATIENCE) return;
-    this.takeBack(this.#entries.values(), this.#silentLooks === PATIENCE && !this.#keepsState);
+    const looks = this.#silentLooks / (this.#next?.patience ?? 1);
+    const isFirst = looks === 1 && this.#entries.size > 1;
+    if (!isFirst && looks !== PATIENCE) return;
+    this.takeBack(this.#entries.values(), looks === PATIENCE && !this.#keepsState);
+  }
+
+  /** The oldest request that has not seceded. */
+  get #next(): Entry | undefined {
+    return this.#entries.values().find((entry) => !this.#seceded.has(entry));
   }
 
   /**
@@ -363,7 +374,7 @@ export class TaskProcess {
   /** Called at regular intervals: tells an idle process what it can forget, as the next tasks would. */
   tidy(): void {
     // The task after a long one may take the same.
-    if (this.#silentLooks === 0 && this.#piping === 0) this.#frames.look();
+    if (this.#silentLooks === 0 && this.#piping === 0 && !this.#isBlocked) this.#frames.look();
     const hasNews = this.#packer.hasForgotten || this.#frames.hasDropped;
     if (this.isIdle && hasNews) this.#pipes.write(runParcel(this.#packer.pack([]), [], this.#frames));
   }
@@ -546,6 +557,7 @@ export class TaskProcess {
   /** Forgets requests. Their slots are free when the process says that it passed them. */
   #release(slots: readonly number[]): Entry[] {
     const asked = this.#asked.shift();
+    const next = this.#next;
     const released: Entry[] = [];
     for (const slot of slots) {
       const entry = this.#entries.get(slot);
@@ -557,6 +569,7 @@ export class TaskProcess {
         this.#isBlocked = true;
       }
       this.#forget(entry);
+      if (entry === next) entry.patience *= 2;
       released.push(entry);
     }
     return released;

@@ -119,6 +119,18 @@ Deno.test("TaskProcess asks for requests that have ended only if they can run ag
   }
 });
 
+Deno.test("TaskProcess waits longer each time for a request that was next when it was taken back", async () => {
+  const { process, run, look, report, end } = await startPlayed();
+  await report(row(run("first"), "rescheduled"));
+  const entry = run("a");
+  await look();
+  await report(withdrawn(entry));
+  await report(row(entry, "skipped"));
+  process.run([entry]);
+  await look();
+  assertEquals((await end()).slice(4), []);
+});
+
 Deno.test("TaskProcess takes nothing back while the process starts", async () => {
   const { run, look, end } = await startPlayed(false, false);
   run("a");
