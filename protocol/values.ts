@@ -79,21 +79,26 @@ export function deserializeValue(payload: Serialized, known?: KnownObjects): unk
 }
 
 /**
- * Deserializes a value for somebody who changes nothing in it: typed arrays in shared memory are lent, not
- * copied (`lent_arrays.ts`). Returns undefined for a value that can't be read this way.
+ * Deserializes a value for somebody who changes no typed array in it: those in shared memory are lent
+ * (`lent_arrays.ts`), unless they are pickled. Nothing else of the value is in shared memory.
  *
  * @throws {SerializationError} If JavaScript can't represent it.
  */
 export function deserializeLent(payload: Serialized): unknown {
-  const { header } = payload;
-  if (header["is-collection"] === true) return undefined;
-  if (header["serializer"] === "javascript") {
-    const [body = missing(), ...buffers] = joinFrames(payload);
-    return buffers.length === 0 ? undefined : decodeLentClone(body, buffers);
-  }
-  if (header["serializer"] !== "dask") return undefined;
-  const array = daskValue(header, joinFrames(payload), sharedBytes);
+  return lentFromFrames(payload.header, joinFrames(payload), 0);
+}
+
+function lentFromFrames(header: SerializedHeader, frames: readonly Uint8Array[], depth: number): unknown {
+  if (header["is-collection"] === true) return collectionOf(header, frames, depth, lentFromFrames);
+  if (header["serializer"] === "javascript") return decodeLentClone(frames[0] ?? missing(), frames.slice(1));
+  if (header["serializer"] !== "dask") return fromFrames(header, frames.map(ownBytes), undefined, depth);
+  const array = daskValue(header, frames, sharedBytes);
   return array.buffer instanceof ArrayBuffer ? array : lend(array);
+}
+
+/** Whether the value of a payload is itself a typed array, if JavaScript can represent it. */
+export function isTypedArray({ header }: Serialized): boolean {
+  return header["serializer"] === "dask" && header["is-collection"] !== true;
 }
 
 /** Deserializes a value from the body of a message. It shares no memory with `inline`. */
@@ -159,7 +164,9 @@ function fromFrames(
   known: KnownObjects | undefined,
   depth: number,
 ): unknown {
-  if (header["is-collection"] === true) return collectionOf(header, frames, known, depth);
+  if (header["is-collection"] === true) {
+    return collectionOf(header, frames, depth, (item, parts, below) => fromFrames(item, parts, known, below));
+  }
   switch (header["serializer"]) {
     case "msgpack":
       return decodeMsgpack(joinBytes(frames));
@@ -224,8 +231,8 @@ function daskValue(
 function collectionOf(
   header: SerializedHeader,
   frames: readonly Uint8Array[],
-  known: KnownObjects | undefined,
   depth: number,
+  readItem: (header: SerializedHeader, frames: readonly Uint8Array[], depth: number) => unknown,
 ): unknown {
   const headers = header["sub-headers"];
   const counts = header["frame-lengths"];
@@ -242,7 +249,7 @@ function collectionOf(
     ) {
       throw damagedCollection();
     }
-    items.push(fromFrames(itemHeader, frames.slice(at, at + count), known, depth + 1));
+    items.push(readItem(itemHeader, frames.slice(at, at + count), depth + 1));
     keys.push(itemHeader["key"]);
     at += count;
   }

@@ -1,4 +1,6 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
+import { sharedCopy } from "../internal/shared_memory.ts";
+import { isLent, ownValue } from "./lent_arrays.ts";
 import fc from "fast-check";
 import { decodeMessage, encodeMessage } from "./message.ts";
 import { encodeMsgpack } from "./msgpack.ts";
@@ -11,6 +13,7 @@ import {
   deserializeFrame,
   deserializeLent,
   deserializeValue,
+  isTypedArray,
   payloadForPython,
   serializeArguments,
   serializeValue,
@@ -517,9 +520,16 @@ Deno.test("serializeValue says how many frames there are, and deserializeValue j
   assertEquals(deserializeValue(cut), ["text"]);
 });
 
-Deno.test("deserializeLent reads a typed array, and leaves plain data and collections alone", () => {
-  const payload = serializeValue(Float64Array.of(1, 2));
-  assertEquals(deserializeLent(payload), Float64Array.of(1, 2));
-  const collection = new Serialized({ ...payload.header, "is-collection": true }, payload.frames);
-  assertEquals([serializeValue("text"), collection].map(deserializeLent), [undefined, undefined]);
+Deno.test("deserializeLent lends a typed array in shared memory, also in a collection of Python's", () => {
+  const { header, frames } = serializeValue(Float64Array.of(1, 2));
+  const array = new Serialized(header, frames.map(sharedCopy));
+  const list = new Serialized(
+    { ...header, "is-collection": true, "sub-headers": [header], "frame-lengths": [1] },
+    array.frames,
+  );
+  for (const value of [deserializeLent(array), ...deserializeLent(list) as unknown[]]) {
+    assertEquals([isLent(value), ownValue(value)], [true, Float64Array.of(1, 2)]);
+  }
+  assertEquals(deserializeLent(serializeValue("text")), "text");
+  assertEquals([array, list, serializeValue([Float64Array.of(1)])].map(isTypedArray), [true, false, false]);
 });

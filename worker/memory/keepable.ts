@@ -28,8 +28,8 @@ export function keepable(received: Serialized): Serialized { // hot: per result
 }
 
 /**
- * A frame of just the size of shards is read into one buffer with the next. Threads share only whole buffers,
- * so both would be copied for each task.
+ * A link takes a column of exactly 64 MiB for a shard, and reads the next one into the same buffer. Threads
+ * share only whole buffers, so each gets its own here. Else both would be copied for each task.
  */
 function apart(payload: Serialized): Serialized {
   const { header, frames } = payload;

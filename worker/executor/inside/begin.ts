@@ -60,8 +60,8 @@ function onExit(act: () => void): void {
   addEventListener("unload", act);
 }
 
-function freeAll(): void {
-  keptOperands.release();
+function freeMemory(): void {
+  keptOperands.releaseHeld();
   makeRoom();
 }
 
@@ -124,7 +124,7 @@ export function beginTasks<Large>(
 
   const handle = (command: ThreadCommand): void => {
     if (command.op === "close") end();
-    else if (command.op === "collect-garbage") freeAll();
+    else if (command.op === "collect-garbage") freeMemory();
     else if (command.op === "interrupt") loop.interrupt(command.slot);
     else if (command.op === "link") links.handle(command.message);
     else loop.handle(command);

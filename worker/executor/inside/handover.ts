@@ -19,6 +19,7 @@ import {
   type PackedTasks,
   type PackedValue,
   Packer,
+  REUSED_BYTES_MIN,
   type RunTasks,
   unpackPayload,
 } from "./packing.ts";
@@ -45,6 +46,9 @@ export class TaskPacker<Large> {
   readonly #known = new Set<FunctionHash>();
   #forgotten: FunctionHash[] = [];
   readonly #packer: Packer<Large>;
+  /** A number for each large payload that was packed. */
+  readonly #numbers = new WeakMap<Serialized, number>();
+  #lastNumber = 0;
 
   /** `large` makes of a large frame what is sent. */
   constructor(large: (frame: Uint8Array) => Large) {
@@ -69,6 +73,7 @@ export class TaskPacker<Large> {
     const values: PackedValue[] = [];
     const valueIndex = new Map<Serialized, number>();
     const tasks: PackedTask[] = [];
+    let reused: Record<number, number> | undefined;
     const pack = (payload: Serialized): number => {
       const isTiny = payload.nbytes < TINY_BYTES;
       let index = isTiny ? undefined : valueIndex.get(payload);
@@ -79,6 +84,11 @@ export class TaskPacker<Large> {
         if (!isTiny) valueIndex.set(payload, index);
       }
       (values[index] as PackedValue)[1]++;
+      if (payload.nbytes >= REUSED_BYTES_MIN) {
+        const number = this.#numbers.get(payload);
+        if (number === undefined) this.#numbers.set(payload, ++this.#lastNumber);
+        else (reused ??= {})[index] = number;
+      }
       return index;
     };
     for (let i = 0; i < entries.length; i++) { // hot: per task
@@ -117,6 +127,7 @@ export class TaskPacker<Large> {
       functions,
       values,
       tasks,
+      ...reused !== undefined && { reused },
       ...bodies.length > 0 && { bodies },
       ...forgotten.length > 0 && { forgotten },
     };

@@ -13,23 +13,25 @@ const HELD_BYTES_MIN = 256 * 1024;
 /** An operand is released if no task took it for a whole period of this length. */
 const PERIOD_MS = 2000;
 
-/** A decoded operand. */
-export interface Operand {
-  /** Bytes of its frames. */
-  readonly nbytes: number;
+/** The memory of a decoded operand. */
+export interface OperandSize {
+  /** Bytes that only it uses, roughly. */
+  readonly ownBytes: number;
+  /** Bytes of its lent arrays. While it is held, the worker can't free them. */
+  readonly lentBytes: number;
 }
 
 /** The operands that one thread holds. */
 export class HeldOperands {
   /** The least recently used first, each with whether it was used in this period. */
-  readonly #held = new Map<Operand, boolean>();
+  readonly #held = new Map<OperandSize, boolean>();
   readonly #most: number;
   readonly #later: (act: () => void, ms: number) => unknown;
   #nbytes = 0;
   #hasPeriod = false;
 
   /**
-   * @param most Bytes that the frames of all may have.
+   * @param most Bytes that all may have. A single one may have lent arrays beyond that.
    * @param later Sets a timer.
    */
   constructor(most: number, later: (act: () => void, ms: number) => unknown = setTimeout) {
@@ -37,17 +39,19 @@ export class HeldOperands {
     this.#later = later;
   }
 
-  /** Bytes of the frames of all. */
+  /** Bytes of all. */
   get nbytes(): number {
     return this.#nbytes;
   }
 
   /** A task takes an operand that others took before. */
-  use(operand: Operand): void {
-    if (operand.nbytes < HELD_BYTES_MIN || operand.nbytes > this.#most) return;
-    if (!this.#held.delete(operand)) this.#nbytes += operand.nbytes;
+  use(operand: OperandSize): void {
+    if (operand.ownBytes < HELD_BYTES_MIN || operand.ownBytes > this.#most) return;
+    if (!this.#held.delete(operand)) this.#nbytes += bytesOf(operand);
     this.#held.set(operand, true);
-    while (this.#nbytes > this.#most) this.#release(this.#held.keys().next().value as Operand);
+    while (this.#nbytes > this.#most && this.#held.size > 1) {
+      this.#release(this.#held.keys().next().value as OperandSize);
+    }
     if (!this.#hasPeriod) this.#beginPeriod();
   }
 
@@ -69,9 +73,13 @@ export class HeldOperands {
     }, PERIOD_MS);
   }
 
-  #release(operand: Operand): void {
+  #release(operand: OperandSize): void {
     this.#held.delete(operand);
-    this.#nbytes -= operand.nbytes;
-    noteDropped(operand.nbytes);
+    this.#nbytes -= bytesOf(operand);
+    noteDropped(bytesOf(operand));
   }
+}
+
+function bytesOf({ ownBytes, lentBytes }: OperandSize): number {
+  return ownBytes + lentBytes;
 }

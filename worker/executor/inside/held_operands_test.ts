@@ -2,12 +2,13 @@ import { assertEquals } from "@std/assert";
 import { HeldOperands } from "./held_operands.ts";
 
 const MB = 1e6;
-const [a, b, c] = [{ nbytes: MB }, { nbytes: 2 * MB }, { nbytes: 4 * MB }];
+const of = (own: number, lent = 0) => ({ ownBytes: own * MB, lentBytes: lent * MB });
+const [a, b, c] = [of(1), of(2), of(4)];
 
 Deno.test("HeldOperands releases the least recently used for room, and takes none that is tiny or too large", () => {
   const held = new HeldOperands(6 * MB, () => {});
-  const used = [a, b, a, c, { nbytes: 7 * MB }, { nbytes: 5000 }];
-  assertEquals(used.map((one) => (held.use(one), held.nbytes / MB)), [1, 3, 3, 5, 5, 5]);
+  const used = [a, b, a, c, of(7), of(0.005, 1), of(1, 50), a];
+  assertEquals(used.map((one) => (held.use(one), held.nbytes / MB)), [1, 3, 3, 5, 5, 5, 51, 1]);
 });
 
 Deno.test("HeldOperands releases what no task took for a period, and then sets no more timers", () => {

@@ -27,6 +27,8 @@ export interface Batch {
   readonly bytes: PackedBytes;
   /** Payloads. */
   readonly values: readonly PackedValue[];
+  /** Numbers of those that other tasks take, too, by their index. */
+  readonly reused: Readonly<Record<number, number>> | undefined;
   /** Those that were decoded for an earlier task. */
   readonly lists: DecodedLists;
 }
@@ -34,6 +36,7 @@ export interface Batch {
 const NO_BATCH: Batch = {
   bytes: { arena: new ArrayBuffer(0), buffers: [], headers: [] },
   values: [],
+  reused: undefined,
   lists: new DecodedLists(),
 };
 

@@ -1,82 +1,55 @@
 import { assertEquals } from "@std/assert";
 import { Buffer } from "node:buffer";
-import { Serialized } from "../../../protocol/serialized.ts";
+import { sharedMemory } from "../../../internal/shared_memory.ts";
+import { lend } from "../../../protocol/lent_arrays.ts";
 import { KeptOperands } from "./kept_operands.ts";
 
-/** Returns a function that gives for an operand the number of the decoding that its value comes from. */
-function decodings(): (frame: Uint8Array, serializer?: string) => unknown {
+const TEXT = "x".repeat(5000);
+
+function isKept(decode: () => unknown, heapBytes = Infinity): boolean {
   const kept = new KeptOperands();
-  let count = 0;
-  return (frame, serializer = "msgpack") =>
-    kept.get({}, new Serialized({ serializer }, [frame]), () => ++count);
+  kept.setLimits(heapBytes, 0);
+  return kept.get(1, {}, decode) === kept.get(1, {}, decode);
 }
 
-const frameOf = (first: number, middle = 0) => new Uint8Array(5000).with(0, first).with(2000, middle);
-
-Deno.test("KeptOperands keeps an operand from its second use on, while many others pass", () => {
-  const use = decodings();
-  assertEquals([1, 1, 1].map((first) => use(frameOf(first))), [1, 2, 2]);
-  for (let first = 2; first < 200; first++) {
-    use(frameOf(first));
-    assertEquals(use(frameOf(1)), 2);
+Deno.test("KeptOperands keeps an operand while many others pass, and forgets those", () => {
+  const kept = new KeptOperands();
+  const use = (number: number) => kept.get(number, {}, () => [TEXT]);
+  const [table, other] = [use(1), use(2)];
+  for (let number = 3; number < 2000; number++) {
+    assertEquals([use(number) === table, use(1) === table], [false, true]);
   }
+  assertEquals(use(2) === other, false);
 });
 
-Deno.test("KeptOperands tells operands apart that differ only in one byte, or their header", () => {
-  const use = decodings();
-  assertEquals([0, 0, 1, 1].map((middle) => use(frameOf(1, middle))), [1, 2, 3, 3]);
-  assertEquals(use(frameOf(1, 1), "javascript"), 4);
-});
-
-Deno.test("KeptOperands is not misled by a frame that another task has changed since", () => {
-  const use = decodings();
-  const frame = frameOf(1);
-  assertEquals([use(frame), use(frame)], [1, 2]);
-  assertEquals(use(frame.fill(1, 2000, 2001)), 3);
-});
-
-Deno.test("KeptOperands gives a task different objects for operands with equal bytes", () => {
+Deno.test("KeptOperands gives a task different objects for operands with one payload", () => {
   const kept = new KeptOperands();
   for (const task of [{}, {}]) {
-    const values = [1, 2, 3, 4].map(() => kept.get(task, new Serialized({}, [frameOf(1)]), () => []));
-    assertEquals(new Set(values).size, 4);
+    assertEquals(new Set([1, 1, 1].map((number) => kept.get(number, task, () => [TEXT]))).size, 3);
   }
 });
 
 Deno.test("KeptOperands shares only objects whose changes show in the source of a function", () => {
-  const isShared = (part: unknown, header = {}) => {
-    const kept = new KeptOperands();
-    const decode = () => {
-      const value = { rows: [new Map([[new Set([part]), 1]])], self: {} };
+  const isShared = (part: unknown) =>
+    isKept(() => {
+      const value = { rows: [new Map([[new Set([part]), TEXT]])], self: {} };
       return value.self = value;
-    };
-    const [, second, third] = [1, 2, 3].map(() => kept.get({}, new Serialized(header, [frameOf(1)]), decode));
-    return second === third;
-  };
+    });
   for (const part of [null, "a", 1n, new Date(0), new Float32Array(1), [{}]]) {
     assertEquals(isShared(part), true);
   }
-  for (
-    const part of [
-      /a/y,
-      Buffer.alloc(1),
-      new Error("a"),
-      new ArrayBuffer(1),
-      new DataView(new ArrayBuffer(1)),
-    ]
-  ) {
+  const memory = new ArrayBuffer(1);
+  for (const part of [/a/y, Buffer.alloc(1), new Error("a"), memory, new DataView(memory)]) {
     assertEquals(isShared(part), false);
   }
-  assertEquals([isShared(1, { size: 2n ** 60n }), isShared(1, { "is-collection": true })], [true, false]);
 });
 
-Deno.test("KeptOperands finds an operand again by its row, but not for a task that has it", () => {
-  const kept = new KeptOperands();
-  const [row, twin, task] = [{}, {}, {}];
-  const use = (at: object) => kept.get({}, new Serialized({}, [frameOf(1)]), () => [], at);
-  use(row);
-  assertEquals(kept.getByRow(task, row), undefined);
-  const value = [row, row, twin].map(use).at(-1);
-  assertEquals(kept.getByRow(task, row) === value, true);
-  assertEquals([kept.getByRow(task, twin), kept.getByRow({}, {})], [undefined, undefined]);
+Deno.test("KeptOperands goes by the memory of the decoded value, without lent arrays", () => {
+  const values = [
+    () => [TEXT, lend(sharedMemory(1e6))],
+    () => [TEXT, new Uint8Array(1e6)],
+    () => Array.from({ length: 5000 }, () => [1, 2]),
+    () => [lend(sharedMemory(1e6))], // nothing to gain
+  ];
+  assertEquals(values.map((decode) => isKept(decode, 1e6)), [true, false, false, false]);
 });

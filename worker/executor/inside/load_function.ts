@@ -50,12 +50,12 @@ export function changesNothing(fn: TaskFunction): boolean {
   return unchanging.has(fn);
 }
 
-/** Further functions whose client found that they change no typed array in their arguments. */
-const sparingArrays = new WeakSet<TaskFunction>();
+/** Functions whose client found that they change no typed array in their arguments. */
+const borrowers = new WeakSet<TaskFunction>();
 
-/** Whether a loaded function is known to change no typed array in its arguments, at any depth. */
-export function changesNoTypedArray(fn: TaskFunction): boolean {
-  return unchanging.has(fn) || sparingArrays.has(fn);
+/** Whether a loaded function can be lent the typed arrays in its arguments, at any depth. */
+export function borrowsTypedArrays(fn: TaskFunction): boolean {
+  return borrowers.has(fn);
 }
 
 /** Functions whose client found that they leave the built-ins alone. */
@@ -128,7 +128,9 @@ export function loadFunction(
   const fn = optimizesEarly ? optimizedEarly(made as TaskFunction) : made as TaskFunction;
   if (Array.isArray(reads)) readers.set(fn, reads);
   if (fields["changes_nothing"] === true) unchanging.add(fn);
-  if (fields["changes_no_typed_array"] === true) sparingArrays.add(fn);
+  const mayBorrow = unchanging.has(fn) || fields["changes_no_typed_array"] === true;
+  // It makes a new buffer for each text in shared memory, so lines take seven times as long.
+  if (mayBorrow && !source.includes("TextDecoder")) borrowers.add(fn);
   if (fields["harmless"] === true) harmless.add(fn);
   if (fields["immediate"] === true) immediate.add(fn);
   return fn;

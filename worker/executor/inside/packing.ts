@@ -26,6 +26,9 @@ const ARENA_BYTES_START = 64 * 1024;
 /** Above this an arena is not kept for the next batch. */
 const ARENA_BYTES_KEPT = 4 * 2 ** 20;
 
+/** Smaller payloads are decoded for each task: to keep their values saves little. */
+export const REUSED_BYTES_MIN = 4096;
+
 /** Header index of plain data. A negative index is `-1 - kind`, and the batch has no header for it. */
 export const PLAIN: number = -1 - PayloadKind.plain;
 
@@ -79,6 +82,8 @@ export interface PackedTasks {
   readonly values: readonly PackedValue[];
   /** Tasks, in order. */
   readonly tasks: readonly PackedTask[];
+  /** For large payloads that several tasks take: by their index, a number that is theirs in all batches. */
+  readonly reused?: Readonly<Record<number, number>>;
   /** Bodies that the thread has not got yet: index of the function, place and length, in turns. */
   readonly bodies?: readonly number[];
   /** Functions that are forgotten before: no task will need them, or their bodies come again. */
@@ -367,6 +372,16 @@ export function frameView(bytes: PackedBytes, place: number, length: number): Ui
   return place >= 0
     ? new Uint8Array(bytes.arena, place, length)
     : new Uint8Array(bufferAt(bytes, place), 0, length);
+}
+
+/** Returns the buffers of those frames of a payload that have their own. */
+export function largeFramesOf(bytes: PackedBytes, row: PackedValue): ArrayBufferLike[] {
+  const buffers: ArrayBufferLike[] = [];
+  for (let i = 2; i < row.length; i += 2) {
+    const place = row[i] as number;
+    if (place < 0) buffers.push(bufferAt(bytes, place));
+  }
+  return buffers;
 }
 
 function bufferAt(bytes: PackedBytes, place: number): ArrayBufferLike {

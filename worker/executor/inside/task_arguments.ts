@@ -14,12 +14,18 @@
 import { isDeepStrictEqual } from "node:util";
 import { crc32 } from "node:zlib";
 import type { Serialized } from "../../../protocol/serialized.ts";
-import { deserializeArguments, deserializeLent, deserializeValue } from "../../../protocol/values.ts";
-import type { Batch, Job } from "./job.ts";
-import { KEPT_BYTES_MIN, keptOperands } from "./kept_operands.ts";
 import {
+  deserializeArguments,
+  deserializeLent,
+  deserializeValue,
+  isTypedArray,
+  serializeValue,
+} from "../../../protocol/values.ts";
+import type { Batch, Job } from "./job.ts";
+import { keptOperands } from "./kept_operands.ts";
+import {
+  borrowsTypedArrays,
   changesNothing,
-  changesNoTypedArray,
   FunctionLoadError,
   onlyReads,
   type TaskFunction,
@@ -28,9 +34,11 @@ import {
   Copied,
   frameView,
   isShared,
+  largeFramesOf,
   type PackedReference,
   type PackedValue,
   PLAIN,
+  REUSED_BYTES_MIN,
   unpackPayload,
 } from "./packing.ts";
 import { placeAt, placeCarried } from "./references.ts";
@@ -85,10 +93,11 @@ function decodeDependency(job: Job, position: number, index: number, validate: b
   const { batch } = job;
   const row = batch.values[index];
   if (row === undefined) throw noValue(index);
-  if (row.length === 4 && (row[3] as number) < KEPT_BYTES_MIN) return decodeOwn(batch, row, index);
-  return decodeLarge(job, position, row, index, validate);
+  const isSmall = row.length === 4 && (row[3] as number) < REUSED_BYTES_MIN; // most have one frame
+  return isSmall ? decodeOwn(batch, row, index) : decodeLarge(job, position, row, index, validate);
 }
 
+/** Returns an operand with as little copying and decoding as its function allows. */
 function decodeLarge(
   job: Job,
   position: number,
@@ -97,24 +106,15 @@ function decodeLarge(
   validate: boolean,
 ): unknown {
   const { batch } = job;
-  const own = () => decodeOwn(batch, row, index);
-  const lent = () => lendDependency(job, position, row, validate);
-  const fn = functionOf(job);
-  if (!changesNothing(fn)) {
-    return (changesNoTypedArray(fn) || isReadArray(job, position, row) ? lent() : undefined) ?? own();
-  }
-  let value = hasLittleToDecode(row) ? lent() : undefined;
-  if (value !== undefined) return value;
-  value = keptOperands.getByRow(job.task, row);
-  if (value === undefined) {
-    const payload = unpackPayload(batch.bytes, row[0], row, 2, Copied.small);
-    // What is kept stands for any operand with equal bytes, so it must not be in the memory of one.
-    value = keptOperands.get(job.task, payload, (isKept) => (isKept ? undefined : lent()) ?? own(), row);
-  }
-  if (validate && !isLentTo(job, position)) {
-    checkKept(job, value, unpackPayload(batch.bytes, row[0], row, 2, Copied.all));
-  }
-  return value;
+  const unpack = (copied: Parameters<typeof unpackPayload>[4]) =>
+    unpackPayload(batch.bytes, row[0], row, 2, copied);
+  const decode = borrow(job, position, row, validate)
+    ? () => deserializeLent(unpack(Copied.small))
+    : () => decodeOwn(batch, row, index);
+  const number = batch.reused?.[index];
+  if (number === undefined || !changesNothing(functionOf(job))) return decode();
+  const check = validate ? (value: unknown) => checkKept(job, value, unpack(Copied.all)) : undefined;
+  return keptOperands.get(number, job.task, decode, check);
 }
 
 /** Returns a value that no other task has. */
@@ -126,7 +126,8 @@ function decodeOwn(batch: Batch, row: PackedValue, index: number): unknown { // 
 
 /** @throws {Error} If an earlier task has changed `value`: then its client was wrong about its function. */
 function checkKept({ key }: Job, value: unknown, payload: Serialized): void {
-  if (isDeepStrictEqual(value, deserializeValue(payload))) return;
+  const unlent = deserializeValue(serializeValue(value));
+  if (isDeepStrictEqual(unlent, deserializeValue(payload))) return;
   throw new Error(`Task "${key}" would get a result that another task has changed: please report this bug`);
 }
 
@@ -134,38 +135,24 @@ function noValue(index: number): RangeError {
   return new RangeError(`A batch has no value ${index}`);
 }
 
-/** Whether an operand may be a large typed array, and is only read wherever the function gets it. */
-function isReadArray(job: Job, position: number, row: PackedValue): boolean {
-  if (row[0] === PLAIN || row.length !== 4 || (row[2] as number) >= 0) return false;
-  job.places ??= Map.groupBy(job.task[5], (reference) => reference[0]);
-  const places = job.places.get(position) ?? [];
-  return places.every(([, argument, ...path]) => path.length === 0 && onlyReads(functionOf(job), argument));
-}
-
-/** Whether an operand is one frame, or its first is short: that describes the objects around its arrays. */
-function hasLittleToDecode(row: PackedValue): boolean {
-  return row.length === 4 || (row[3] as number) < KEPT_BYTES_MIN;
-}
-
-/** Returns an operand whose large typed arrays are lent; undefined if it has none that can be. */
-function lendDependency(job: Job, position: number, row: PackedValue, validate: boolean): unknown {
-  if (row[0] === PLAIN) return undefined;
-  const { bytes } = job.batch;
-  const buffers: ArrayBufferLike[] = [];
-  for (let i = 2; i < row.length; i += 2) {
-    if ((row[i] as number) < 0) buffers.push(frameView(bytes, row[i] as number, 0).buffer);
-  }
+/** Returns whether the task can be lent the large typed arrays of an operand, and notes that it is. */
+function borrow(job: Job, position: number, row: PackedValue, validate: boolean): boolean {
+  if (row[0] === PLAIN) return false;
+  const buffers = largeFramesOf(job.batch.bytes, row);
   // Two operands in one memory would be one array in a result that has both.
-  if (buffers.length === 0 || buffers.some((one) => !isShared(one) || job.lent?.has(one))) return undefined;
-  const value = deserializeLent(unpackPayload(bytes, row[0], row, 2, Copied.small));
-  if (value === undefined) return undefined;
+  if (buffers.length === 0 || buffers.some((one) => !isShared(one) || job.lent?.has(one))) return false;
+  if (!borrowsTypedArrays(functionOf(job)) && !isReadArray(job, position, row)) return false;
   job.lent ??= new Map();
   for (const buffer of buffers) job.lent.set(buffer, { position, sum: validate ? sumOf(buffer) : 0 });
-  return value;
+  return true;
 }
 
-function isLentTo({ lent }: Job, position: number): boolean {
-  return lent?.values().some((one) => one.position === position) === true;
+/** Whether an operand is itself a typed array, and is only read wherever the function gets it. */
+function isReadArray(job: Job, position: number, row: PackedValue): boolean {
+  job.places ??= Map.groupBy(job.task[5], (reference) => reference[0]);
+  const places = job.places.get(position) ?? [];
+  return places.every(([, argument, ...path]) => path.length === 0 && onlyReads(functionOf(job), argument)) &&
+    isTypedArray(unpackPayload(job.batch.bytes, row[0], row, 2, Copied.small));
 }
 
 function sumOf(buffer: ArrayBufferLike): number {

@@ -28,7 +28,12 @@ Deno.test("decodeArguments does not search all places for each of many large inp
   let looks = 0;
   task[5] = new Proxy(task[5], { get: (places, name) => ++looks && Reflect.get(places, name) });
   const fn = new LoadedFunction(functionHash, body, undefined);
-  const job = new Job(task, functionHash, fn, { bytes, values, lists: new DecodedLists() });
+  const job = new Job(task, functionHash, fn, {
+    bytes,
+    values,
+    reused: undefined,
+    lists: new DecodedLists(),
+  });
   const [parts] = decodeArguments(job, false) as [Uint8Array[]];
   assertEquals(parts.map((part) => part[0]), [...keys.keys()]);
   assert(looks < 10 * keys.length, `${looks} looks`);

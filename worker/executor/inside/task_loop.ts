@@ -286,13 +286,13 @@ export class TaskLoop<Large> {
   }
 
   #take({ text, bytes }: RunTasks): void {
-    const { functions, values, tasks, bodies = [], forgotten = [] } = JSON.parse(text) as PackedTasks;
+    const { functions, values, reused, tasks, bodies = [], forgotten = [] } = JSON.parse(text) as PackedTasks;
     for (let i = 0; i < forgotten.length; i++) this.#functions.release(forgotten[i] as FunctionHash);
     for (let i = 0; i < bodies.length; i += 3) {
       const hash = functions[bodies[i] as number] as FunctionHash;
       this.#functions.add(hash, frameView(bytes, bodies[i + 1] as number, bodies[i + 2] as number));
     }
-    const batch: Batch = { bytes, values, lists: new DecodedLists() };
+    const batch: Batch = { bytes, values, reused, lists: new DecodedLists() };
     this.#inputs.add(sum(bytes.buffers, (buffer) => isShared(buffer) ? buffer.byteLength : 0));
     if (this.#next > 0) { // a thread that is never idle must not keep what it ran
       this.#queue = this.#queue.slice(this.#next);

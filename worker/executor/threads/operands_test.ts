@@ -335,6 +335,20 @@ Deno.test("A task that changes no array gets the columns of a table without a co
   assert(isDeepStrictEqual(deserializeValue(operand), table));
 });
 
+Deno.test("Columns beside many other values are not copied when their table is kept", async () => {
+  await using harness = await Harness.start({ entry });
+  const operand = storedValue({ a: column(1), names: Array.from({ length: 2000 }, (_, i) => `name-${i}`) });
+  const copies = countCopies(harness);
+  for (let use = 0; use < 4; use++) assertEquals(await copies((t: Table) => t.a[0], operand), 0);
+});
+
+Deno.test("A task that only takes arrays out of its parameter may change them", async () => {
+  await using harness = await Harness.start();
+  const operand = storedValue([column(1)]);
+  assertEquals(await apply(harness, (list: Uint8Array[]) => list[0]?.fill(9)[0], operand), 9);
+  assertEquals(operand.frames[1]?.[0], 1);
+});
+
 Deno.test("A task that seems to change nothing can't reach the memory of a stored table", async () => {
   await using harness = await Harness.start();
   const a = column(1);
