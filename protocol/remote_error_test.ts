@@ -514,3 +514,8 @@ Deno.test("errorInfo has instances of classes in fields as structuredClone gives
   const { fields } = errorInfo(Object.assign(new Error("m"), { point, path: [point], held: new WeakMap() }));
   assertEquals(fields, { point: { x: 1 }, path: [{ x: 1 }] });
 });
+
+Deno.test("exceptionText shows only the beginning of a long typed array in what was thrown", () => {
+  assertEquals(exceptionText({ a: new Uint8Array(1e5), last: 1 }).includes("last"), true);
+  assertEquals(exceptionText({ a: new Uint8Array(1e5) }).length < 1000, true);
+});

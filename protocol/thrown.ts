@@ -6,6 +6,8 @@
 
 /** Classes of a thrown object that are looked at, its own and those above. */
 export const CLASSES_MAX = 5;
+/** Numbers of a typed array that are shown. To write out a column of millions takes seconds. */
+const NUMBERS_SHOWN = 100;
 
 /** Describes a thrown value that is no error, such as `{"code":5}` or `Response {"status":404}`. */
 export function readable(value: object): string {
@@ -30,6 +32,9 @@ function jsonOf(value: object): string {
       if (typeof item !== "object" || item === null) return item;
       if (seen.has(item)) return "…";
       seen.add(item);
+      if (ArrayBuffer.isView(item) && (item as Uint8Array).length > NUMBERS_SHOWN) {
+        return [...(item as Uint8Array).subarray(0, NUMBERS_SHOWN), "…"];
+      }
       return item instanceof Map || item instanceof Set ? [...item] : item;
     }) ?? "{}";
   } catch {
