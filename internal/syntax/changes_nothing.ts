@@ -12,43 +12,33 @@
  * @module
  */
 
+import { COPIERS, isOfObject, MAKERS, NewObjects, setOf } from "./new_objects.ts";
 import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
 
-const setOf = (names: string): ReadonlySet<string> => new Set(names.trim().split(/\s+/));
-
-/** Classes whose `new` and `from` make an object that can be changed without harm to their arguments. */
-const MAKERS = setOf(`
-  Array Date Map Set BigInt64Array BigUint64Array Float16Array Float32Array Float64Array Int8Array Int16Array
-  Int32Array Uint8Array Uint8ClampedArray Uint16Array Uint32Array`);
-/** Other globals that change no argument. `Object` does so only if one of {@linkcode OF_OBJECT} follows. */
+/** Globals that change no argument, besides {@linkcode MAKERS}; `Object` only as {@linkcode isOfObject}. */
 const READING = setOf(`
   BigInt Boolean Error Infinity Intl JSON Math NaN Number Object Promise RangeError RegExp String TextDecoder
   TextEncoder TypeError URL atob btoa console decodeURIComponent encodeURIComponent isFinite isNaN parseFloat
   parseInt performance undefined`);
-const OF_OBJECT = setOf("entries fromEntries groupBy hasOwn is keys values");
 
 /** Built-in methods that change a typed array, besides those of {@linkcode SETTER}; and other objects. */
-const ARRAY_CHANGERS = setOf("copyWithin fill reverse sort");
+const TYPED_CHANGERS = setOf("copyWithin fill reverse sort");
 const OTHER_CHANGERS = setOf(
   "add clear delete getOrInsert getOrInsertComputed pop push shift splice unshift",
 );
 const SETTER = /^set([A-Z]|$)/;
-/** Those of them that return their object. */
-const CHAINED = setOf("fill reverse sort");
 /** Built-in methods that can change an argument, or call another method on it. */
 const INDIRECT = setOf("apply bind call captureStackTrace encodeInto");
 /** Built-in methods that take a function, and after it an object to call that on. */
 const WITH_THIS = setOf("every filter find findIndex findLast findLastIndex flatMap forEach map some");
 /** Properties that lead to such methods, or to memory that a new typed array would share. */
 const DETOURS = setOf("__defineGetter__ __defineSetter__ __proto__ buffer constructor prototype");
-/** Built-in methods that return a new array. */
-const COPIERS = setOf("concat filter flat flatMap map slice split toReversed toSorted toSpliced");
 /** Callees that show which function is called, besides methods with a name. */
 const NAMED = setOf("ArrowFunctionExpression FunctionExpression Identifier");
 
 /** Whether a built-in method of this name may change its object. */
 export function isChanger(name: string): boolean {
-  return ARRAY_CHANGERS.has(name) || OTHER_CHANGERS.has(name) || SETTER.test(name);
+  return TYPED_CHANGERS.has(name) || OTHER_CHANGERS.has(name) || SETTER.test(name);
 }
 
 /**
@@ -75,20 +65,19 @@ function spares(spared: Spared, fn: SyntaxNode, globals: ReadonlySet<string>): b
     const uses = nodes.filter((node) => node.type === "Identifier" && node["name"] === "Object");
     if (uses.length !== nodes.filter(isOfObject).length) return false;
   }
-  const writes = new Writes(nodes, spared);
+  const writes = new Writes(fn, spared);
   return nodes.every((node) => writes.isSafe(node));
 }
 
 /** The places where one function changes objects. */
 class Writes {
-  readonly #nodes: readonly SyntaxNode[];
+  readonly #fn: SyntaxNode;
   readonly #spared: Spared;
-  /** Nodes by their names. They are looked for at the first write: most functions have none. */
-  #declared: ReadonlyMap<unknown, readonly SyntaxNode[]> | undefined = undefined;
-  #newConstants: ReadonlyMap<unknown, readonly SyntaxNode[]> | undefined = undefined;
+  /** They are looked for at the first write: most functions have none. */
+  #newObjects: NewObjects | undefined = undefined;
 
-  constructor(nodes: readonly SyntaxNode[], spared: Spared) {
-    this.#nodes = nodes;
+  constructor(fn: SyntaxNode, spared: Spared) {
+    this.#fn = fn;
     this.#spared = spared;
   }
 
@@ -140,52 +129,8 @@ class Writes {
     return node?.type === "Identifier" || node?.type === "VariableDeclaration";
   }
 
-  /** Whether an expression gives an object that the function has made. What is in it may be of others. */
   #isNew(value: unknown): boolean {
-    const node = asNode(value);
-    return node?.type === "Identifier" ? this.#isNewConstant(String(node["name"])) : this.#isMade(node);
-  }
-
-  #isMade(node: SyntaxNode | undefined): boolean {
-    const callee = asNode(node?.["callee"]);
-    if (node?.type === "NewExpression") return this.#isMaker(callee);
-    if (node?.type !== "CallExpression") {
-      return node?.type === "ArrayExpression" || node?.type === "ObjectExpression";
-    }
-    if (callee?.type !== "MemberExpression") return false;
-    const [name, object] = [nameOf(callee), asNode(callee["object"])];
-    if (CHAINED.has(name)) return this.#isMade(object);
-    if (isOfObject(callee)) return this.#declarationsOf("Object") === 0;
-    return COPIERS.has(name) || (name === "from" && this.#isMaker(object));
-  }
-
-  #isMaker(node: SyntaxNode | undefined): boolean {
-    const name = String(node?.["name"]);
-    return MAKERS.has(name) && this.#declarationsOf(name) === 0;
-  }
-
-  /** Whether each variable of this name is a constant with a new object. */
-  #isNewConstant(name: string): boolean {
-    this.#newConstants ??= Map.groupBy(
-      this.#nodes
-        .flatMap((node) =>
-          node.type === "VariableDeclaration" && node["kind"] === "const" ? childrenOf(node) : []
-        )
-        .filter((one) => this.#isMade(asNode(one["init"]))),
-      (one) => asNode(one["id"])?.["name"],
-    );
-    return this.#newConstants.get(name)?.length === this.#declarationsOf(name);
-  }
-
-  /** Returns how often a name is declared, or occurs in a pattern that declares others. */
-  #declarationsOf(name: string): number {
-    this.#declared ??= Map.groupBy(
-      this.#nodes
-        .flatMap((node) => [asNode(node["id"]), asNode(node["param"]), ...nodesOf(node["params"])])
-        .flatMap((pattern) => pattern === undefined ? [] : nodesIn(pattern)),
-      (node) => node["name"],
-    );
-    return this.#declared.get(name)?.length ?? 0;
+    return (this.#newObjects ??= new NewObjects(this.#fn)).has(value);
   }
 }
 
@@ -195,11 +140,6 @@ function givesThis(callee: SyntaxNode | undefined, args: readonly SyntaxNode[]):
   const isFrom = name === "from" || name === "fromAsync";
   if (!isFrom && !WITH_THIS.has(name)) return false;
   return args.length > (isFrom ? 2 : 1) || args.some(({ type }) => type === "SpreadElement");
-}
-
-/** `Object.keys` and the like. */
-function isOfObject(node: SyntaxNode): boolean {
-  return asNode(node["object"])?.["name"] === "Object" && OF_OBJECT.has(nameOf(node));
 }
 
 /** Whether it shows which function is called. */

@@ -16,6 +16,10 @@ Deno.test("changesNothing is true for functions that change only what they have 
     "({ rows }, most) => rows.filter(({ from, to }) => to - from < most).sort((a, b) => a.to - b.to)",
     "({ train, test, shift }, n) => ({ from: train.fill, to: test.length + shift })",
     "(t, n) => { const sums = new Float64Array(n); sums[0] = Array.from(t).sort().reverse().pop(); }",
+    "(t) => { let a = Array(9).fill(0), b = Object.create(null); a[t.i]++; b[t.k] = 1; a.sort().reverse(); }",
+    "(t) => { const by = t.all ? Map.groupBy(t.rows, t.of) : new Map(); by.delete(1); }",
+    "(t) => { const out = { ...t, data: new Float64Array(9) }; out.data[0] = out.rows; return out; }",
+    "(t) => { const sums = Array.from(t, () => [0]); const row = sums[1]; row[0] = sums[2][0]++; return { sums }; }",
     "(t) => Object.entries(t).sort().slice(0, 3)",
     "(t) => { const counts = {}; for (const { kind } of t) counts[kind] = (counts[kind] ?? 0) + 1; return counts; }",
     "(t) => { const seen = new Set(), all = []; for (const x of t) if (!seen.has(x)) all.push(x), seen.add(x); }",
@@ -53,6 +57,17 @@ Deno.test("changesNothing is false for whatever may change an argument", () => {
     ...["t.push.apply(t, k)", "k.map(t.add.bind(t))", "const { constructor: make } = t; make.assign(t, k)"],
     ...["Object.assign(t, k)", "Object.freeze(t)", "const o = Object; o.seal(t)", "Reflect.set(t, 1, 1)"],
     ...["crypto.getRandomValues(t)", "globalThis.kept = t", "Math.kept = t", "Error.captureStackTrace(t)"],
+    ...["let a = []; [a] = t; a.pop()", "let a = []; for (a of t) a.pop()", "let a = []; a &&= t; a.pop()"],
+    ...["const a = k ? [] : t; a.pop()", "Object.create(t).pop()", "const a = b, b = a; a.pop()"],
+    ...["{ x: t }", "{ x: [], ...t }", "{ x: [], x: t }", "{ x: [], [k]: t }", "{ get x() { return t; } }"]
+      .map((made) => `const a = ${made}; a.x.pop()`),
+    ...["a.x = t", "[a.x] = t", "a[k] = t", "const b = a; b.x = t", "for (a.x of t);"]
+      .map((change) => `const a = { x: [] }; ${change}; a.x.pop()`),
+    ...["a[0] = t", "a.fill(t)", "a?.unshift(t)"].map((change) =>
+      `const a = Array.from(k, () => []); ${change}; a[0].pop()`
+    ),
+    ...["const a = Array.from(t); a[0].pop()", "const a = Array.from(t, (x) => x); a[0].pop()"],
+    ...["const a = { x: [], y: t }; a[k].pop()", "const a = { x: [] }; return (a.x = t, a.x.pop())"],
     ...["const a = t; a.x = 1", "let a = []; a = t; a.pop()", "const a = [t]; a[0].x = 1"],
     ...[
       "const a = t.slice(); a[0].x = 1",
