@@ -143,6 +143,10 @@ Deno.test("changesNoTypedArray allows only changes that no typed array can have"
     ...["copyWithin", "fill", "reverse", "set", "setFromHex", "sort"].map((name) =>
       `(t) => t.x.${name}(t.y)`
     ),
+    "(t) => { const steps = { fill: (x) => x }; steps.fill(t.x).sort(); }",
+    "(t) => { const steps = {}; steps.sort = (x) => x; steps.sort(t.x).reverse(); }",
+    "(t, k) => { const own = { ax: [], [`${k}x`]: t.x }; own.ax[0] = 9; }",
+    "(t) => { const own = { x: [], get y() { this.x = t.x; } }; own.y; own.x[0] = 9; }",
     "(t) => t.x[0]++",
     "(t) => t.x['0'] = 1",
     "(t) => [t.y, t.x[0]] = t.z",
@@ -153,4 +157,9 @@ Deno.test("changesNoTypedArray allows only changes that no typed array can have"
     "(t) => crypto.getRandomValues(t.x)",
   ];
   for (const source of changing) assertEquals(verdict(source, changesNoTypedArray), false, source);
+});
+
+Deno.test("changesNothing gives up on a chain of thousands of variables", () => {
+  const chain = Array.from({ length: 4000 }, (_, i) => `const a${i + 1} = a${i};`).join("");
+  assertEquals(verdict(`() => { const a0 = []; ${chain} a4000.pop(); }`), false);
 });

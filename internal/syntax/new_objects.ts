@@ -22,6 +22,8 @@ export const COPIERS: ReadonlySet<string> = setOf(
 const CHAINED = setOf("fill reverse sort");
 const OF_OBJECT = setOf("create entries fromEntries groupBy hasOwn is keys values");
 const ASSIGNING = setOf("AssignmentExpression ForInStatement ForOfStatement");
+/** Number of variables through which an object is followed. */
+const DEPTH_MAX = 16;
 
 /** `Object.keys` and the like. */
 export function isOfObject(node: SyntaxNode): boolean {
@@ -38,10 +40,13 @@ export class NewObjects {
   readonly #variables: ByName;
   /** Names that are assigned to. */
   readonly #assigned: ReadonlySet<unknown>;
+  /** Names of properties that it defines or assigns to. A method of such a name may not be built in. */
+  readonly #properties: ReadonlySet<string>;
   /** Names that occur where something could be put into their object. */
   readonly #open: ReadonlySet<unknown>;
-  /** Whether variables, by their names, and members have new objects. */
+  /** Whether variables and members have new objects, by names such as `out` and `out.data`. */
   readonly #known = new Map<unknown, boolean>();
+  #depth = 0;
 
   /** Looks at the declarations of `fn`. */
   constructor(fn: SyntaxNode) {
@@ -60,6 +65,7 @@ export class NewObjects {
     );
     const targets = nodes.flatMap(targetsOf);
     this.#assigned = new Set(targets.map((node) => node["name"]));
+    this.#properties = new Set([...nodes.filter(({ type }) => type === "Property"), ...targets].map(keyOf));
     this.#open = openNames(fn, targets);
   }
 
@@ -71,7 +77,7 @@ export class NewObjects {
       case "ObjectExpression":
         return true;
       case "Identifier":
-        return this.#hasAll(node["name"], this.#valuesOf(node["name"]));
+        return this.#hasAll(node["name"], () => this.#valuesOf(node["name"]));
       case "ConditionalExpression":
         return this.has(node["consequent"]) && this.has(node["alternate"]);
       case "NewExpression":
@@ -86,10 +92,12 @@ export class NewObjects {
   }
 
   /** Whether all `values` that a variable or member can have are new. One that refers to itself is not. */
-  #hasAll(owner: unknown, values: readonly unknown[] | undefined): boolean {
-    if (!this.#known.has(owner)) {
+  #hasAll(owner: unknown, values: () => readonly unknown[] | undefined): boolean {
+    if (!this.#known.has(owner) && this.#depth < DEPTH_MAX) {
       this.#known.set(owner, false);
-      this.#known.set(owner, values?.every((value) => this.has(value)) === true);
+      this.#depth++;
+      this.#known.set(owner, values()?.every((value) => this.has(value)) === true);
+      this.#depth--;
     }
     return this.#known.get(owner) === true;
   }
@@ -98,7 +106,7 @@ export class NewObjects {
     const callee = asNode(call["callee"]);
     if (callee?.type !== "MemberExpression") return this.#globalOf(callee) === "Array";
     const [name, owner] = [nameOf(callee), this.#globalOf(callee["object"])];
-    if (CHAINED.has(name)) return this.has(callee["object"]);
+    if (CHAINED.has(name)) return !this.#properties.has(name) && this.has(callee["object"]);
     if (name === "create" && nodesOf(call["arguments"])[0]?.type !== "Literal") return false;
     if (isOfObject(callee)) return owner === "Object";
     return COPIERS.has(name) || ((name === "from" || name === "groupBy") && MAKERS.has(owner));
@@ -108,14 +116,16 @@ export class NewObjects {
   #hasMember(member: SyntaxNode): boolean {
     const name = asNode(member["object"])?.["name"];
     if (name === undefined || this.#open.has(name)) return false;
-    const parts = this.#valuesOf(name)?.map((value) => value && this.#partOf(value, nameOf(member)));
-    return this.#hasAll(member, parts);
+    const key = nameOf(member);
+    const parts = () => this.#valuesOf(name)?.map((value) => value && this.#partOf(value, key));
+    return this.#hasAll(`${name}.${key}`, parts);
   }
 
   /** Returns the expression that gives a new object its property `key`; for an empty key, all elements. */
   #partOf(made: SyntaxNode, key: string): unknown {
     if (key !== "") {
       const properties = made.type === "ObjectExpression" ? nodesOf(made["properties"]) : [];
+      if (properties.some((one) => one["computed"] === true || one["kind"] === "get")) return undefined;
       const last = properties.findLast((one) => keyOf(one) === key || keyOf(one) === "");
       return last !== undefined && keyOf(last) === key ? last["value"] : undefined;
     }
