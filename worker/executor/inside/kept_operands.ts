@@ -16,12 +16,16 @@ import { REUSED_BYTES_MIN } from "./packing.ts";
 const KEPT_PART = 1 / 4;
 /** Part of the heap that all may take which are held. */
 const HELD_PART = 1 / 8;
+/** Bytes of copied typed arrays that one may have, however little memory there is. */
+const COPIED_BYTES = 64 * 2 ** 20;
 /** Number of operands that are remembered. */
 const RECENT_MAX = 1024;
 /** Roughly what V8 takes for an object, for a view with its buffer, and for each value in an object. */
 const OBJECT_BYTES = 56;
 const VIEW_BYTES = 200;
 const VALUE_BYTES = 24;
+/** The same for a value in an array that has only numbers. */
+const NUMBER_BYTES = 8;
 /** An object with more properties is a dictionary, which shares its names with no others. */
 const FIELDS_MAX = 128;
 
@@ -32,6 +36,11 @@ const LEAVES: ReadonlySet<unknown> = new Set(
     ...[Int32Array, Uint8Array, Uint8ClampedArray, Uint16Array, Uint32Array],
   ].map(({ prototype }) => prototype),
 );
+
+interface Size extends OperandSize {
+  /** The part of its own bytes that is in typed arrays. */
+  readonly copiedBytes: number;
+}
 
 interface Kept extends OperandSize {
   readonly value: unknown;
@@ -44,6 +53,7 @@ export class KeptOperands {
   /** By their numbers, the least recently used first. */
   readonly #recent = new Map<number, WeakRef<Kept> | "not to be kept">();
   #most = Infinity;
+  #mostCopied = Infinity;
   #held = new HeldOperands(0);
 
   /**
@@ -54,6 +64,7 @@ export class KeptOperands {
    */
   setLimits(heapBytes: number, garbageBytes: number): void {
     this.#most = heapBytes * KEPT_PART;
+    this.#mostCopied = Math.max(garbageBytes, COPIED_BYTES);
     this.#held = new HeldOperands(Math.min(heapBytes * HELD_PART, garbageBytes));
   }
 
@@ -84,7 +95,7 @@ export class KeptOperands {
     }
     const value = decode();
     const size = sizeIfShareable(value);
-    if (size === undefined || size.ownBytes < REUSED_BYTES_MIN || size.ownBytes > this.#most) {
+    if (size === undefined || !this.#suits(size)) {
       this.#note(number, "not to be kept");
       return value;
     }
@@ -92,6 +103,10 @@ export class KeptOperands {
     this.#note(number, new WeakRef(kept));
     if (seen !== undefined) this.#held.use(kept); // it was collected
     return value;
+  }
+
+  #suits({ ownBytes, copiedBytes }: Size): boolean {
+    return ownBytes >= REUSED_BYTES_MIN && ownBytes <= this.#most && copiedBytes <= this.#mostCopied;
   }
 
   #note(number: number, state: WeakRef<Kept> | "not to be kept"): void {
@@ -108,9 +123,9 @@ export const keptOperands: KeptOperands = new KeptOperands();
  * Estimates the memory of a value. Returns undefined if it has objects whose changes don't show in a
  * function's source, such as a `RegExp`.
  */
-function sizeIfShareable(value: unknown): OperandSize | undefined {
+function sizeIfShareable(value: unknown): Size | undefined {
   const found = new Set<object>();
-  let [ownBytes, lentBytes] = [0, 0];
+  let [ownBytes, lentBytes, copiedBytes] = [0, 0, 0];
   const add = (part: unknown) => {
     ownBytes += typeof part === "string" ? VALUE_BYTES + part.length : VALUE_BYTES;
     if (typeof part === "object" && part !== null) found.add(part);
@@ -119,8 +134,11 @@ function sizeIfShareable(value: unknown): OperandSize | undefined {
   for (const one of found) { // also walks what is added
     ownBytes += ArrayBuffer.isView(one) ? VIEW_BYTES : OBJECT_BYTES;
     const prototype: unknown = Object.getPrototypeOf(one);
-    if (prototype === Array.prototype) Object.values(one).forEach(add);
-    else if (prototype === Object.prototype) {
+    if (prototype === Array.prototype) {
+      const values = Object.values(one);
+      if (values.every((item) => typeof item === "number")) ownBytes += NUMBER_BYTES * values.length;
+      else values.forEach(add);
+    } else if (prototype === Object.prototype) {
       const values = Object.values(one);
       values.forEach(add);
       if (values.length > FIELDS_MAX) Object.keys(one).forEach(add);
@@ -128,7 +146,7 @@ function sizeIfShareable(value: unknown): OperandSize | undefined {
     else if (one instanceof Map) one.forEach((entry, key) => (add(key), add(entry)));
     else if (isLent(one)) lentBytes += (one as ArrayBufferView).byteLength;
     else if (!LEAVES.has(prototype)) return undefined;
-    else if (ArrayBuffer.isView(one)) ownBytes += one.byteLength;
+    else if (ArrayBuffer.isView(one)) copiedBytes += one.byteLength;
   }
-  return { ownBytes, lentBytes };
+  return { ownBytes: ownBytes + copiedBytes, lentBytes, copiedBytes };
 }

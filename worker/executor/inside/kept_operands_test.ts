@@ -50,6 +50,8 @@ Deno.test("KeptOperands goes by the memory of the decoded value, without lent ar
     () => [TEXT, new Uint8Array(1e6)],
     () => Array.from({ length: 5000 }, () => [1, 2]),
     () => [lend(sharedMemory(1e6))], // nothing to gain
+    () => new Array<number>(20_000).fill(0.5),
   ];
-  assertEquals(values.map((decode) => isKept(decode, 1e6)), [true, false, false, false]);
+  assertEquals(values.map((decode) => isKept(decode, 1e6)), [true, false, false, false, true]);
+  assertEquals([6e7, 7e7].map((bytes) => isKept(() => new Uint8Array(bytes))), [true, false]);
 });

@@ -108,13 +108,13 @@ function decodeLarge(
   const { batch } = job;
   const unpack = (copied: Parameters<typeof unpackPayload>[4]) =>
     unpackPayload(batch.bytes, row[0], row, 2, copied);
-  const decode = borrow(job, position, row, validate)
-    ? () => deserializeLent(unpack(Copied.small))
-    : () => decodeOwn(batch, row, index);
+  const isLent = borrow(job, position, row, validate);
+  const decode = isLent ? () => deserializeLent(unpack(Copied.small)) : () => decodeOwn(batch, row, index);
   const number = batch.reused?.[index];
   if (number === undefined || !changesNothing(functionOf(job))) return decode();
   const check = validate ? (value: unknown) => checkKept(job, value, unpack(Copied.all)) : undefined;
-  return keptOperands.get(number, job.task, decode, check);
+  // A value with lent arrays is kept apart from one with copies.
+  return keptOperands.get(isLent ? -number : number, job.task, decode, check);
 }
 
 /** Returns a value that no other task has. */

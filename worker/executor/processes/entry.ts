@@ -15,6 +15,7 @@ import { KeptFrames } from "./kept_frames.ts";
 import type { EntryArguments } from "./launch.ts";
 import { commandFrom, reportParcel } from "./messages.ts";
 import { type Parcel, writeParcel } from "./parcel.ts";
+import { PipedGarbage } from "./piped_garbage.ts";
 import { startRelay } from "./relay.ts";
 
 const { stdin, stdout, stderr } = Deno;
@@ -43,9 +44,12 @@ if (ownHost !== undefined) {
 }
 const slots = new Slots();
 const frames = new KeptFrames();
+const garbage = new PipedGarbage(memoryBytes);
 const lock = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-const post = (report: Parameters<typeof reportParcel>[0]): void =>
+const post = (report: Parameters<typeof reportParcel>[0]): void => {
   writeParcel(writeSync, lock, reportParcel(report));
+  if (report.op === "outcomes") garbage.afterTasks();
+};
 
 const exit = process.exit.bind(process, 0);
 const { handle } = beginTasks({ slots, rules, post, large: (frame) => frame, exit });
@@ -55,6 +59,7 @@ startRelay({ states: slots.states, stops: slots.stops, lock, memoryBytes }).addE
     // Not sooner: the worker would take the start of the relay for the time of a task.
     if (data === "reading") return post({ op: "ready", timeOrigin: performance.timeOrigin });
     try {
+      garbage.add(data);
       handle(commandFrom(data, frames));
     } catch (error) { // else its tasks would be forgotten
       post({ op: "unusable", reason: `its own code failed: ${String(error)}`, functionHash: undefined });

@@ -369,3 +369,11 @@ Deno.test("ProcessExecutor outlasts a time in which the system starts no process
     Deno.Command.prototype.spawn = spawn;
   }
 });
+
+Deno.test("ProcessExecutor has a process free a large operand before the next ones pile up", async () => {
+  await using harness = await Harness.startProcesses({ memoryBytes: 512 * 2 ** 20 });
+  const watch = (x: Uint8Array) => Reflect.set(globalThis, "operand", new WeakRef(x.buffer));
+  await harness.run(watch, [null], { references: [["x", 0]], results: { x: new Uint8Array(2 ** 27) } });
+  const isFreed = () => Reflect.get(globalThis, "operand").deref() === undefined;
+  assertEquals(await harness.run(isFreed), true);
+});
