@@ -129,7 +129,7 @@ export function loadFunction(
   if (Array.isArray(reads)) readers.set(fn, reads);
   if (fields["changes_nothing"] === true) unchanging.add(fn);
   const mayBorrow = unchanging.has(fn) || fields["changes_no_typed_array"] === true;
-  // It makes a new buffer for each text in shared memory, so lines take seven times as long.
+  // A `TextDecoder` makes a new buffer for each text in shared memory, so lines take seven times as long.
   if (mayBorrow && !source.includes("TextDecoder")) borrowers.add(fn);
   if (fields["harmless"] === true) harmless.add(fn);
   if (fields["immediate"] === true) immediate.add(fn);

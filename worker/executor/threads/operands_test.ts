@@ -240,8 +240,8 @@ Deno.test("Tasks that change nothing share an operand, and never see what others
   }
 });
 
-Deno.test("A thread decodes an operand for few of the tasks that only read it", async () => {
-  await using harness = await Harness.start();
+/** Returns a function that runs a task, and tells how many tasks have got the same object for `operand`. */
+function countUses(harness: Harness, operand: Serialized): () => Promise<unknown> {
   // Its body says that it changes nothing, which no client would say of this function.
   const source = "(table) => table.uses = (table.uses ?? 0) + 1";
   const functionHash = "wrong" as FunctionHash;
@@ -249,35 +249,30 @@ Deno.test("A thread decodes an operand for few of the tasks that only read it", 
     functionHash,
     encodeMsgpack({ kind: "source", name: "f", source, changes_nothing: true }),
   );
-  const operand = serializeValue({ text: "x".repeat(5000) });
-  let uses: unknown = 0;
-  for (let i = 0; i < 100 && uses !== 3; i++) { // a collection of garbage lets it begin anew
+  return async () => {
     const request = requestFor(harness, () => {}, operand);
     harness.executor.execute([{ ...request, functionHash }]);
-    uses = deserializeValue(success(await harness.outcome(request.key)).result);
-  }
+    return deserializeValue(success(await harness.outcome(request.key)).result);
+  };
+}
+
+Deno.test("A thread decodes an operand for few of the tasks that only read it", async () => {
+  await using harness = await Harness.start();
+  const use = countUses(harness, serializeValue({ text: "x".repeat(5000) }));
+  let uses: unknown = 0;
+  // A collection of garbage lets it begin anew.
+  for (let i = 0; i < 100 && uses !== 3; i++) uses = await use();
   assertEquals(uses, 3);
 });
 
 Deno.test("A thread keeps a table that tasks go on using over collections of garbage, unless memory is scarce", async () => {
   await using harness = await Harness.start();
-  const source = "(table) => table.uses = (table.uses ?? 0) + 1";
-  const functionHash = "wrong" as FunctionHash;
-  harness.executor.addFunction(
-    functionHash,
-    encodeMsgpack({ kind: "source", name: "f", source, changes_nothing: true }),
-  );
   const collect = ofModule(
     "async () => (await new Promise((resolve) => setTimeout(resolve)), collectAtOnce())",
     `import { collectAtOnce } from "${import.meta.resolve("../../../internal/garbage.ts")}"`,
   );
-  const operand = serializeValue({ text: "x".repeat(SIZE) });
-  const use = async () => {
-    await harness.run(collect);
-    const request = requestFor(harness, () => {}, operand);
-    harness.executor.execute([{ ...request, functionHash }]);
-    return deserializeValue(success(await harness.outcome(request.key)).result);
-  };
+  const count = countUses(harness, serializeValue({ text: "x".repeat(SIZE) }));
+  const use = () => harness.run(collect).then(count);
   // On a busy machine, it may be unused for too long.
   for (let tries = 0; await use() !== 2; tries++) assert(tries < 30, "it is decoded each time");
   harness.executor.collectGarbage();
