@@ -90,6 +90,7 @@ export { FunctionSourceError } from "./client/functions/function_source.ts";
 export { type WaitOptions } from "./internal/wait_options.ts";
 export { type CancelOptions, fireAndForget, Future } from "./client/futures/future.ts";
 export { type ErrorClass, registerErrorClass } from "./client/futures/error_classes.ts";
+export { readOnly } from "./client/functions/read_only.ts";
 export {
   type RemoteModule,
   remoteModule,

@@ -96,8 +96,8 @@ function lentFromFrames(header: SerializedHeader, frames: readonly Uint8Array[],
   return array.buffer instanceof ArrayBuffer ? array : lend(array);
 }
 
-/** Whether the value of a payload is itself a typed array, if JavaScript can represent it. */
-export function isTypedArray({ header }: Serialized): boolean {
+/** Whether the value with this header is itself a typed array, if JavaScript can represent it. */
+export function isTypedArray(header: SerializedHeader): boolean {
   return header["serializer"] === "dask" && header["is-collection"] !== true;
 }
 

@@ -531,5 +531,6 @@ Deno.test("deserializeLent lends a typed array in shared memory, also in a colle
     assertEquals([isLent(value), ownValue(value)], [true, Float64Array.of(1, 2)]);
   }
   assertEquals(deserializeLent(serializeValue("text")), "text");
-  assertEquals([array, list, serializeValue([Float64Array.of(1)])].map(isTypedArray), [true, false, false]);
+  const payloads = [array, list, serializeValue([Float64Array.of(1)])];
+  assertEquals(payloads.map(({ header }) => isTypedArray(header)), [true, false, false]);
 });

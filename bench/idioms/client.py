@@ -86,6 +86,21 @@ async def columns(client, count, start):
     return all(x == 10_000 for x in sums)
 
 
+def count_towns(users, first):
+    groups = {}
+    for i in range(first, first + 1000):
+        groups.setdefault(users[i]["town"], []).append(i)
+    return len(groups)
+
+
+async def join(client, count, start):
+    made = {i: {"town": f"t{i % 100}", "x": x} for i, x in enumerate(distinct(50_000))}
+    [shared] = await client.scatter([made], broadcast=True)
+    start()
+    counts = await client.gather([client.submit(count_towns, shared, i) for i in range(count)])
+    return all(towns == 100 for towns in counts)
+
+
 def fail(x):
     raise ValueError(x)
 

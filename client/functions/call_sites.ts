@@ -110,6 +110,12 @@ export function rememberSite( // hot: per function
   else if (count === UNREAD_MAX) readStacks();
 }
 
+/** Notes that the function with `hash` has the same text and place as the one with `known`. */
+export function shareSite(hash: string, known: string): void {
+  const site = sites.get(known.slice(0, DIGITS));
+  if (site !== undefined) sites.set(hash.slice(0, DIGITS), site);
+}
+
 /** Returns file, line and column of the program's call that runs now, if that can be told. It is slow. */
 export function currentCall(): string | undefined {
   const stack: Stack = {};

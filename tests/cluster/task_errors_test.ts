@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertInstanceOf, assertMatch } from "@std/assert";
-import { DistributedError, registerErrorClass, TaskError } from "../../mod.ts";
+import { DistributedError, readOnly, registerErrorClass, TaskError } from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 import { fail, failTwice } from "../../testing/fixtures/failing.js";
 
@@ -137,6 +137,7 @@ Deno.test("A task's stack has the lines of the program's files, and no frame of 
     [],
     "a function can't be sent, and no frame of the program is to blame",
   );
+  assertMatch((await frames(readOnly(() => BigInt("read only")))).join(), /lambda \(file:\S+_test\.ts:\d+/);
   // Its text stands in two places: no line is better than a wrong one.
   const [unsure = ""] = await frames(failTwice);
   assertMatch(

@@ -5,7 +5,6 @@
  */
 
 import process from "node:process";
-import { getHeapStatistics } from "node:v8";
 import { makeRoom } from "../../../internal/shared_memory.ts";
 import { announcePlace } from "../../../internal/task_place.ts";
 import { setErrorLength } from "../../../protocol/error_length.ts";
@@ -19,9 +18,9 @@ import { captureConsole } from "./console.ts";
 import { announceTasks } from "../current_task.ts";
 import type { ThreadCommand, ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
-import { keptOperands } from "./kept_operands.ts";
 import { LinkPauses } from "./link_pauses.ts";
 import { rehearse } from "./rehearsal.ts";
+import { ReusedOperands } from "./reused_operands.ts";
 import type { Slots } from "./slots.ts";
 import { hideChecks, withoutChecks } from "./stop_checks.ts";
 import { TaskLinks } from "./task_links.ts";
@@ -60,8 +59,8 @@ function onExit(act: () => void): void {
   addEventListener("unload", act);
 }
 
-function freeMemory(): void {
-  keptOperands.releaseHeld();
+function freeMemory(operands: ReusedOperands): void {
+  operands.release();
   makeRoom();
 }
 
@@ -81,14 +80,17 @@ export function beginTasks<Large>(
     }
   };
   setErrorLength(rules.errorLength);
-  keptOperands.setLimits(getHeapStatistics().heap_size_limit, rules.garbageBytes || Infinity);
   cleanStacksBy(cleanStack);
   cleanMessagesBy(withoutChecks);
   if (rules.loopChecks) hideChecks();
   const builtins = new Builtins();
-  rehearse(rules, builtins); // before the loop, which announces itself to tasks
+  const operands = new ReusedOperands(
+    rules,
+    (text, slot) => post({ op: "log", level: "warning", text, slot }),
+  );
+  rehearse(rules, builtins, operands); // before the loop, which announces itself to tasks
   const pauses = new LinkPauses();
-  const loop = new TaskLoop({ slots, rules, post, large, onAwait, pauses, builtins, takeWithin });
+  const loop = new TaskLoop({ slots, rules, post, large, onAwait, pauses, operands, builtins, takeWithin });
   announceTasks(() => loop.currentTask());
   const links = new TaskLinks((message) => post({ op: "link", message }), pauses);
   announcePlace({
@@ -124,7 +126,7 @@ export function beginTasks<Large>(
 
   const handle = (command: ThreadCommand): void => {
     if (command.op === "close") end();
-    else if (command.op === "collect-garbage") freeMemory();
+    else if (command.op === "collect-garbage") freeMemory(operands);
     else if (command.op === "interrupt") loop.interrupt(command.slot);
     else if (command.op === "link") links.handle(command.message);
     else loop.handle(command);

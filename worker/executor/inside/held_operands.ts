@@ -7,36 +7,43 @@
 
 import { setTimeout } from "node:timers";
 import { freeDropped, noteDropped } from "../../../internal/shared_memory.ts";
+import type { OperandSize } from "./operand_size.ts";
 
+/** Part of the heap that all may take. */
+const HEAP_PART = 1 / 8;
 /** Smaller operands are decoded again sooner than garbage is collected. */
 const HELD_BYTES_MIN = 256 * 1024;
 /** An operand is released if no task took it for a whole period of this length. */
 const PERIOD_MS = 2000;
 
-/** The memory of a decoded operand. */
-export interface OperandSize {
-  /** Bytes that only it uses, roughly. */
-  readonly ownBytes: number;
-  /** Bytes of its lent arrays. While it is held, the worker can't free them. */
-  readonly lentBytes: number;
+/** Returns the bytes that held operands may take, given the limits of a thread's heap and of its garbage. */
+export function roomFor(heapBytes: number, garbageBytes: number): number {
+  return Math.min(heapBytes * HEAP_PART, garbageBytes);
 }
 
 /** The operands that one thread holds. */
-export class HeldOperands {
+export class HeldOperands<Operand extends OperandSize = OperandSize> {
   /** The least recently used first, each with whether it was used in this period. */
-  readonly #held = new Map<OperandSize, boolean>();
+  readonly #held = new Map<Operand, boolean>();
   readonly #most: number;
   readonly #later: (act: () => void, ms: number) => unknown;
+  readonly #onRelease: ((operand: Operand) => void) | undefined;
   #nbytes = 0;
   #hasPeriod = false;
 
   /**
    * @param most Bytes that all may have. A single one may have lent arrays beyond that.
    * @param later Sets a timer.
+   * @param onRelease Gets each that is held no longer.
    */
-  constructor(most: number, later: (act: () => void, ms: number) => unknown = setTimeout) {
+  constructor(
+    most: number,
+    later: (act: () => void, ms: number) => unknown = setTimeout,
+    onRelease?: (operand: Operand) => void,
+  ) {
     this.#most = most;
     this.#later = later;
+    this.#onRelease = onRelease;
   }
 
   /** Bytes of all. */
@@ -44,15 +51,27 @@ export class HeldOperands {
     return this.#nbytes;
   }
 
-  /** A task takes an operand that others took before. */
-  use(operand: OperandSize): void {
+  /** A task takes an operand that others took before. It is held if its size suits. */
+  use(operand: Operand): void {
     if (operand.ownBytes < HELD_BYTES_MIN || operand.ownBytes > this.#most) return;
+    this.hold(operand);
+    this.makeRoom((other) => other === operand);
+  }
+
+  /** Holds an operand that a task takes, whatever its size. */
+  hold(operand: Operand): void {
     if (!this.#held.delete(operand)) this.#nbytes += bytesOf(operand);
     this.#held.set(operand, true);
-    while (this.#nbytes > this.#most && this.#held.size > 1) {
-      this.#release(this.#held.keys().next().value as OperandSize);
-    }
     if (!this.#hasPeriod) this.#beginPeriod();
+  }
+
+  /** Releases the least recently used that are not needed, until the rest fits. */
+  makeRoom(isNeeded: (operand: Operand) => boolean): void {
+    if (this.#nbytes <= this.#most) return;
+    for (const operand of this.#held.keys()) {
+      if (!isNeeded(operand)) this.#release(operand);
+      if (this.#nbytes <= this.#most) return;
+    }
   }
 
   /** Releases all, as memory is scarce. */
@@ -73,10 +92,11 @@ export class HeldOperands {
     }, PERIOD_MS);
   }
 
-  #release(operand: OperandSize): void {
+  #release(operand: Operand): void {
     this.#held.delete(operand);
     this.#nbytes -= bytesOf(operand);
     noteDropped(bytesOf(operand));
+    this.#onRelease?.(operand);
   }
 }
 

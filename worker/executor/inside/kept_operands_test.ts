@@ -7,14 +7,13 @@ import { KeptOperands } from "./kept_operands.ts";
 const TEXT = "x".repeat(5000);
 
 function isKept(decode: () => unknown, heapBytes = Infinity): boolean {
-  const kept = new KeptOperands();
-  kept.setLimits(heapBytes, 0);
-  return kept.get(1, {}, decode) === kept.get(1, {}, decode);
+  const kept = new KeptOperands(heapBytes, 0);
+  return kept.get({ number: 1, task: {}, decode }) === kept.get({ number: 1, task: {}, decode });
 }
 
 Deno.test("KeptOperands keeps an operand while many others pass, and forgets those", () => {
-  const kept = new KeptOperands();
-  const use = (number: number) => kept.get(number, {}, () => [TEXT]);
+  const kept = new KeptOperands(Infinity, 0);
+  const use = (number: number) => kept.get({ number, task: {}, decode: () => [TEXT] });
   const [table, other] = [use(1), use(2)];
   for (let number = 3; number < 2000; number++) {
     assertEquals([use(number) === table, use(1) === table], [false, true]);
@@ -23,9 +22,12 @@ Deno.test("KeptOperands keeps an operand while many others pass, and forgets tho
 });
 
 Deno.test("KeptOperands gives a task different objects for operands with one payload", () => {
-  const kept = new KeptOperands();
+  const kept = new KeptOperands(Infinity, 0);
   for (const task of [{}, {}]) {
-    assertEquals(new Set([1, 1, 1].map((number) => kept.get(number, task, () => [TEXT]))).size, 3);
+    assertEquals(
+      new Set([1, 1, 1].map((number) => kept.get({ number, task, decode: () => [TEXT] }))).size,
+      3,
+    );
   }
 });
 
@@ -35,7 +37,7 @@ Deno.test("KeptOperands shares only objects whose changes show in the source of 
       const value = { rows: [new Map([[new Set([part]), TEXT]])], self: {} };
       return value.self = value;
     });
-  for (const part of [null, "a", 1n, new Date(0), new Float32Array(1), [{}]]) {
+  for (const part of [null, "a", 1n, new Date(0), new Float32Array(1), [{}], Object.create(null)]) {
     assertEquals(isShared(part), true);
   }
   const memory = new ArrayBuffer(1);

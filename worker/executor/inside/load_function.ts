@@ -50,6 +50,14 @@ export function changesNothing(fn: TaskFunction): boolean {
   return unchanging.has(fn);
 }
 
+/** Functions whose program has promised that they change no operand. */
+const readOnly = new WeakSet<TaskFunction>();
+
+/** Whether a loaded function was made by `readOnly`. Nobody has checked that promise. */
+export function isReadOnly(fn: TaskFunction): boolean {
+  return readOnly.has(fn);
+}
+
 /** Functions whose client found that they change no typed array in their arguments. */
 const borrowers = new WeakSet<TaskFunction>();
 
@@ -131,6 +139,7 @@ export function loadFunction(
   const mayBorrow = unchanging.has(fn) || fields["changes_no_typed_array"] === true;
   // A `TextDecoder` makes a new buffer for each text in shared memory, so lines take seven times as long.
   if (mayBorrow && !source.includes("TextDecoder")) borrowers.add(fn);
+  if (fields["read_only"] === true) readOnly.add(fn);
   if (fields["harmless"] === true) harmless.add(fn);
   if (fields["immediate"] === true) immediate.add(fn);
   return fn;
@@ -198,6 +207,7 @@ function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
     return fn === undefined || reads.isWanted ? prepare(args) : checked(fn(...args));
   };
   readers.set(call, reads);
+  if (body["read_only"] === true) readOnly.add(call);
   return call;
 }
 

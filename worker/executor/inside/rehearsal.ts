@@ -11,6 +11,7 @@ import { serializeArguments } from "../../../protocol/values.ts";
 import type { Builtins } from "./builtins.ts";
 import { type PackedTasks, Packer } from "./packing.ts";
 import { LinkPauses } from "./link_pauses.ts";
+import type { ReusedOperands } from "./reused_operands.ts";
 import { Slots } from "./slots.ts";
 import { TaskLoop } from "./task_loop.ts";
 import type { TaskRules } from "./task_rules.ts";
@@ -19,11 +20,12 @@ const HASH = "rehearsal" as FunctionHash;
 const BODY = encodeMsgpack({ kind: "source", name: "rehearsal", source: "(x) => x" });
 
 /** Runs a task in a loop of its own, whose reports nobody gets. */
-export function rehearse(rules: TaskRules, builtins: Builtins): void {
+export function rehearse(rules: TaskRules, builtins: Builtins, operands: ReusedOperands): void {
   const loop = new TaskLoop<ArrayBufferLike>({
     slots: new Slots(),
     rules,
     builtins,
+    operands,
     pauses: new LinkPauses(),
     post: () => {},
     large: ({ buffer }) => buffer,

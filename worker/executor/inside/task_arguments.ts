@@ -6,30 +6,22 @@
  *
  * - It only reads a parameter: a typed array there is lent.
  * - It changes no typed array: those at any depth are lent.
- * - It changes nothing at all: it may also get an operand that was decoded for an earlier task.
+ * - It changes nothing at all: it may also get an operand that was decoded for an earlier task. So may a
+ *   function whose program promises that. See `reused_operands.ts`.
  *
  * @module
  */
 
-import { isDeepStrictEqual } from "node:util";
 import { crc32 } from "node:zlib";
-import type { Serialized } from "../../../protocol/serialized.ts";
+import { isArrayKind } from "../../../protocol/payload_kinds.ts";
 import {
   deserializeArguments,
   deserializeLent,
   deserializeValue,
   isTypedArray,
-  serializeValue,
 } from "../../../protocol/values.ts";
 import type { Batch, Job } from "./job.ts";
-import { keptOperands } from "./kept_operands.ts";
-import {
-  borrowsTypedArrays,
-  changesNothing,
-  FunctionLoadError,
-  onlyReads,
-  type TaskFunction,
-} from "./load_function.ts";
+import { borrowsTypedArrays, FunctionLoadError, onlyReads, type TaskFunction } from "./load_function.ts";
 import {
   Copied,
   frameView,
@@ -42,6 +34,7 @@ import {
   unpackPayload,
 } from "./packing.ts";
 import { placeAt, placeCarried } from "./references.ts";
+import type { ReusedOperands } from "./reused_operands.ts";
 
 /**
  * Returns the function of a task.
@@ -56,7 +49,7 @@ export function functionOf(job: Job): TaskFunction {
 }
 
 /** The arguments of a task, with the results of other tasks in their places. */
-export function decodeArguments(job: Job, validate: boolean): unknown[] { // hot: per task
+export function decodeArguments(job: Job, operands: ReusedOperands): unknown[] { // hot: per task
   const [, , , place, length, references, dependencies, extras] = job.task;
   const { bytes } = job.batch;
   const args = length < 0
@@ -65,7 +58,7 @@ export function decodeArguments(job: Job, validate: boolean): unknown[] { // hot
   const carried = extras?.carried;
   if (carried !== undefined) placeCarried(args, [frameView(bytes, carried[0], carried[1]), carried[2]]);
   if (references.length === 0) return args;
-  const results = dependencies.map((index, position) => decodeDependency(job, position, index, validate));
+  const results = dependencies.map((index, position) => decodeDependency(job, position, index, operands));
   for (let i = 0; i < references.length; i++) {
     const reference = references[i] as PackedReference;
     const position = reference[0];
@@ -89,12 +82,12 @@ function unpackValue(batch: Batch, index: number): ReturnType<typeof unpackPaylo
   return unpackPayload(batch.bytes, row[0], row, 2, --row[1] > 0 ? Copied.all : Copied.shared);
 }
 
-function decodeDependency(job: Job, position: number, index: number, validate: boolean): unknown {
+function decodeDependency(job: Job, position: number, index: number, operands: ReusedOperands): unknown {
   const { batch } = job;
   const row = batch.values[index];
   if (row === undefined) throw noValue(index);
   const isSmall = row.length === 4 && (row[3] as number) < REUSED_BYTES_MIN; // most have one frame
-  return isSmall ? decodeOwn(batch, row, index) : decodeLarge(job, position, row, index, validate);
+  return isSmall ? decodeOwn(batch, row, index) : decodeLarge(job, position, row, index, operands);
 }
 
 /** Returns an operand with as little copying and decoding as its function allows. */
@@ -103,18 +96,17 @@ function decodeLarge(
   position: number,
   row: PackedValue,
   index: number,
-  validate: boolean,
+  operands: ReusedOperands,
 ): unknown {
   const { batch } = job;
   const unpack = (copied: Parameters<typeof unpackPayload>[4]) =>
     unpackPayload(batch.bytes, row[0], row, 2, copied);
-  const isLent = borrow(job, position, row, validate);
+  const isLent = borrow(job, position, row, operands.validates);
   const decode = isLent ? () => deserializeLent(unpack(Copied.small)) : () => decodeOwn(batch, row, index);
   const number = batch.reused?.[index];
-  if (number === undefined || !changesNothing(functionOf(job))) return decode();
-  const check = validate ? (value: unknown) => checkKept(job, value, unpack(Copied.all)) : undefined;
+  if (number === undefined) return decode();
   // A value with lent arrays is kept apart from one with copies.
-  return keptOperands.get(isLent ? -number : number, job.task, decode, check);
+  return operands.get(job, isLent ? -number : number, decode, () => unpack(Copied.all));
 }
 
 /** Returns a value that no other task has. */
@@ -122,13 +114,6 @@ function decodeOwn(batch: Batch, row: PackedValue, index: number): unknown { // 
   if (row[0] !== PLAIN) return deserializeValue(unpackValue(batch, index));
   // Plain data: decoding copies.
   return batch.lists.decode(row, frameView(batch.bytes, row[2] as number, row[3] as number));
-}
-
-/** @throws {Error} If an earlier task has changed `value`: then its client was wrong about its function. */
-function checkKept({ key }: Job, value: unknown, payload: Serialized): void {
-  const unlent = deserializeValue(serializeValue(value));
-  if (isDeepStrictEqual(unlent, deserializeValue(payload))) return;
-  throw new Error(`Task "${key}" would get a result that another task has changed: please report this bug`);
 }
 
 function noValue(index: number): RangeError {
@@ -149,10 +134,11 @@ function borrow(job: Job, position: number, row: PackedValue, validate: boolean)
 
 /** Whether an operand is itself a typed array, and is only read wherever the function gets it. */
 function isReadArray(job: Job, position: number, row: PackedValue): boolean {
+  const header = job.batch.bytes.headers[row[0]];
+  if (!(header === undefined ? isArrayKind(-1 - row[0]) : isTypedArray(header))) return false;
   job.places ??= Map.groupBy(job.task[5], (reference) => reference[0]);
   const places = job.places.get(position) ?? [];
-  return places.every(([, argument, ...path]) => path.length === 0 && onlyReads(functionOf(job), argument)) &&
-    isTypedArray(unpackPayload(job.batch.bytes, row[0], row, 2, Copied.small));
+  return places.every(([, argument, ...path]) => path.length === 0 && onlyReads(functionOf(job), argument));
 }
 
 function sumOf(buffer: ArrayBufferLike): number {

@@ -8,6 +8,7 @@ import { TaskPacker } from "./handover.ts";
 import { Job } from "./job.ts";
 import { LoadedFunction } from "./loaded_functions.ts";
 import { type PackedTask, type PackedTasks, shared } from "./packing.ts";
+import { ReusedOperands } from "./reused_operands.ts";
 import { decodeArguments } from "./task_arguments.ts";
 
 Deno.test("decodeArguments does not search all places for each of many large inputs", () => {
@@ -34,7 +35,8 @@ Deno.test("decodeArguments does not search all places for each of many large inp
     reused: undefined,
     lists: new DecodedLists(),
   });
-  const [parts] = decodeArguments(job, false) as [Uint8Array[]];
+  const operands = new ReusedOperands({ garbageBytes: 0, validate: false }, () => {});
+  const [parts] = decodeArguments(job, operands) as [Uint8Array[]];
   assertEquals(parts.map((part) => part[0]), [...keys.keys()]);
   assert(looks < 10 * keys.length, `${looks} looks`);
 });

@@ -35,6 +35,7 @@ import {
   SlotState,
   type ThreadReport,
 } from "./packing.ts";
+import type { ReusedOperands } from "./reused_operands.ts";
 import { RunSpans } from "./run_spans.ts";
 import { Series } from "./series.ts";
 import { NOBODY, type Slots, STOP, StopOrder } from "./slots.ts";
@@ -80,6 +81,8 @@ export interface TaskLoopParts<Large> {
   readonly onAwait: (isAwaiting: boolean) => void;
   /** Pauses for the clients of tasks. */
   readonly pauses: LinkPauses;
+  /** Operands that several tasks take. */
+  readonly operands: ReusedOperands;
   /** Checks the built-ins. */
   readonly builtins: Builtins;
   /** Stops the thread until tasks were given to {@linkcode TaskLoop.handle}, at most for so long. */
@@ -433,7 +436,7 @@ export class TaskLoop<Large> {
     this.#noteRunner();
     try {
       const fn = this.#spans?.around(job, functionOf(job)) ?? functionOf(job);
-      const args = decodeArguments(job, this.#rules.validate);
+      const args = decodeArguments(job, this.#parts.operands);
       job.called = now();
       const value = this.#call(job, fn, args);
       if (!isPromiseLike(value)) return this.#succeed(job, value);

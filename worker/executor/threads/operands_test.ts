@@ -2,6 +2,7 @@ import { Buffer } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
+import { readOnly } from "../../../client/functions/read_only.ts";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
 import { sharedMemory } from "../../../internal/shared_memory.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack.ts";
@@ -373,4 +374,46 @@ Deno.test("Two results in the same memory are two arrays for a task that passes 
   harness.executor.execute([request]);
   const [x, y] = deserializeValue(success(await harness.outcome(request.key)).result) as Uint8Array[];
   assertEquals([x?.fill(0)[0], y?.[0]], [0, 65]);
+});
+
+/** Breaks the promise of `readOnly`, to tell how many tasks have got the same object. */
+const count = (table: { bytes: Uint8Array }) => Atomics.add(table.bytes, 0, 1) + 1;
+
+Deno.test("Read-only functions share any operand, and one that changes it harms no other function", async () => {
+  await using harness = await Harness.start();
+  for (const fn of [count, ofModule(count)]) {
+    for (const bytes of [column(0), Buffer.alloc(SIZE)]) {
+      const operand = storedValue({ bytes, text: "x".repeat(5000) });
+      const use = (fn: AnyFunction) => apply(harness, fn, operand);
+      // On a busy machine, it may be unused for too long.
+      for (let tries = 0; await use(readOnly(fn)) !== 3; tries++) {
+        assert(tries < 30, "it is decoded each time");
+      }
+      assertEquals([await use(fn), await use((table: { bytes: Uint8Array }) => table.bytes[0])], [1, 0]);
+      harness.executor.collectGarbage();
+      assertEquals(await use(readOnly(fn)), 1);
+    }
+  }
+});
+
+Deno.test("A worker that validates tells of a read-only function that is none", async () => {
+  await using harness = await Harness.start({ validate: true });
+  const operand = storedValue({ bytes: column(0) });
+  const requests = [1, 2].map(() => requestFor(harness, readOnly(count), operand));
+  harness.executor.execute(requests);
+  assertStringIncludes(
+    failure(await harness.outcome(requests[1]?.key ?? "")).exceptionText,
+    "use readOnly() only",
+  );
+});
+
+Deno.test("A thread that decodes one operand for task after task says what to do", async () => {
+  const lines: string[] = [];
+  await using harness = await Harness.start({ onConsole: ({ text }) => lines.push(text) });
+  const operand = stored(32 * SIZE);
+  for (let tries = 0; lines.length === 0; tries++) {
+    assert(tries < 3000, "it says nothing");
+    await apply(harness, (x: Uint8Array) => x.buffer.byteLength, operand);
+  }
+  assertStringIncludes(lines.join(), "readOnly(fn)");
 });

@@ -1,0 +1,57 @@
+/**
+ * Functions whose program promises that they change no operand (`docs/decisions/0135-read-only.md`).
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { wrongArgument } from "../../internal/errors.ts";
+import type { FunctionHash } from "../../messages/common.ts";
+import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack.ts";
+import { typenameOf } from "../../protocol/values.ts";
+import { shareSite } from "./call_sites.ts";
+import { functionBody, type NamedFunctionBody, registerBody } from "./function_source.ts";
+
+/** By the body without the promise. A program may call {@linkcode readOnly} for each task. */
+const promised = new WeakMap<NamedFunctionBody, NamedFunctionBody>();
+
+/**
+ * Returns `fn` with the promise that it changes nothing in the values of Futures that it gets. Use it where
+ * many tasks take one large value, such as a model or a table.
+ *
+ * Usually each task gets a copy of such a value, unless the source of its function shows that it only reads.
+ * With this promise, tasks of one thread share a copy, as all tasks of a worker
+ * [do in Dask](https://docs.dask.org/en/stable/delayed-best-practices.html#don-t-mutate-inputs). That also
+ * holds for functions of a `remoteModule`. Values below 4 KiB are not shared.
+ *
+ * If `fn` breaks the promise, later tasks of read-only functions may see the change. Other tasks don't, nor
+ * does the Future. A worker with `distributed.worker.validate` fails a task that would see it.
+ *
+ * ```ts
+ * import { Client, readOnly } from "jsr:@dask/distributed";
+ *
+ * await using client = await Client.connect();
+ * const file = await client.scatter(new Uint8Array(10_000_000).fill(1));
+ * const wordAt = readOnly((bytes: Uint8Array, at: number) => new DataView(bytes.buffer).getUint16(at));
+ * const words = [0, 2, 4].map((at) => client.submit(wordAt, file, at));
+ * console.log(await client.gather(words)); // [ 257, 257, 257 ]
+ * ```
+ *
+ * @throws {TypeError} If `fn` is no function.
+ * @throws {FunctionSourceError} If it can't be sent to a worker.
+ */
+export function readOnly<F extends (...args: never[]) => unknown>(fn: F): F {
+  if (typeof fn !== "function") throw wrongArgument(`readOnly needs a function, not ${typenameOf(fn)}`);
+  const plain = functionBody(fn);
+  let made = promised.get(plain);
+  if (made === undefined) promised.set(plain, made = withPromise(plain));
+  shareSite(made.hash, plain.hash);
+  const marked = new Proxy(fn, {}); // the same in all but identity, by which its body is found
+  registerBody(marked, made);
+  return marked;
+}
+
+function withPromise(plain: NamedFunctionBody): NamedFunctionBody {
+  const body = encodeMsgpack({ ...decodeMsgpack(plain.body) as object, read_only: true });
+  return { ...plain, body, hash: createHash("sha256").update(body).digest("hex") as FunctionHash };
+}

@@ -1,0 +1,37 @@
+import { assertEquals } from "@std/assert";
+import { ReadOnlyOperands } from "./read_only_operands.ts";
+
+const KB = 1000;
+
+/** Returns a function that runs a task with operands of so many kB, and tells which of them were decoded. */
+function tasksOf(operands: ReadOnlyOperands, make = (bytes: number): unknown => new ArrayBuffer(bytes)) {
+  return (numbers: number[]) => {
+    const task = {};
+    const decoded: number[] = [];
+    for (const number of numbers) {
+      const decode = () => (decoded.push(number), make(number * KB));
+      operands.get({ number, task, decode }, () => new Set(numbers));
+    }
+    return decoded;
+  };
+}
+
+Deno.test("ReadOnlyOperands keeps all operands of the latest task, and others as far as there is room", () => {
+  const run = tasksOf(new ReadOnlyOperands(Infinity, 50 * KB, () => {}));
+  assertEquals([[10], [20], [10, 20]].map(run), [[10], [20], []]);
+  assertEquals([[100, 200], [5, 200, 100], [300], [100], [10]].map(run), [[100, 200], [5], [300], [100], [
+    10,
+  ]]);
+});
+
+Deno.test("ReadOnlyOperands gives no task an object twice, and leaves half of the heap to others", () => {
+  const run = tasksOf(new ReadOnlyOperands(100 * KB, Infinity, () => {}), (bytes) => ["x".repeat(bytes)]);
+  assertEquals([[40], [40, 40], [40], [60], [60]].map(run), [[40], [40], [], [60], [60]]);
+});
+
+Deno.test("ReadOnlyOperands drops what no task took for a period", () => {
+  const timers: (() => void)[] = [];
+  const run = tasksOf(new ReadOnlyOperands(Infinity, Infinity, (act) => timers.push(act)));
+  const decoded = [[10, 20], [10], [10, 20]].map((numbers) => (timers.shift()?.(), run(numbers)));
+  assertEquals(decoded, [[10, 20], [], [20]]);
+});

@@ -1,0 +1,92 @@
+/**
+ * Operands that several tasks of a thread take. Decides whether they share a value, or each gets its own.
+ *
+ * @module
+ */
+
+import { isDeepStrictEqual } from "node:util";
+import { getHeapStatistics } from "node:v8";
+import type { Serialized } from "../../../protocol/serialized.ts";
+import { deserializeValue, serializeValue } from "../../../protocol/values.ts";
+import type { Job } from "./job.ts";
+import { KeptOperands } from "./kept_operands.ts";
+import { changesNothing, isReadOnly } from "./load_function.ts";
+import type { LoadedFunction } from "./loaded_functions.ts";
+import { ReadOnlyOperands } from "./read_only_operands.ts";
+import { RepeatedDecoding } from "./repeated_decoding.ts";
+import type { TaskRules } from "./task_rules.ts";
+
+/** A copy, because tasks can replace the global one. */
+const now = performance.now.bind(performance);
+
+/** Those of one thread. */
+export class ReusedOperands {
+  /** Whether it is checked that tasks change nothing that others use. */
+  readonly validates: boolean;
+  readonly #kept: KeptOperands;
+  readonly #readOnly: ReadOnlyOperands;
+  readonly #repeated = new WeakMap<LoadedFunction, RepeatedDecoding>();
+  readonly #warn: (text: string, slot: number) => void;
+
+  /** @param warn Logs a line for the task in a slot. */
+  constructor(
+    rules: Pick<TaskRules, "garbageBytes" | "validate">,
+    warn: (text: string, slot: number) => void,
+  ) {
+    const limits = [getHeapStatistics().heap_size_limit, rules.garbageBytes || Infinity] as const;
+    this.validates = rules.validate;
+    this.#kept = new KeptOperands(...limits);
+    this.#readOnly = new ReadOnlyOperands(...limits);
+    this.#warn = warn;
+  }
+
+  /** Leaves all to the next collection of garbage. */
+  release(): void {
+    this.#kept.releaseHeld();
+    this.#readOnly.clear();
+  }
+
+  /**
+   * Returns the value of an operand for a task whose function is loaded.
+   *
+   * @param number The operand's, from the executor; negative for a value with lent arrays.
+   * @param decode Returns a value of it that nobody else has.
+   * @param payload Returns a copy of what the worker keeps.
+   * @throws {Error} If it validates, and an earlier task has changed the value.
+   */
+  get(job: Job, number: number, decode: () => unknown, payload: () => Serialized): unknown { // hot: per input
+    const { task } = job;
+    const loaded = job.fn as LoadedFunction;
+    const isPromised = isReadOnly(loaded.get());
+    const check = this.validates
+      ? (value: unknown) => checkSame(job, value, payload(), isPromised)
+      : undefined;
+    if (isPromised) return this.#readOnly.get({ number, task, decode, check }, () => numbersOf(job));
+    const timed = () => this.#timed(job, loaded, number, decode);
+    return changesNothing(loaded.get()) ? this.#kept.get({ number, task, decode: timed, check }) : timed();
+  }
+
+  #timed(job: Job, fn: LoadedFunction, number: number, decode: () => unknown): unknown {
+    const start = now();
+    const value = decode();
+    const repeated = this.#repeated.getOrInsertComputed(fn, () => new RepeatedDecoding());
+    const warning = repeated.note(number, now() - start, fn.longest);
+    if (warning !== undefined) this.#warn(warning, job.slot);
+    return value;
+  }
+}
+
+/** Returns the numbers by which the operands of a task may be kept. */
+function numbersOf({ task, batch }: Job): Set<number> {
+  return new Set(task[6].flatMap((index) => batch.reused?.[index] ?? []).flatMap((one) => [one, -one]));
+}
+
+function checkSame({ key }: Job, value: unknown, payload: Serialized, isPromised: boolean): void {
+  // Both take the same way, which makes usual arrays of lent ones.
+  const copyOf = (one: unknown) => deserializeValue(serializeValue(one));
+  if (isDeepStrictEqual(copyOf(value), copyOf(deserializeValue(payload)))) return;
+  const advice = isPromised
+    ? "use readOnly() only for functions that change no operand"
+    : "please report this bug";
+  throw new Error(`Task "${key}" would get a result that another task has changed: ${advice}`);
+}
