@@ -9,7 +9,7 @@ import { DISTRIBUTED } from "../../internal/errors.ts";
 import { shortName } from "../../internal/short_names.ts";
 import type { SyntaxNode } from "../../internal/syntax/node.ts";
 import { type ParsedFunction, parseFunction } from "../../internal/syntax/parse_function.ts";
-import { changesNothing, changesNoTypedArray } from "../../internal/syntax/changes_nothing.ts";
+import { findSpared, type Spared } from "../../internal/syntax/changes_nothing.ts";
 import {
   findOwnProperties,
   findStaticProperties,
@@ -205,15 +205,15 @@ function staticPropertyTest(text: string): PropertyTest {
 
 function makeBody(name: string, text: string): NamedFunctionBody {
   const standalone = standaloneSource(name, text);
-  const { source, stops, reads, changesNothing, isHarmless, isImmediate } = standalone;
+  const { source, stops, reads, spared, isHarmless, isImmediate } = standalone;
   const body = encodeMsgpack({ // what is undefined is left out
     kind: "source",
     name,
     source,
     stops: stops.length > 0 ? stops : undefined,
     reads: reads.length > 0 ? reads : undefined,
-    changes_nothing: changesNothing || undefined,
-    changes_no_typed_array: (standalone.changesNoTypedArray && !changesNothing) || undefined,
+    changes_nothing: spared === "everything" || undefined,
+    changes_no_typed_array: spared === "typed arrays" || undefined,
     harmless: isHarmless || undefined,
     immediate: isImmediate || undefined,
   });
@@ -246,10 +246,8 @@ interface Standalone extends Pick<NamedFunctionBody, "impurity" | "usesProperty"
   readonly isHarmless: boolean;
   /** Whether it has done all that it does when it returns. */
   readonly isImmediate: boolean;
-  /** Whether it changes nothing in its arguments. */
-  readonly changesNothing: boolean;
-  /** Whether it changes at least no typed array in them. */
-  readonly changesNoTypedArray: boolean;
+  /** What it leaves unchanged in its arguments. */
+  readonly spared: Spared;
 }
 
 function standaloneSource(name: string, source: string): Standalone {
@@ -298,13 +296,11 @@ function standaloneSource(name: string, source: string): Standalone {
   const [sent, shift] = node.type === "ArrowFunctionExpression" || offset === 1
     ? [source, offset]
     : asExpression(source, node, offset);
-  const isUnchanging = changesNothing(node, globals);
   return {
     source: sent,
     stops: findStopPoints(node, shift),
     reads: findReadParameters(node, globals),
-    changesNothing: isUnchanging,
-    changesNoTypedArray: isUnchanging || changesNoTypedArray(node, globals),
+    spared: findSpared(node, globals),
     isHarmless: isHarmless(node),
     isImmediate: isImmediate(source, globals),
     impurity: findImpurity(node, globals),

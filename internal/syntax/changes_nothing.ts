@@ -12,21 +12,17 @@
  * @module
  */
 
-import { COPIERS, isOfObject, MAKERS, NewObjects, setOf } from "./new_objects.ts";
 import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
+import { isChanger, NUMERIC, OTHER_CHANGERS, setOf } from "./builtin_calls.ts";
+import { findNewObjects } from "./new_objects.ts";
 
-/** Globals that change no argument, besides {@linkcode MAKERS}; `Object` only as {@linkcode isOfObject}. */
+/** Globals that change no argument, besides {@linkcode NUMERIC}; `Object` only with {@linkcode OF_OBJECT}. */
 const READING = setOf(`
-  BigInt Boolean Error Infinity Intl JSON Math NaN Number Object Promise RangeError RegExp String TextDecoder
-  TextEncoder TypeError URL atob btoa console decodeURIComponent encodeURIComponent isFinite isNaN parseFloat
-  parseInt performance undefined`);
+  Array BigInt Boolean Error Infinity Intl JSON Map Math NaN Number Object Promise RangeError RegExp Reschedule
+  Set String TextDecoder TextEncoder TypeError URL atob btoa clearTimeout console currentTask decodeURIComponent
+  encodeURIComponent isFinite isNaN parseFloat parseInt performance setTimeout undefined`);
+const OF_OBJECT = setOf("create entries fromEntries groupBy hasOwn is keys values");
 
-/** Built-in methods that change a typed array, besides those of {@linkcode SETTER}; and other objects. */
-const TYPED_CHANGERS = setOf("copyWithin fill reverse sort");
-const OTHER_CHANGERS = setOf(
-  "add clear delete getOrInsert getOrInsertComputed pop push shift splice unshift",
-);
-const SETTER = /^set([A-Z]|$)/;
 /** Built-in methods that can change an argument, or call another method on it. */
 const INDIRECT = setOf("apply bind call captureStackTrace encodeInto");
 /** Built-in methods that take a function, and after it an object to call that on. */
@@ -36,55 +32,50 @@ const DETOURS = setOf("__defineGetter__ __defineSetter__ __proto__ buffer constr
 /** Callees that show which function is called, besides methods with a name. */
 const NAMED = setOf("ArrowFunctionExpression FunctionExpression Identifier");
 
-/** Whether a built-in method of this name may change its object. */
-export function isChanger(name: string): boolean {
-  return TYPED_CHANGERS.has(name) || OTHER_CHANGERS.has(name) || SETTER.test(name);
-}
+/** What a function leaves unchanged in its arguments. With "typed arrays" it may change all else. */
+export type Spared = "everything" | "typed arrays" | "nothing";
 
 /**
- * Whether a function changes nothing that it is given.
+ * Returns what the source of a function shows it to leave unchanged.
  *
  * @param globals Names that the function does not declare itself.
  */
-export function changesNothing(fn: SyntaxNode, globals: ReadonlySet<string>): boolean {
-  return spares("everything", fn, globals);
-}
-
-/** As {@linkcode changesNothing}, for the elements of typed arrays. It may change the objects around them. */
-export function changesNoTypedArray(fn: SyntaxNode, globals: ReadonlySet<string>): boolean {
-  return spares("typed arrays", fn, globals);
-}
-
-/** What a function must not change, unless it has made it. */
-type Spared = "everything" | "typed arrays";
-
-function spares(spared: Spared, fn: SyntaxNode, globals: ReadonlySet<string>): boolean {
-  for (const name of globals) if (!READING.has(name) && !MAKERS.has(name)) return false;
+export function findSpared(fn: SyntaxNode, globals: ReadonlySet<string>): Spared {
+  for (const name of globals) if (!READING.has(name) && !NUMERIC.has(name)) return "nothing";
   const nodes = nodesIn(fn);
   if (globals.has("Object")) { // alone it could reach `assign`
     const uses = nodes.filter((node) => node.type === "Identifier" && node["name"] === "Object");
-    if (uses.length !== nodes.filter(isOfObject).length) return false;
+    if (uses.length !== nodes.filter(isOfObject).length) return "nothing";
   }
-  const writes = new Writes(fn, spared);
-  return nodes.every((node) => writes.isSafe(node));
+  const writes = new Writes(fn, globals);
+  if (!nodes.every((node) => writes.isSafe(node))) return "nothing";
+  return writes.changesOthers ? "typed arrays" : "everything";
+}
+
+/** `Object.keys` and the like. */
+function isOfObject(node: SyntaxNode): boolean {
+  return asNode(node["object"])?.["name"] === "Object" && OF_OBJECT.has(nameOf(node));
 }
 
 /** The places where one function changes objects. */
 class Writes {
+  /** Whether one of them may change an object that the function has not made. */
+  changesOthers = false;
   readonly #fn: SyntaxNode;
-  readonly #spared: Spared;
+  readonly #globals: ReadonlySet<unknown>;
   /** They are looked for at the first write: most functions have none. */
-  #newObjects: NewObjects | undefined = undefined;
+  #newObjects: ReadonlySet<unknown> | undefined = undefined;
 
-  constructor(fn: SyntaxNode, spared: Spared) {
+  constructor(fn: SyntaxNode, globals: ReadonlySet<string>) {
     this.#fn = fn;
-    this.#spared = spared;
+    this.#globals = globals;
   }
 
-  /** Whether a node itself changes only what the function has made, or need not spare. */
+  /** Whether a node itself changes no typed array but those that the function has made. */
   isSafe(node: SyntaxNode): boolean {
     switch (node.type) {
       case "MemberExpression":
+      case "Property":
         return !DETOURS.has(keyOf(node));
       case "CallExpression":
       case "TaggedTemplateExpression": {
@@ -101,8 +92,6 @@ class Writes {
         return this.#isOwnTarget(node["argument"]);
       case "UnaryExpression":
         return node["operator"] !== "delete" || this.#isOwnTarget(node["argument"]);
-      case "Property": // an own `map` or `slice` would be mistaken for the built-in one, which copies
-        return !DETOURS.has(keyOf(node)) && !COPIERS.has(keyOf(node));
       case "ClassDeclaration":
       case "ClassExpression":
       case "ImportExpression":
@@ -115,22 +104,24 @@ class Writes {
   #isSafeToCall(node: SyntaxNode | undefined): boolean {
     if (node?.type === "ChainExpression") return this.#isSafeToCall(asNode(node["expression"]));
     if (node?.type !== "MemberExpression") return true;
-    if (this.#spared === "typed arrays" && OTHER_CHANGERS.has(nameOf(node))) return true;
-    return !INDIRECT.has(nameOf(node)) && (!isChanger(nameOf(node)) || this.#isNew(node["object"]));
+    const name = nameOf(node);
+    return !INDIRECT.has(name) && (!isChanger(name) || this.#mayChange(node, OTHER_CHANGERS.has(name)));
   }
 
   #isOwnTarget(value: unknown): boolean {
     const node = asNode(value);
-    if (node?.type === "MemberExpression") {
-      const isNoElement = this.#spared === "typed arrays" && node["computed"] !== true;
-      return !COPIERS.has(keyOf(node)) && (isNoElement || this.#isNew(node["object"]));
-    }
+    if (node?.type === "MemberExpression") return this.#mayChange(node, node["computed"] !== true);
     if (node?.type === "ArrayPattern") return childrenOf(node).every((one) => this.#isOwnTarget(one));
-    return node?.type === "Identifier" || node?.type === "VariableDeclaration";
+    return node?.type === "Identifier"
+      ? !this.#globals.has(node["name"])
+      : node?.type === "VariableDeclaration";
   }
 
-  #isNew(value: unknown): boolean {
-    return (this.#newObjects ??= new NewObjects(this.#fn)).has(value);
+  /** Notes a change of the object of `member`. `isNoElement`: whether no typed array can have it. */
+  #mayChange(member: SyntaxNode, isNoElement: boolean): boolean {
+    if ((this.#newObjects ??= findNewObjects(this.#fn)).has(member["object"])) return true;
+    this.changesOthers = true;
+    return isNoElement;
   }
 }
 

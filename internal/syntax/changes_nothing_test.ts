@@ -1,15 +1,20 @@
 import { assert, assertEquals } from "@std/assert";
+import { isDeepStrictEqual } from "node:util";
 import { serialize } from "node:v8";
 import { findDependencies } from "./free_variables.ts";
 import { parseFunction } from "./parse_function.ts";
-import { changesNothing, changesNoTypedArray, isChanger } from "./changes_nothing.ts";
+import { findSpared, type Spared } from "./changes_nothing.ts";
+import { isChanger } from "./builtin_calls.ts";
 
-function verdict(source: string, ask = changesNothing): boolean | undefined {
+function sparedBy(source: string): Spared {
   const node = parseFunction(source)?.node;
-  return node && ask(node, new Set(findDependencies(node).free.map(({ name }) => name)));
+  assert(node !== undefined);
+  return findSpared(node, new Set(findDependencies(node).free.map(({ name }) => name)));
 }
 
-Deno.test("changesNothing is true for functions that change only what they have made", () => {
+const verdict = (source: string) => sparedBy(source) === "everything";
+
+Deno.test("findSpared finds functions that change only what they have made", () => {
   const sources = [
     "(table, key) => table[key]",
     "(table, keys) => keys.map((key) => table.get(key)?.price ?? NaN)",
@@ -26,12 +31,26 @@ Deno.test("changesNothing is true for functions that change only what they have 
     "(t) => { const sums = new Float64Array(t.length); for (let i = 0; i < t.length; i++) sums[i] += t[i].x; }",
     "(t) => { const marks = new Array(9).fill(0); marks[t.at]++; delete marks[0]; [marks[1]] = t; }",
     "(t) => { let sum = 0; for (const x of t) sum += Math.abs(x); return `${sum}`; }",
+    "(t) => { const by = new Map(); t.key.forEach((key, i) => by.get(key).sum += t.x[i]); }",
+    "(t) => { const by = {}; t.key.forEach((key, i) => (by[key] ??= []).push(t.x[i])); }",
+    "(t) => Object.values(t.reduce((a, r) => { a[r.k] = r.v; return a; }, {})).sort((a, b) => a.x - b.x)",
+    "(t) => t.reduce((by, r) => by.set(r.k, (by.get(r.k) ?? 0) + 1), new Map())",
+    "(t) => { const by = new Map(); for (const r of t) { let g = by.get(r.k); if (!g) by.set(r.k, g = { k: r.k, rows: [] }); g.rows.push(r); } for (const [, g] of by) g.rows.sort(); }",
+    "(t) => { const by = new Map(t.keys.map((k) => [k, []])); for (const r of t.rows) by.get(r.k).push(r); }",
+    "(t) => { for (const [, rows] of Object.entries(Object.groupBy(t, (r) => r.k))) rows.sort(); }",
+    "(t) => { const out = {}; for (const c in t) { out[c] = new Float64Array(9); out[c].subarray(1).set(t[c]); } }",
+    "(t) => { const swap = (a, i, j) => { [a[i], a[j]] = [a[j], a[i]]; }; const heap = [...t]; swap(heap, 0, 1); }",
+    "(t) => { function walk(node, found = []) { found.push(node); for (const c of node.all) walk(c, found); } walk(t); }",
+    "(t) => { let [a, b] = [t.slice(), t.slice()]; for (;;) { b[1] = a[0]; [a, b] = [b, a]; } }",
+    "(t, lines) => lines.map((line) => { const row = JSON.parse(line); row.user.n = t.size + 1; return row; })",
+    "(t) => t.map((row) => ({ ...row })).forEach((row) => row.n++)",
+    "(t, { split, filter }) => [currentTask().key, t.filter((r) => r.k === filter).sort()[split]]",
     "async function (t) { const twice = (x) => 2 * x; return /a/.test(t.name) && twice(await t.settings); }",
   ];
   for (const source of sources) assertEquals(verdict(source), true, source);
 });
 
-Deno.test("changesNothing is false for whatever may change an argument", () => {
+Deno.test("findSpared notices whatever may change an argument", () => {
   const bodies = [
     ...["t.x = 1", "t[0]++", "t.x.y ||= 1", "delete t.x", "delete t?.x", "[t.x] = [1]", "({ a: t.x } = t)"],
     ...["[...t.x] = []", "[t.x = 1] = []", "for (t.x of [1]);", "for (t.x in t);", "(t.x) = 1"],
@@ -58,7 +77,7 @@ Deno.test("changesNothing is false for whatever may change an argument", () => {
     ...["Object.assign(t, k)", "Object.freeze(t)", "const o = Object; o.seal(t)", "Reflect.set(t, 1, 1)"],
     ...["crypto.getRandomValues(t)", "globalThis.kept = t", "Math.kept = t", "Error.captureStackTrace(t)"],
     ...["let a = []; [a] = t; a.pop()", "let a = []; for (a of t) a.pop()", "let a = []; a &&= t; a.pop()"],
-    ...["const a = k ? [] : t; a.pop()", "Object.create(t).pop()", "const a = b, b = a; a.pop()"],
+    ...["const a = k ? [] : t; a.pop()", "Object.create(t).pop()"],
     ...["{ x: t }", "{ x: [], ...t }", "{ x: [], x: t }", "{ x: [], [k]: t }", "{ get x() { return t; } }"]
       .map((made) => `const a = ${made}; a.x.pop()`),
     ...["a.x = t", "[a.x] = t", "a[k] = t", "const b = a; b.x = t", "for (a.x of t);"]
@@ -129,15 +148,13 @@ Deno.test("isChanger knows each method of this Deno that changes an object which
   assertEquals([...changers].filter((name) => !isChanger(name)), []);
 });
 
-Deno.test("changesNoTypedArray allows only changes that no typed array can have", () => {
+Deno.test("findSpared tells apart changes that no typed array can have", () => {
   const sparing = [
     "(t) => { t.z = t.x.map((x) => 2 * x); delete t.y; t.version++; return t; }",
-    "(t) => { const by = new Map(); t.key.forEach((key, i) => by.get(key).sum += t.x[i]); }",
-    "(t) => { const by = {}; t.key.forEach((key, i) => (by[key] ??= []).push(t.x[i])); }",
     "(parts) => { const all = parts.pop().slice(); for (const part of parts) all[0] += part[0]; }",
   ];
   for (const source of sparing) {
-    assertEquals([verdict(source), verdict(source, changesNoTypedArray)], [false, true], source);
+    assertEquals(sparedBy(source), "typed arrays", source);
   }
   const changing = [
     ...["copyWithin", "fill", "reverse", "set", "setFromHex", "sort"].map((name) =>
@@ -156,10 +173,64 @@ Deno.test("changesNoTypedArray allows only changes that no typed array can have"
     "(t) => structuredClone(t).x.fill(0)",
     "(t) => crypto.getRandomValues(t.x)",
   ];
-  for (const source of changing) assertEquals(verdict(source, changesNoTypedArray), false, source);
+  for (const source of changing) assertEquals(sparedBy(source), "nothing", source);
 });
 
-Deno.test("changesNothing gives up on a chain of thousands of variables", () => {
-  const chain = Array.from({ length: 4000 }, (_, i) => `const a${i + 1} = a${i};`).join("");
+Deno.test("findSpared gives up on what would take thousands of rounds, or is nested deep", () => {
+  const chain = Array.from({ length: 4000 }, (_, i) => `var a${i + 1} = a${i};`).reverse().join("");
   assertEquals(verdict(`() => { const a0 = []; ${chain} a4000.pop(); }`), false);
+  assertEquals(verdict(`(t) => { const a = []; a.push(t)${" + 1".repeat(500)}; a[0].pop(); }`), false);
+});
+
+/** Expressions, in which `$` stands for an expression and `#` for a variable. */
+const FORMS =
+  `[$] | [$, $] | [...$, $] | ({ x: $ }) | ({ ...$, x: $ }) | ({ y: $, ...$ }) | ({ [k]: $ }) | $.x | $.y
+  | $[0] | $[1] | $[k] | ($?.[0]) | (# = $) | (# ??= $) | ($.x = $) | ($[0] = $) | ($[k] ??= $) | ($, $) | ($ && $)
+  | ($ ?? $) | ([#, #] = $) | (k ? $ : $) | f($) | f(...$) | f | $.map(f) | (f = (#) => $) | ((#) => $)($)
+  | (({ x: # = $ }) => $)($) | (([, ...#]) => $)($) | (function () { return arguments[0]; })($) | $.x($)
+  | (() => { for (const # of $) return $; })() | (() => { try { throw $; } catch (#) { return $; } })()
+  | $.push($) | $.unshift($) | $.splice(0, 1, $) | $.pop() | $.shift() | $.fill($) | $.reverse() | $.slice(1)
+  | $.concat($) | $.flat() | $.at(-1) | $.with(0, $) | $.valueOf() | $.find((#) => $) | $.map((#) => $)
+  | $.map((_, i, #) => $) | $.forEach((#) => $) | $.reduce((#) => $) | $.reduce((a, b) => $, $) | [...$.values()]
+  | [...$.entries()] | new Map() | new Map([[k, $]]) | new Map($) | $.get(k) | $.set(k, $) | $.set($, 1) | $.add($)
+  | $.getOrInsert(k, $) | new Set($) | Array($) | Array.from($) | Array.from($, (#) => $) | Object.values($)
+  | Object.entries($) | Object.fromEntries($) | Object.groupBy($, () => k) | Map.groupBy($, (#) => $)
+  | Object.create($) | JSON.parse("[[]]") | $.subarray(0)`.split(/\s+\| /);
+
+/** Returns a function that passes objects around, and changes one of them. It ends, as it counts its calls. */
+function randomSource(pick: <T>(from: readonly T[]) => T): string {
+  const expand = (form: string, depth: number): string =>
+    form.replace("=> $", "=> ++calls < 50 && $").replaceAll("#", () => pick(["a", "b"])).replaceAll(
+      "$",
+      () => {
+        const isLeaf = depth === 0 || pick([true, false, false]);
+        return isLeaf ? pick(["a", "a", "b", "b", "t", "t[1]", "[]"]) : expand(pick(FORMS), depth - 1);
+      },
+    );
+  const step = (form: string) => `try { ${expand(form, 2)}; } catch {}`;
+  const write = pick(["a", "a[0]", "a.x", "a[0][1]", "$", "$[0]"]) + pick(["[0] = 7", ".z = 7"]);
+  return `(t, k) => {
+    let a = [[], []], b = ${pick(["[[], t]", "{ x: [] }", "new Map()"])}, calls = 0;
+    function f(a) { if (++calls < 9) return ${expand("$", 1)}; }
+    for (let i = 0; i < 2; i++) { ${step("$")} ${step("# = $")} ${step(write)} }
+  }`;
+}
+
+Deno.test("findSpared is right about random functions, as their runs show", () => {
+  const make = () => Object.assign([[[], []], Uint8Array.of(1, 2)], { x: [[]], y: new Map([["x", []]]) });
+  const counts = { "everything": 0, "typed arrays": 0, "nothing": 0 };
+  let seed = 1;
+  const pick = <T>(from: readonly T[]) => from[(seed = seed * 48_271 % 2_147_483_647) % from.length] as T;
+  for (let i = 0; i < 1000; i++) {
+    const source = randomSource(pick);
+    const spared = sparedBy(source);
+    counts[spared]++;
+    if (spared === "nothing") continue;
+    const table = make();
+    const column = table[1] as Uint8Array;
+    new Function(`"use strict"; return ${source}`)()(table, "x");
+    assertEquals([...column], [1, 2], source);
+    assert(spared !== "everything" || isDeepStrictEqual(table, make()), source);
+  }
+  assert(Object.values(counts).every((count) => count > 100), JSON.stringify(counts));
 });

@@ -36,6 +36,17 @@ export function outerNamesOf(statement: SyntaxNode): ReadonlyMap<string, NameUse
   return analysis.free;
 }
 
+/** Returns for each name in a function, except globals, a text that is the same for the same variable. */
+export function resolveVariables(fn: SyntaxNode): ReadonlyMap<SyntaxNode, string> {
+  const variables = new Map<SyntaxNode, string>();
+  const numbers = new Map<Scope, number>();
+  new Analysis((name, scope) => {
+    if (!numbers.has(scope)) numbers.set(scope, numbers.size);
+    variables.set(name, `${name["name"]} ${numbers.get(scope)}`);
+  }).function(fn, undefined, false);
+  return variables;
+}
+
 class Scope {
   readonly names = new Set<string>();
   readonly parent: Scope | undefined;
@@ -47,8 +58,9 @@ class Scope {
     this.hasThis = hasThis;
   }
 
-  has(name: string): boolean {
-    return this.names.has(name) || (this.parent?.has(name) ?? false);
+  /** Returns the scope that declares a name. */
+  find(name: string): Scope | undefined {
+    return this.names.has(name) ? this : this.parent?.find(name);
   }
 }
 
@@ -61,6 +73,12 @@ const FUNCTIONS: ReadonlySet<string> = new Set([
 class Analysis {
   readonly free = new Map<string, NameUse>();
   readonly bound: NameUse[] = [];
+  readonly #onVariable: ((name: SyntaxNode, scope: Scope) => void) | undefined;
+
+  /** @param onVariable Gets each name of a variable, with the scope that declares it. */
+  constructor(onVariable?: (name: SyntaxNode, scope: Scope) => void) {
+    this.#onVariable = onVariable;
+  }
 
   /** Analyses a function. `gives`: whether a function that is not an arrow function has a useful `this`. */
   function(node: SyntaxNode, outer: Scope | undefined, gives: boolean): void {
@@ -70,6 +88,7 @@ class Analysis {
       around = new Scope(outer);
       declarePattern(asNode(node["id"]), around);
     }
+    if (this.#onVariable !== undefined && around !== undefined) this.#child(node["id"], around);
     const scope = new Scope(around, isArrow ? around?.hasThis ?? false : gives);
     if (!isArrow) scope.names.add("arguments");
     const params = nodesOf(node["params"]);
@@ -139,7 +158,9 @@ class Analysis {
 
   #use(node: SyntaxNode, scope: Scope): void {
     const name = String(node["name"]);
-    if (!scope.has(name) && !this.free.has(name)) this.free.set(name, { name, start: node.start });
+    const declaring = scope.find(name);
+    if (declaring !== undefined) this.#onVariable?.(node, declaring);
+    else if (!this.free.has(name)) this.free.set(name, { name, start: node.start });
   }
 
   #bind(name: string, node: SyntaxNode): void {

@@ -1,185 +1,311 @@
 /**
- * Finds the expressions of a function that give objects which it has made itself. It may change those without
- * harm to its arguments (`changes_nothing.ts`). Variables with one name are taken for one.
+ * Finds the expressions of a function that give only objects which it has made itself. It may change those
+ * without harm to its arguments (`changes_nothing.ts`).
+ *
+ * This is a points-to analysis (`docs/decisions/0136-origins-of-objects.md`). It evaluates the function on a
+ * model of its objects, again and again, until no variable or property gets further origins. Whatever is not
+ * understood is unknown. It relies on its user to refuse code that changes objects in other ways than by
+ * assignments and named methods.
  *
  * @module
  */
 
+import { resolveVariables } from "./free_variables.ts";
 import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
+import { type Call, callGlobal, callMethod, setOf } from "./builtin_calls.ts";
+import { ANY, type Cell, Heap, type Key, NONE, type Origins, SPREAD, UNKNOWN } from "./heap_model.ts";
 
-/** Returns the words of a text. */
-export const setOf = (names: string): ReadonlySet<string> => new Set(names.trim().split(/\s+/));
+/** It gives up after so many rounds, and at expressions that are nested deeper. */
+const ROUNDS_MAX = 16;
+const DEPTH_MAX = 200;
 
-/** Classes whose `new` and `from` make an object that can be changed without harm to their arguments. */
-export const MAKERS: ReadonlySet<string> = setOf(`
-  Array Date Map Set BigInt64Array BigUint64Array Float16Array Float32Array Float64Array Int8Array Int16Array
-  Int32Array Uint8Array Uint8ClampedArray Uint16Array Uint32Array`);
-/** Built-in methods that return a new array. */
-export const COPIERS: ReadonlySet<string> = setOf(
-  "concat filter flat flatMap map slice split toReversed toSorted toSpliced",
-);
-/** Built-in methods that return their object. */
-const CHAINED = setOf("fill reverse sort");
-const OF_OBJECT = setOf("create entries fromEntries groupBy hasOwn is keys values");
-const ASSIGNING = setOf("AssignmentExpression ForInStatement ForOfStatement");
-/** Number of variables through which an object is followed. */
-const DEPTH_MAX = 16;
+const FUNCTIONS = setOf("ArrowFunctionExpression FunctionDeclaration FunctionExpression");
+const PRIMITIVES = setOf("BinaryExpression TemplateLiteral UnaryExpression UpdateExpression");
+/** Operators that assign their right side as it is. */
+const PASSING = setOf("= &&= ||= ??=");
 
-/** `Object.keys` and the like. */
-export function isOfObject(node: SyntaxNode): boolean {
-  return asNode(node["object"])?.["name"] === "Object" && OF_OBJECT.has(nameOf(node));
+/** Returns those nodes of `fn` whose value is a primitive, or an object that the same call has made. */
+export function findNewObjects(fn: SyntaxNode): ReadonlySet<unknown> {
+  const evaluation = new Evaluation(fn);
+  for (let round = 0; round < ROUNDS_MAX; round++) {
+    const found = evaluation.round();
+    if (found !== undefined) return found;
+  }
+  return new Set();
 }
 
-type ByName = ReadonlyMap<unknown, readonly SyntaxNode[]>;
-
-/** The new objects of one function. */
-export class NewObjects {
-  /** Where names are declared, or occur in a pattern that declares others. */
-  readonly #declared: ByName;
-  /** Declarators of `const` and `let`. */
-  readonly #variables: ByName;
-  /** Names that are assigned to. */
-  readonly #assigned: ReadonlySet<unknown>;
-  /** Names of properties that it defines or assigns to. A method of such a name may not be built in. */
-  readonly #properties: ReadonlySet<string>;
-  /** Names that occur where something could be put into their object. */
-  readonly #open: ReadonlySet<unknown>;
-  /** Whether variables and members have new objects, by names such as `out` and `out.data`. */
-  readonly #known = new Map<unknown, boolean>();
+/** Functions are not followed as values. Where one is not called, it is taken to get unknown arguments. */
+class Evaluation {
+  readonly #root: SyntaxNode;
+  readonly #heap = new Heap();
+  readonly #variables: ReadonlyMap<unknown, string>;
+  /** The functions that variables are declared as. */
+  readonly #declared = new Map<unknown, SyntaxNode[]>();
+  /** Of variables; of parameters by their nodes; and of the results of functions by theirs. */
+  readonly #cells = new Map<unknown, Cell>();
+  /** Names of properties that it defines. A method of such a name may not be built in. */
+  readonly #defined = new Set<Key>();
+  #found = new Set<unknown>();
+  /** Result of the function whose body is evaluated. */
+  #result: Cell = { origins: NONE };
   #depth = 0;
+  #isTooDeep = false;
 
-  /** Looks at the declarations of `fn`. */
-  constructor(fn: SyntaxNode) {
-    const nodes = nodesIn(fn);
-    this.#declared = Map.groupBy(
-      nodes
-        .flatMap((node) => [asNode(node["id"]), asNode(node["param"]), ...nodesOf(node["params"])])
-        .flatMap((pattern) => pattern === undefined ? [] : nodesIn(pattern)),
-      (node) => node["name"],
-    );
-    this.#variables = Map.groupBy(
-      nodes.flatMap((node) =>
-        node.type === "VariableDeclaration" && node["kind"] !== "var" ? childrenOf(node) : []
-      ),
-      (one) => asNode(one["id"])?.["name"],
-    );
-    const targets = nodes.flatMap(targetsOf);
-    this.#assigned = new Set(targets.map((node) => node["name"]));
-    this.#properties = new Set([...nodes.filter(({ type }) => type === "Property"), ...targets].map(keyOf));
-    this.#open = openNames(fn, targets);
+  constructor(root: SyntaxNode) {
+    this.#root = root;
+    this.#variables = resolveVariables(root);
+    for (const node of nodesIn(root)) {
+      const fn = node.type === "VariableDeclarator" ? asNode(node["init"]) : node;
+      const variable = this.#variables.get(node["id"]);
+      if (fn === undefined || !FUNCTIONS.has(fn.type) || variable === undefined) continue;
+      this.#declared.set(variable, [...this.#declared.get(variable) ?? [], fn]);
+    }
   }
 
-  /** Whether an expression gives an object that the function has made. What is in it may be of others. */
-  has(value: unknown): boolean {
-    const node = asNode(value);
-    switch (node?.type) {
-      case "ArrayExpression":
-      case "ObjectExpression":
-        return true;
+  /** Evaluates all code once. Returns the nodes with new objects, unless another round is needed. */
+  round(): ReadonlySet<unknown> | undefined {
+    const { size } = this.#defined;
+    this.#heap.hasGrown = false;
+    this.#found = new Set();
+    this.#value(this.#root);
+    if (this.#isTooDeep) return new Set();
+    return this.#heap.hasGrown || this.#defined.size > size ? undefined : this.#found;
+  }
+
+  #cell(owner: unknown): Cell {
+    const cell = this.#cells.get(owner) ?? { origins: NONE };
+    this.#cells.set(owner, cell);
+    return cell;
+  }
+
+  /** Evaluates an expression or a statement. */
+  #value(part: unknown): Origins {
+    const node = asNode(part);
+    if (node === undefined) return NONE;
+    this.#isTooDeep ||= this.#depth === DEPTH_MAX;
+    if (this.#isTooDeep) return UNKNOWN;
+    this.#depth++;
+    const origins = this.#expression(node);
+    this.#depth--;
+    if ((origins & UNKNOWN) === NONE) this.#found.add(node);
+    return origins;
+  }
+
+  #expression(node: SyntaxNode): Origins {
+    switch (node.type) {
+      case "Literal":
+        return node["regex"] === undefined ? NONE : UNKNOWN;
       case "Identifier":
-        return this.#hasAll(node["name"], () => this.#valuesOf(node["name"]));
-      case "ConditionalExpression":
-        return this.has(node["consequent"]) && this.has(node["alternate"]);
-      case "NewExpression":
-        return MAKERS.has(this.#globalOf(node["callee"]));
-      case "CallExpression":
-        return this.#hasResultOf(node);
+        return this.#read(node);
+      case "ArrowFunctionExpression":
+      case "FunctionExpression":
+        return this.#invoke(node, []) | UNKNOWN;
+      case "ArrayExpression":
+        return this.#array(node);
+      case "ObjectExpression":
+        return this.#object(node);
+      case "SpreadElement":
+        return this.#heap.iterate(this.#value(node["argument"]));
       case "MemberExpression":
-        return this.#hasMember(node);
+        return this.#heap.load(this.#value(node["object"]), this.#key(node));
+      case "ChainExpression":
+        return this.#value(node["expression"]);
+      case "ConditionalExpression":
+        this.#value(node["test"]);
+        return this.#value(node["consequent"]) | this.#value(node["alternate"]);
+      case "LogicalExpression":
+        return this.#value(node["left"]) | this.#value(node["right"]);
+      case "SequenceExpression":
+        return childrenOf(node).map((one) => this.#value(one)).at(-1) ?? NONE;
+      case "AssignmentExpression":
+        return this.#assignment(node);
+      case "CallExpression":
+      case "NewExpression":
+        return this.#call(node);
       default:
-        return false;
+        this.#statement(node);
+        return PRIMITIVES.has(node.type) ? NONE : UNKNOWN;
     }
   }
 
-  /** Whether all `values` that a variable or member can have are new. One that refers to itself is not. */
-  #hasAll(owner: unknown, values: () => readonly unknown[] | undefined): boolean {
-    if (!this.#known.has(owner) && this.#depth < DEPTH_MAX) {
-      this.#known.set(owner, false);
-      this.#depth++;
-      this.#known.set(owner, values()?.every((value) => this.has(value)) === true);
-      this.#depth--;
+  /** Evaluates a node whose own value does not matter. */
+  #statement(node: SyntaxNode): void {
+    switch (node.type) {
+      case "FunctionDeclaration":
+        return this.#body(node);
+      case "VariableDeclarator": {
+        const init = asNode(node["init"]);
+        if (init !== undefined && this.#functionsOf(node["id"]).includes(init)) return this.#body(init);
+        return void this.#assign(node["id"], this.#value(init));
+      }
+      case "ReturnStatement":
+        return this.#heap.add(this.#result, this.#value(node["argument"]));
+      case "ForInStatement":
+      case "ForOfStatement":
+        this.#assign(
+          node["left"],
+          this.#heap.iterate(this.#value(node["right"])) | (node["await"] ? UNKNOWN : NONE),
+        );
+        return void this.#value(node["body"]);
+      case "CatchClause":
+        this.#assign(node["param"], UNKNOWN);
+        return void this.#value(node["body"]);
+      case "TaggedTemplateExpression": // its tag may be a method that stores its arguments
+        this.#heap.store(UNKNOWN, ANY, UNKNOWN);
     }
-    return this.#known.get(owner) === true;
+    for (const child of childrenOf(node)) this.#value(child);
   }
 
-  #hasResultOf(call: SyntaxNode): boolean {
-    const callee = asNode(call["callee"]);
-    if (callee?.type !== "MemberExpression") return this.#globalOf(callee) === "Array";
-    const [name, owner] = [nameOf(callee), this.#globalOf(callee["object"])];
-    if (CHAINED.has(name)) return !this.#properties.has(name) && this.has(callee["object"]);
-    if (name === "create" && nodesOf(call["arguments"])[0]?.type !== "Literal") return false;
-    if (isOfObject(callee)) return owner === "Object";
-    return COPIERS.has(name) || ((name === "from" || name === "groupBy") && MAKERS.has(owner));
+  #read(name: SyntaxNode): Origins {
+    const variable = this.#variables.get(name);
+    if (variable === undefined) return name["name"] === "undefined" ? NONE : UNKNOWN;
+    if (this.#declared.has(variable)) return this.#invoke(name, []) | UNKNOWN;
+    return name["name"] === "arguments" ? UNKNOWN : this.#cell(variable).origins;
   }
 
-  /** Such as `sums[i]` or `out.data`, if that was made with the object around it, and nothing replaces it. */
-  #hasMember(member: SyntaxNode): boolean {
-    const name = asNode(member["object"])?.["name"];
-    if (name === undefined || this.#open.has(name)) return false;
-    const key = nameOf(member);
-    const parts = () => this.#valuesOf(name)?.map((value) => value && this.#partOf(value, key));
-    return this.#hasAll(`${name}.${key}`, parts);
+  /** Evaluates the key of a member or property. */
+  #key(node: SyntaxNode): Key {
+    const key = asNode(node["key"] ?? node["property"]);
+    if (node["computed"] !== true || key?.type === "Literal") return keyOf(node);
+    this.#value(key);
+    return ANY;
   }
 
-  /** Returns the expression that gives a new object its property `key`; for an empty key, all elements. */
-  #partOf(made: SyntaxNode, key: string): unknown {
-    if (key !== "") {
-      const properties = made.type === "ObjectExpression" ? nodesOf(made["properties"]) : [];
-      if (properties.some((one) => one["computed"] === true || one["kind"] === "get")) return undefined;
-      const last = properties.findLast((one) => keyOf(one) === key || keyOf(one) === "");
-      return last !== undefined && keyOf(last) === key ? last["value"] : undefined;
+  #array(node: SyntaxNode): Origins {
+    const array = this.#heap.make(node, "list", NONE);
+    const elements = node["elements"] as readonly unknown[];
+    const isPlaced = !nodesOf(elements).some(isSpread);
+    elements.forEach((one, i) => this.#heap.store(array, isPlaced ? `${i}` : ANY, this.#value(one)));
+    return array;
+  }
+
+  #object(node: SyntaxNode): Origins {
+    const heap = this.#heap;
+    const object = heap.make(node, "record", NONE);
+    const lastSpread = childrenOf(node).findLastIndex(isSpread);
+    childrenOf(node).forEach((property, i) => {
+      if (isSpread(property)) return heap.store(object, SPREAD, heap.load(this.#value(property["argument"])));
+      const key = this.#key(property);
+      if (i > lastSpread) heap.replace(object, key);
+      this.#define(object, key, this.#value(property["value"]));
+    });
+    return object;
+  }
+
+  #define(object: Origins, key: Key, value: Origins): void {
+    if ((value & UNKNOWN) !== NONE) this.#defined.add(key); // else it is no function
+    this.#heap.store(object, key, value);
+  }
+
+  #assignment(node: SyntaxNode): Origins {
+    const right = this.#value(node["right"]);
+    const isPassed = PASSING.has(String(node["operator"]));
+    const held = this.#assign(node["left"], isPassed ? right : NONE);
+    return node["operator"] === "=" ? right : isPassed ? held | right : NONE;
+  }
+
+  /** Gives a value to a variable, a member or a pattern. Returns all that it may hold. */
+  #assign(target: unknown, value: Origins): Origins {
+    const node = asNode(target);
+    switch (node?.type) {
+      case "Identifier":
+        this.#heap.add(
+          this.#cell(this.#variables.get(node)),
+          this.#functionsOf(node).length > 0 ? UNKNOWN : value,
+        );
+        return this.#read(node);
+      case "MemberExpression": {
+        const [object, key] = [this.#value(node["object"]), this.#key(node)] as const;
+        this.#define(object, key, value);
+        return this.#heap.load(object, key);
+      }
+      case "VariableDeclaration":
+        return this.#assign(childrenOf(node)[0]?.["id"], value);
+      case "AssignmentPattern":
+        return this.#assign(node["left"], value | this.#value(node["right"]));
+      case "RestElement":
+        return this.#assign(node["argument"], this.#heap.make(node, "list", UNKNOWN));
+      case "ArrayPattern":
+        (node["elements"] as unknown[]).forEach((one, i) =>
+          this.#assign(one, this.#heap.iterate(value, `${i}`))
+        );
+        break;
+      case "ObjectPattern":
+        for (const one of childrenOf(node)) {
+          if (one.type === "RestElement") {
+            this.#assign(one["argument"], this.#heap.make(one, "record", UNKNOWN));
+          } else this.#assign(one["value"], this.#heap.load(value, this.#key(one)));
+        }
     }
-    const callee = asNode(made["callee"]);
-    if (callee === undefined || this.#globalOf(callee["object"]) !== "Array" || nameOf(callee) !== "from") {
-      return undefined;
+    return UNKNOWN;
+  }
+
+  #body(fn: SyntaxNode): void {
+    const outer = this.#result;
+    this.#result = this.#cell(fn);
+    for (const parameter of nodesOf(fn["params"])) this.#assign(parameter, this.#cell(parameter).origins);
+    const value = this.#value(fn["body"]);
+    if (fn["expression"] === true) this.#heap.add(this.#result, value);
+    if (fn["async"] === true || fn["generator"] === true) this.#heap.add(this.#result, UNKNOWN);
+    this.#result = outer;
+  }
+
+  /** Returns the functions that a name is declared as. */
+  #functionsOf(name: unknown): readonly SyntaxNode[] {
+    return this.#declared.get(this.#variables.get(name)) ?? [];
+  }
+
+  /** Evaluates `callee`, and calls it with `given` and then `others`. Returns the result. */
+  #invoke(callee: SyntaxNode | undefined, given: readonly Origins[], others = UNKNOWN): Origins {
+    const isLiteral = callee !== undefined && FUNCTIONS.has(callee.type);
+    const functions = isLiteral ? [callee] : this.#functionsOf(callee);
+    if (functions.length === 0) return this.#value(callee) | UNKNOWN;
+    for (const fn of functions) {
+      nodesOf(fn["params"]).forEach((one, i) => this.#heap.add(this.#cell(one), given[i] ?? others));
     }
-    const [, make] = nodesOf(made["arguments"]);
-    return make?.type === "ArrowFunctionExpression" ? make["body"] : undefined;
+    if (isLiteral) this.#body(callee);
+    const ofAssigned = isLiteral ? NONE : this.#cell(this.#variables.get(callee)).origins;
+    return functions.reduce((result, fn) => result | this.#cell(fn).origins, ofAssigned);
   }
 
-  /** Returns what the variables of a name begin with; undefined if they can have other values, too. */
-  #valuesOf(name: unknown): (SyntaxNode | undefined)[] | undefined {
-    const variables = this.#variables.get(name);
-    if (this.#assigned.has(name) || variables?.length !== this.#declared.get(name)?.length) return undefined;
-    return variables?.map((one) => asNode(one["init"]));
+  #call(node: SyntaxNode): Origins {
+    const args = nodesOf(node["arguments"]);
+    const isPlaced = !args.some(isSpread);
+    const left = new Set<unknown>(args);
+    const take = (index: number) => (left.delete(args[index]), args[index]);
+    const result = this.#resultOf({
+      heap: this.#heap,
+      node,
+      count: isPlaced ? args.length : undefined,
+      value: (index) => isPlaced ? this.#value(take(index)) : UNKNOWN,
+      values: () => args.reduce((all, _, index) => all | this.#value(take(index)), NONE),
+      callback: (index, ...given) => isPlaced ? this.#invoke(take(index), given) : UNKNOWN,
+    });
+    for (const other of left) this.#value(other);
+    return result;
   }
 
-  /** Name of a global; empty if the expression is something else. */
-  #globalOf(value: unknown): string {
-    const name = asNode(value)?.["name"];
-    return typeof name === "string" && !this.#declared.has(name) ? name : "";
+  #resultOf(call: Call): Origins {
+    const callee = call.node["callee"] as SyntaxNode;
+    if (this.#isGlobal(callee)) return callGlobal(String(callee["name"]), call);
+    if (call.node.type === "NewExpression") return this.#value(callee) | UNKNOWN;
+    if (callee.type !== "MemberExpression" || callee["computed"] === true) {
+      const given = Array.from({ length: call.count ?? 0 }, (_, index) => call.value(index));
+      return this.#invoke(callee, given, call.count === undefined ? UNKNOWN : NONE);
+    }
+    const [owner, name] = [callee["object"] as SyntaxNode, nameOf(callee)];
+    if (this.#isGlobal(owner)) return callGlobal(`${owner["name"]}.${name}`, call);
+    const self = this.#value(owner);
+    if (!this.#defined.has(name) && !this.#heap.hasRecord(self)) return callMethod(name, self, call);
+    this.#heap.store(self, ANY, UNKNOWN);
+    return UNKNOWN;
+  }
+
+  #isGlobal(node: SyntaxNode): boolean {
+    return node.type === "Identifier" && !this.#variables.has(node);
   }
 }
 
-/** Returns the variables and members that a node assigns to. */
-function targetsOf(node: SyntaxNode): readonly SyntaxNode[] {
-  const left = ASSIGNING.has(node.type) ? asNode(node["left"]) : undefined;
-  return left === undefined ? [] : targetsIn(left);
-}
-
-function targetsIn(node: SyntaxNode): readonly SyntaxNode[] {
-  return node.type === "MemberExpression" || node.type === "Identifier"
-    ? [node]
-    : childrenOf(node).flatMap(targetsIn);
-}
-
-/** Returns names that occur other than to be declared, to have a member read, or to be returned at last. */
-function openNames(fn: SyntaxNode, targets: readonly SyntaxNode[]): ReadonlySet<unknown> {
-  const nodes = nodesIn(fn);
-  const unread = new Set<unknown>([...targets, ...nodes.map((node) => node["callee"] ?? node["tag"])]);
-  const body = asNode(fn["body"]);
-  const last = body?.type === "BlockStatement" ? childrenOf(body).at(-1) : undefined;
-  const closed = new Set<unknown>(last?.type === "ReturnStatement" ? childrenOf(last).flatMap(leavesOf) : []);
-  for (const node of nodes) {
-    if (node.type === "VariableDeclarator") closed.add(node["id"]);
-    if (node.type === "MemberExpression" && !unread.has(node)) closed.add(node["object"]);
-  }
-  return new Set(nodes.filter((node) => !closed.has(node)).map((node) => node["name"]));
-}
-
-/** Returns what is in literals such as `{ sums, counts }`. */
-function leavesOf(node: SyntaxNode): readonly SyntaxNode[] {
-  const isLiteral = node.type === "ObjectExpression" || node.type === "ArrayExpression" ||
-    node.type === "Property";
-  return isLiteral ? childrenOf(node).flatMap(leavesOf) : [node];
+function isSpread({ type }: SyntaxNode): boolean {
+  return type === "SpreadElement";
 }

@@ -1,0 +1,134 @@
+/**
+ * A model of the objects that a function makes, and of what may be in them. All objects that one expression
+ * makes count as one. Nothing is ever taken out, so the order of the code does not matter.
+ *
+ * @module
+ */
+
+import type { SyntaxNode } from "./node.ts";
+
+/** The objects that a value may be: a bit for each expression that makes some, and {@linkcode UNKNOWN}. */
+export type Origins = bigint;
+
+/** A primitive. */
+export const NONE: Origins = 0n;
+/** Any object: a part of an argument, a function, or a new one whose way was not followed. */
+export const UNKNOWN: Origins = 1n;
+
+/** The key of a property that may be any; also of the values in a `Map` or `Set`. */
+export const ANY = Symbol("any");
+/** The key of what a literal has from `...other`. Properties that follow it replace those. */
+export const SPREAD = Symbol("spread");
+/** Where in an object something is. */
+export type Key = string | typeof ANY | typeof SPREAD;
+
+/** A record has no built-in methods that matter. A list gives its values to a loop, and a map gives pairs. */
+export type Kind = "record" | "list" | "map";
+
+/** Further objects are unknown. */
+const OBJECTS_MAX = 256;
+
+/** Something that holds a value, such as a variable. */
+export interface Cell {
+  /** What it may be. */
+  origins: Origins;
+}
+
+interface Made {
+  readonly bit: Origins;
+  readonly node: SyntaxNode;
+  readonly kind: Kind;
+  readonly fields: Map<Key, Cell>;
+  /** All fields together. */
+  readonly all: Cell;
+  /** Keys that {@linkcode SPREAD} does not reach. */
+  readonly replaced: Set<Key>;
+}
+
+/** The objects of one function. */
+export class Heap {
+  /** Set whenever a cell gets more origins. Then what was read from it has to be read again. */
+  hasGrown = false;
+  readonly #objects = new Map<string, Made>();
+  /** Unknown as soon as something is put into an unknown object, which may be any of these. */
+  readonly #everywhere: Cell = { origins: NONE };
+
+  /** Adds to what a cell may hold. */
+  add(cell: Cell, origins: Origins): void {
+    if ((cell.origins | origins) === cell.origins) return;
+    cell.origins |= origins;
+    this.hasGrown = true;
+  }
+
+  /** Returns the object that `node` makes, with `content` in it. If it makes several, `part` tells which. */
+  make(node: SyntaxNode, kind: Kind, content: Origins, part = ""): Origins {
+    const id = `${node.start} ${node.end} ${part}`;
+    let made = this.#objects.get(id);
+    if (made === undefined) {
+      if (this.#objects.size === OBJECTS_MAX) return UNKNOWN;
+      const bit = 2n << BigInt(this.#objects.size);
+      made = { bit, node, kind, fields: new Map(), all: { origins: NONE }, replaced: new Set() };
+      this.#objects.set(id, made);
+    }
+    this.#put(made, ANY, content);
+    return made.bit;
+  }
+
+  /** Returns the pairs of a key and one of `values` that `node` makes. */
+  pairs(node: SyntaxNode, values: Origins): Origins {
+    const pair = this.make(node, "list", NONE, "pair");
+    this.store(pair, "0", UNKNOWN);
+    this.store(pair, "1", values);
+    return pair;
+  }
+
+  /** Notes that a literal has `key` after its last spread. */
+  replace(literal: Origins, key: Key): void {
+    for (const made of this.#among(literal)) made.replaced.add(key);
+  }
+
+  /** Puts a value into objects. */
+  store(objects: Origins, key: Key, value: Origins): void {
+    if (value === NONE) return;
+    this.add(this.#everywhere, objects & UNKNOWN);
+    for (const made of this.#among(objects)) this.#put(made, key, value);
+  }
+
+  /** Returns what objects may have under a key. */
+  load(objects: Origins, key: Key = ANY): Origins {
+    let value = objects & UNKNOWN | this.#everywhere.origins;
+    for (const { fields, all, replaced } of this.#among(objects)) {
+      const at = (one: Key) => fields.get(one)?.origins ?? NONE;
+      value |= key === ANY ? all.origins : at(key) | at(ANY) | (replaced.has(key) ? NONE : at(SPREAD));
+    }
+    return value;
+  }
+
+  /** Returns what a loop over objects gets; in one round, if `key` is its number. */
+  iterate(objects: Origins, key: Key = ANY): Origins {
+    let value = objects & UNKNOWN;
+    for (const { bit, kind, node } of this.#among(objects)) {
+      if (kind === "record") value |= UNKNOWN;
+      else value |= kind === "map" ? this.pairs(node, this.load(bit)) : this.load(bit, key);
+    }
+    return value;
+  }
+
+  /** Whether one of the objects is a record. */
+  hasRecord(objects: Origins): boolean {
+    return this.#among(objects).some(({ kind }) => kind === "record");
+  }
+
+  #put({ fields, all }: Made, key: Key, value: Origins): void {
+    const cell = fields.get(key) ?? { origins: NONE };
+    fields.set(key, cell);
+    this.add(cell, value);
+    this.add(all, value);
+  }
+
+  #among(origins: Origins): Made[] {
+    return origins <= UNKNOWN
+      ? []
+      : [...this.#objects.values()].filter(({ bit }) => (origins & bit) !== NONE);
+  }
+}
