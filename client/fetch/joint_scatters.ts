@@ -1,79 +1,60 @@
 /**
- * Gives Dask's own scheduler values together that a program scatters one by one, as in
- * `Promise.all(values.map((value) => client.scatter(value)))`. A request costs it far more than a value.
+ * Sends values together that a program scatters one by one, as in
+ * `Promise.all(values.map((value) => client.scatter(value)))`. A request costs far more than a small value.
  *
  * @module
  */
 
-import type { Address, ClientId, Key } from "../../messages/common.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
+import type { Address, Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
-import { RpcError } from "../../rpc/errors.ts";
-import type { ConnectionPool } from "../../rpc/pool.ts";
+import type { Values } from "../../rpc/scatter_to_workers.ts";
 
 /** Maximum number of values in one request. */
 const JOINT_MAX = 256;
-/** Seconds that the scheduler waits for a worker, as for clients of Python. Then it logs an error. */
-const PATIENCE_SECONDS = 2;
-
-/** A client's session, as far as it is used here. */
-interface Host {
-  readonly id: ClientId;
-  readonly schedulerAddress: Address;
-  readonly pool: Pick<ConnectionPool, "call">;
-}
 
 /** Values that were scattered at the same moment. */
-interface Joint {
+interface Joint<Reply> {
   readonly data: Record<Key, Serialized>;
   count: number;
   nbytes: number;
-  readonly stored: Promise<boolean>;
+  readonly stored: Promise<Reply>;
 }
 
-/** Joins values that may go to any worker. */
-export class JointScatters {
-  readonly #host: Host;
+/** Joins values that go to the same peer. */
+export class JointScatters<Reply> {
+  readonly #send: (peer: Address, data: Values) => Promise<Reply>;
   readonly #bytesMax: number;
-  /** The request that is sent in the next microtask. */
-  #open: Joint | undefined;
+  /** The requests that are sent in the next microtask. */
+  readonly #open = new Map<Address, Joint<Reply>>();
 
-  /** @param bytesMax Bytes up to which further values join a request. */
-  constructor(host: Host, bytesMax: number) {
-    this.#host = host;
+  /**
+   * @param send Makes one request.
+   * @param bytesMax Bytes up to which further values join it.
+   */
+  constructor(send: (peer: Address, data: Values) => Promise<Reply>, bytesMax: number) {
+    this.#send = send;
     this.#bytesMax = bytesMax;
   }
 
-  /** Stores a value on a worker. Resolves to false if none runs, or if any of the values is refused. */
-  store(key: Key, payload: Serialized): Promise<boolean> {
-    const open = this.#open;
+  /** Sends a value. Resolves to the reply for all that went with it. */
+  store(peer: Address, key: Key, payload: Serialized): Promise<Reply> {
+    const open = this.#open.get(peer);
     const hasRoom = open !== undefined && open.count < JOINT_MAX &&
       open.nbytes + payload.nbytes <= this.#bytesMax;
-    const joint = hasRoom ? open : this.#begin();
+    const joint = hasRoom ? open : this.#begin(peer);
     joint.data[key] = payload;
     joint.count++;
     joint.nbytes += payload.nbytes;
     return joint.stored;
   }
 
-  #begin(): Joint {
+  #begin(peer: Address): Joint<Reply> {
     const stored = Promise.resolve().then(() => {
-      if (this.#open === joint) this.#open = undefined;
-      return this.#send(joint.data);
+      if (this.#open.get(peer) === joint) this.#open.delete(peer);
+      return this.#send(peer, joint.data);
     });
-    const joint: Joint = { data: {}, count: 0, nbytes: 0, stored };
-    return this.#open = joint;
-  }
-
-  async #send(data: Joint["data"]): Promise<boolean> {
-    const { id: client, schedulerAddress, pool } = this.#host;
-    const request = { data, workers: null, client, broadcast: false, timeout: PATIENCE_SECONDS };
-    try {
-      await pool.call(schedulerAddress, SCHEDULER_OPERATIONS.scatter, request);
-      return true;
-    } catch (error) {
-      if (error instanceof RpcError) return false;
-      throw error;
-    }
+    const joint: Joint<Reply> = { data: {}, count: 0, nbytes: 0, stored };
+    this.#open.set(peer, joint);
+    return joint;
   }
 }

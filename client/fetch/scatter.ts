@@ -30,6 +30,7 @@ import { RpcError } from "../../rpc/errors.ts";
 import type { ConnectionPool } from "../../rpc/pool.ts";
 import type { KeyState } from "../state/key_state.ts";
 import type { Announce } from "../state/stimulus.ts";
+import { MessageTooLarge } from "../../protocol/message_limits.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import {
   deserializeValue,
@@ -53,6 +54,10 @@ const logger = getLogger("distributed.client");
 
 /** Bytes up to which a distant client sends a value without asking whether the cluster has it. */
 const SMALL_BYTES = 2 ** 20;
+/** Bytes up to which values go to a worker together. */
+const JOINT_BYTES = 256 * 1024;
+/** Seconds that Dask's scheduler waits for a worker, as for clients of Python. Then it logs an error. */
+const PATIENCE_SECONDS = 2;
 /** Number of attempts to store a value when the workers that took it leave, or free it. */
 const TRIES = 6;
 /** Milliseconds before the second attempt, doubled before each further one. */
@@ -149,20 +154,22 @@ export class Scatterer {
   #host: ScatterHost;
   readonly #memory: SpareMemory;
   readonly #onDask: ScatteredKeys;
-  readonly #toDask: JointScatters;
+  readonly #toDask = new JointScatters((_, data) => this.#sendToDask(data), SMALL_BYTES);
+  readonly #toWorkers = new JointScatters((worker, data) => this.#sendTo(worker, data), JOINT_BYTES);
   readonly #joint: JointStores<Future<unknown>>;
   readonly #uploads = new Uploads();
   /** Begins by chance: else all clients, such as those of tasks, would fill the same few workers. */
   #turn: number;
   /** Whether the last value went to workers of Python. It is converted for them, so it is not sent ahead. */
   #isForPython = false;
+  /** A question for all workers of TypeScript that is about to be sent. */
+  #asking: Promise<readonly Address[] | null> | undefined = undefined;
 
   constructor(host: ScatterHost) {
     this.#host = host;
     this.#turn = Math.floor(host.platform.ids.random() * 2 ** 30);
     this.#memory = new SpareMemory(host.sharesMemory);
     this.#onDask = new ScatteredKeys(host);
-    this.#toDask = new JointScatters(host, SMALL_BYTES);
     this.#joint = new JointStores(({ key }) => host.future(host.desire(key)));
   }
 
@@ -270,7 +277,7 @@ export class Scatterer {
     signal?: AbortSignal,
   ): Promise<Future<unknown> | undefined> {
     signal?.throwIfAborted();
-    const storing = this.#toDask.store(key, payload);
+    const storing = this.#toDask.store(this.#host.schedulerAddress, key, payload);
     try {
       return await orAborted(storing, signal) ? this.#host.future(this.#host.desire(key)) : undefined;
     } catch (error) {
@@ -278,6 +285,19 @@ export class Scatterer {
       storing.then((isStored) => isStored && this.#onDask.release(key), () => this.#disown(key))
         .catch(() => {});
       if (error instanceof CommClosed) this.#host.checkOpen();
+      throw error;
+    }
+  }
+
+  /** Resolves to false if no worker runs, or if any of the values is refused. */
+  async #sendToDask(data: Values): Promise<boolean> {
+    const { id: client, schedulerAddress, pool } = this.#host;
+    const request = { data, workers: null, client, broadcast: false, timeout: PATIENCE_SECONDS };
+    try {
+      await pool.call(schedulerAddress, SCHEDULER_OPERATIONS.scatter, request);
+      return true;
+    } catch (error) {
+      if (error instanceof RpcError) return false;
       throw error;
     }
   }
@@ -336,7 +356,12 @@ export class Scatterer {
   ): Promise<readonly Address[] | null> {
     const { pool, schedulerAddress } = this.#host;
     const request = { n: 1, workers: names, timeout: 0, typescript: true } as const;
-    return pool.call(schedulerAddress, SCHEDULER_OPERATIONS.wait_for_workers, request, signal);
+    const ask = () => pool.call(schedulerAddress, SCHEDULER_OPERATIONS.wait_for_workers, request, signal);
+    if (names !== null || signal !== undefined) return ask();
+    return this.#asking ??= Promise.resolve().then(() => {
+      this.#asking = undefined;
+      return ask();
+    });
   }
 
   /**
@@ -398,8 +423,13 @@ export class Scatterer {
     const give = async (worker: Address, values: Values) => {
       if (failure !== undefined || !routes.shouldDial(worker)) return false;
       try {
-        const taken = await this.#sendTo(worker, key, values, signal);
-        if (taken?.frees !== undefined) frees[worker] = taken.frees;
+        // An abort ends the link of its request, and with it the values of others.
+        const taken = await (signal === undefined
+          ? this.#sendJointly(worker, key, payload)
+          : this.#sendTo(worker, values, signal));
+        if (taken?.frees !== undefined) {
+          frees[worker] = taken.frees;
+        }
         return taken !== undefined;
       } catch (error) {
         failure ??= error;
@@ -491,7 +521,7 @@ export class Scatterer {
         workers: isPython && names === undefined ? null : candidates,
         client,
         broadcast,
-        timeout: 2,
+        timeout: PATIENCE_SECONDS,
       }, signal);
       return this.#host.future(this.#host.desire(key));
     } catch (error) {
@@ -500,13 +530,27 @@ export class Scatterer {
     }
   }
 
-  /** Returns the worker's answer; undefined if it did not take the value. */
-  async #sendTo(
+  /** As {@linkcode Scatterer.#sendTo}, with other values of this moment. */
+  async #sendJointly(
     worker: Address,
     key: Key,
-    data: Values,
-    signal: AbortSignal | undefined,
+    payload: Serialized,
   ): Promise<UpdateWorkerDataReply | undefined> {
+    try {
+      return await this.#toWorkers.store(worker, key, payload);
+    } catch (error) {
+      if (error instanceof MessageTooLarge) return await this.#sendTo(worker, { [key]: payload });
+      throw error;
+    }
+  }
+
+  /** Returns the worker's answer; undefined if it did not take the values. */
+  async #sendTo(
+    worker: Address,
+    data: Values,
+    signal?: AbortSignal,
+  ): Promise<UpdateWorkerDataReply | undefined> {
+    const [key] = Object.keys(data);
     const { routes, pool, platform } = this.#host;
     const upload = async () => {
       using limit = timeToTake(worker, data, signal, pool, platform.clock);

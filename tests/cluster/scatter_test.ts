@@ -224,8 +224,25 @@ Deno.test("Client.scatter of many values at once has a few on their way, whose t
     return await ask(...request).finally(() => underWay--);
   }) as typeof ask;
   const scatterer = new Scatterer(session);
-  const futures = await Promise.all(Array.from({ length: 40 }, (_, i) => scatterer.scatter(i, {})));
+  const { signal } = new AbortController(); // so each has a request of its own
+  const futures = await Promise.all(Array.from({ length: 40 }, (_, i) => scatterer.scatter(i, { signal })));
   assertEquals([new Set(futures.map(({ status }) => status)), most], [new Set(["finished"]), UPLOADS_MAX]);
+});
+
+Deno.test("Client.scatter sends small values of one moment together, and spreads them as before", async () => {
+  await using cluster = await startCluster({ nWorkers: 2, protocol: "tcp" });
+  await using stack = new AsyncDisposableStack();
+  const session = stack.adopt(await Session.open(cluster.scheduler.address, {}), (open) => open.close());
+  const ask = session.pool.call.bind(session.pool);
+  const asked: string[] = [];
+  session.pool.call =
+    ((...request: Parameters<typeof ask>) => (asked.push(request[1].op), ask(...request))) as typeof ask;
+  const scatterer = new Scatterer(session);
+  const values = Array.from({ length: 100 }, (_, i) => i);
+  const futures = await Promise.all(values.map((value) => scatterer.scatter(value, { hash: false })));
+  assertEquals(asked, ["wait_for_workers", "update_data", "update_data"]);
+  assertEquals(Object.values(await cluster.client.hasWhat()).map(({ length }) => length), [50, 50]);
+  assertEquals(await Promise.all(futures.map((future) => future.result())), values);
 });
 
 Deno.test("Client.scatter sends an equal value once for calls at once that name the same places", async () => {
