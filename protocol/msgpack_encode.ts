@@ -150,26 +150,15 @@ export class Encoder implements ValueWriter {
    * @throws {MsgpackError} If it can't be written as MessagePack.
    */
   value(value: unknown): void { // hot: per value
-    switch (typeof value) {
-      case "string":
-        return this.#string(value);
-      case "number":
-        return this.#number(value);
-      case "boolean":
-        return this.#byte(value ? 0xc3 : 0xc2);
-      case "object":
-        if (value === null) return this.#byte(0xc0);
-        if (Array.isArray(value)) return this.#array(value);
-        return this.#object(value);
-      case "undefined":
-        if (this.#plain) throw NOT_PLAIN;
-        return this.#byte(0xc0);
-      case "bigint":
-        if (this.#plain) throw NOT_PLAIN;
-        return this.#bigint(value);
-      default:
-        return this.#refuse(value);
-    }
+    // No `switch`: for that V8 would ask for the name of the type.
+    if (typeof value === "string") return this.#string(value);
+    if (typeof value === "number") return this.#number(value);
+    if (typeof value === "boolean") return this.#byte(value ? 0xc3 : 0xc2);
+    if (value === null) return this.#byte(0xc0);
+    if (typeof value === "object") return Array.isArray(value) ? this.#array(value) : this.#object(value);
+    if (this.#plain) throw NOT_PLAIN;
+    if (value === undefined) return this.#byte(0xc0);
+    return typeof value === "bigint" ? this.#bigint(value) : this.#refuse(value);
   }
 
   /** Writes an array that only the caller knows, so that it need not be checked. */

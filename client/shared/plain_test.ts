@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { SerializationError } from "../../protocol/serialized.ts";
-import { checkPlain } from "./plain.ts";
+import { takePlain } from "./plain.ts";
 
 const cycle: { next?: unknown } = {};
 cycle.next = cycle;
@@ -20,28 +20,36 @@ const CHANGED: readonly (readonly [what: string, value: unknown, path: string, r
   ["undefined", { a: undefined }, "value.a", /plain values/],
 ];
 
-Deno.test("checkPlain refuses with its path what others would read as something else", () => {
+Deno.test("takePlain refuses with its path what others would read as something else", () => {
   for (const [what, value, path, reason] of CHANGED) {
-    const error = assertThrows(() => checkPlain(value, "value"), SerializationError, undefined, what);
+    const error = assertThrows(() => takePlain(value, "value"), SerializationError, undefined, what);
     assertEquals(error.path, path, what);
     assertMatch(error.message, reason);
   }
 });
 
-Deno.test("checkPlain refuses what is too deep for a message, or contains itself", () => {
+Deno.test("takePlain refuses what is too deep for a message, or contains itself", () => {
   for (const value of [cycle, deep]) {
-    const error = assertThrows(() => checkPlain(value, "value"), SerializationError);
+    const error = assertThrows(() => takePlain(value, "value"), SerializationError);
     assertMatch(error.message, /^Cannot share value.* contains itself/);
     assert(error.message.length < 500, error.message);
   }
 });
 
-Deno.test("checkPlain takes what arrives as it is", () => {
+Deno.test("takePlain takes what arrives as it is", () => {
   const shared = [1];
   const value = {
     a: [null, true, -0, NaN, "\u{1f600}", new Uint8Array(2)],
     "b c": { d: [] },
     e: [shared, shared],
   };
-  checkPlain(value, "value");
+  assertEquals(takePlain(value, "value"), value);
+});
+
+Deno.test("takePlain copies at any depth, also a property named __proto__", () => {
+  const text = '{"__proto__":{"rows":[[1]]}}';
+  const value = JSON.parse(text) as Record<string, { rows: number[][] }>;
+  const copy = takePlain(value, "value");
+  Object.values(value)[0]?.rows[0]?.push(2);
+  assertEquals(JSON.stringify(copy), text);
 });
