@@ -197,7 +197,7 @@ const FORMS =
   | Object.entries($) | Object.fromEntries($) | Object.groupBy($, () => k) | Map.groupBy($, (#) => $)
   | Object.create($) | JSON.parse("[[]]") | $.subarray(0)`.split(/\s+\| /);
 
-/** Returns a function that passes objects around, and changes one of them. It ends, as it counts its calls. */
+/** Returns a function that passes objects around, and changes one of them. Its calls are limited. */
 function randomSource(pick: <T>(from: readonly T[]) => T): string {
   const expand = (form: string, depth: number): string =>
     form.replace("=> $", "=> ++calls < 50 && $").replaceAll("#", () => pick(["a", "b"])).replaceAll(
