@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Client, type Future, readOnly, wait, workerClient } from "../../mod.ts";
+import { type Client, type Future, wait, workerClient } from "../../mod.ts";
 import { connectByArguments } from "../connect.ts";
 
 /** Does something `count` times. What it does before it calls `start` is not timed. */
@@ -84,11 +84,11 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     const made = new Map(distinct(50_000).map((x, id) => [id, { town: `t${id % 100}`, x }]));
     using table = await client.scatter(made, { broadcast: true });
     start();
-    const countTowns = readOnly((users: typeof made, first: number) => {
+    const countTowns = (users: typeof made, first: number) => {
       const groups: Record<string, number[]> = {};
       for (let id = first; id < first + 1000; id++) (groups[users.get(id)?.town ?? ""] ??= []).push(id);
       return Object.keys(groups).length;
-    });
+    };
     const counts = await client.gather(indices(count).map((i) => client.submit(countTowns, table, i)));
     return counts.every((towns) => towns === 100);
   },

@@ -24,7 +24,7 @@ const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] 
   ["cancel", 1000, "Futures, each cancelled by itself"],
   ["table", 1000, "tasks that look something up in a scattered table of 20,000 entries"],
   ["columns", 200, "tasks that each add up a part of a scattered table with four columns of 20 MB"],
-  ["join", 200, "`readOnly` tasks that each join 1,000 rows with a scattered table of 50,000"],
+  ["join", 200, "tasks that each join 1,000 rows with a scattered table of 50,000"],
   ["chunks", 200, "tasks that each have an argument of 1 MiB"],
   ["errors", 500, "tasks that fail"],
   ["records", 250_000, "records in one result"],

@@ -45,6 +45,10 @@ Deno.test("findSpared finds functions that change only what they have made", () 
     "(t, lines) => lines.map((line) => { const row = JSON.parse(line); row.user.n = t.size + 1; return row; })",
     "(t) => t.map((row) => ({ ...row })).forEach((row) => row.n++)",
     "(t, { split, filter }) => [currentTask().key, t.filter((r) => r.k === filter).sort()[split]]",
+    "(t) => { const s = [[0]]; for (const v of t.m.values()) s[v][0]++; return { s, values: String.raw`a` }; }",
+    `(t) => { const all = [${"[1, 2], ".repeat(300)}], out = []; ${
+      "for (const [a] of all) out.push(a);".repeat(300)
+    } }`,
     "async function (t) { const twice = (x) => 2 * x; return /a/.test(t.name) && twice(await t.settings); }",
   ];
   for (const source of sources) assertEquals(verdict(source), true, source);
@@ -151,6 +155,8 @@ Deno.test("isChanger knows each method of this Deno that changes an object which
 Deno.test("findSpared tells apart changes that no typed array can have", () => {
   const sparing = [
     "(t) => { t.z = t.x.map((x) => 2 * x); delete t.y; t.version++; return t; }",
+    "(t) => { const out = { data: new Float64Array(9) }; out.data[0] = t.pop().x; t.y = t.z; }",
+    "(t, i) => { const sums = Array.from(t.x, () => [0]); sums[i][0]++; t.sums = sums; }",
     "(parts) => { const all = parts.pop().slice(); for (const part of parts) all[0] += part[0]; }",
   ];
   for (const source of sparing) {
@@ -164,6 +170,9 @@ Deno.test("findSpared tells apart changes that no typed array can have", () => {
     "(t) => { const steps = {}; steps.sort = (x) => x; steps.sort(t.x).reverse(); }",
     "(t, k) => { const own = { ax: [], [`${k}x`]: t.x }; own.ax[0] = 9; }",
     "(t) => { const own = { x: [], get y() { this.x = t.x; } }; own.y; own.x[0] = 9; }",
+    "(t) => { const a = []; a.append = a.push; a.append(t); a[0][0] = 7; }",
+    "(t) => { const a = []; a.push`${t}`; a[1][0] = 7; }",
+    "(t) => { const a = [[]]; a.valueOf().unshift(t); a[0][0] = 7; }",
     "(t) => t.x[0]++",
     "(t) => t.x['0'] = 1",
     "(t) => [t.y, t.x[0]] = t.z",
@@ -179,7 +188,7 @@ Deno.test("findSpared tells apart changes that no typed array can have", () => {
 Deno.test("findSpared gives up on what would take thousands of rounds, or is nested deep", () => {
   const chain = Array.from({ length: 4000 }, (_, i) => `var a${i + 1} = a${i};`).reverse().join("");
   assertEquals(verdict(`() => { const a0 = []; ${chain} a4000.pop(); }`), false);
-  assertEquals(verdict(`(t) => { const a = []; a.push(t)${" + 1".repeat(500)}; a[0].pop(); }`), false);
+  assertEquals(verdict(`(t) => { const a = []; a.push(t)${" + 1".repeat(600)}; a[0].pop(); }`), false);
 });
 
 /** Expressions, in which `$` stands for an expression and `#` for a variable. */

@@ -25,33 +25,44 @@ export type Key = string | typeof ANY | typeof SPREAD;
 /** A record has no built-in methods that matter. A list gives its values to a loop, and a map gives pairs. */
 export type Kind = "record" | "list" | "map";
 
-/** Further objects are unknown. */
-const OBJECTS_MAX = 256;
-
 /** Something that holds a value, such as a variable. */
 export interface Cell {
   /** What it may be. */
   origins: Origins;
 }
 
-interface Made {
-  readonly bit: Origins;
-  readonly node: SyntaxNode;
-  readonly kind: Kind;
+interface Content {
   readonly fields: Map<Key, Cell>;
   /** All fields together. */
   readonly all: Cell;
+}
+
+interface Made extends Content {
+  readonly bit: Origins;
+  readonly node: SyntaxNode;
+  readonly kind: Kind;
   /** Keys that {@linkcode SPREAD} does not reach. */
   readonly replaced: Set<Key>;
 }
+
+const at = ({ fields }: Content, key: Key): Origins => fields.get(key)?.origins ?? NONE;
 
 /** The objects of one function. */
 export class Heap {
   /** Set whenever a cell gets more origins. Then what was read from it has to be read again. */
   hasGrown = false;
+  /** Number of looks at objects so far. */
+  steps = 0;
+  readonly #objectsMax: number;
   readonly #objects = new Map<string, Made>();
-  /** Unknown as soon as something is put into an unknown object, which may be any of these. */
-  readonly #everywhere: Cell = { origins: NONE };
+  readonly #byOrigins = new Map<Origins, readonly Made[]>();
+  /** What was put into unknown objects, which may be any of these. */
+  readonly #anywhere: Content = { fields: new Map(), all: { origins: NONE } };
+
+  /** @param objectsMax How many are told apart. All further ones count as one, whose content is unknown. */
+  constructor(objectsMax: number) {
+    this.#objectsMax = objectsMax;
+  }
 
   /** Adds to what a cell may hold. */
   add(cell: Cell, origins: Origins): void {
@@ -62,15 +73,16 @@ export class Heap {
 
   /** Returns the object that `node` makes, with `content` in it. If it makes several, `part` tells which. */
   make(node: SyntaxNode, kind: Kind, content: Origins, part = ""): Origins {
-    const id = `${node.start} ${node.end} ${part}`;
+    const name = `${node.start} ${node.end} ${part}`;
+    const isApart = this.#objects.has(name) || this.#objects.size < this.#objectsMax;
+    const id = isApart ? name : "further";
     let made = this.#objects.get(id);
     if (made === undefined) {
-      if (this.#objects.size === OBJECTS_MAX) return UNKNOWN;
       const bit = 2n << BigInt(this.#objects.size);
-      made = { bit, node, kind, fields: new Map(), all: { origins: NONE }, replaced: new Set() };
-      this.#objects.set(id, made);
+      const empty = { fields: new Map(), all: { origins: NONE }, replaced: new Set<Key>() };
+      this.#objects.set(id, made = { bit, node, kind: isApart ? kind : "list", ...empty });
     }
-    this.#put(made, ANY, content);
+    this.#put(made, ANY, isApart ? content : UNKNOWN);
     return made.bit;
   }
 
@@ -90,16 +102,21 @@ export class Heap {
   /** Puts a value into objects. */
   store(objects: Origins, key: Key, value: Origins): void {
     if (value === NONE) return;
-    this.add(this.#everywhere, objects & UNKNOWN);
+    if ((objects & UNKNOWN) !== NONE) this.#put(this.#anywhere, key, value);
     for (const made of this.#among(objects)) this.#put(made, key, value);
   }
 
   /** Returns what objects may have under a key. */
   load(objects: Origins, key: Key = ANY): Origins {
-    let value = objects & UNKNOWN | this.#everywhere.origins;
-    for (const { fields, all, replaced } of this.#among(objects)) {
-      const at = (one: Key) => fields.get(one)?.origins ?? NONE;
-      value |= key === ANY ? all.origins : at(key) | at(ANY) | (replaced.has(key) ? NONE : at(SPREAD));
+    let value = objects & UNKNOWN;
+    for (const made of this.#among(objects)) {
+      if (key === ANY) value |= made.all.origins | this.#anywhere.all.origins;
+      else {
+        value |= at(made, key) | at(made, ANY) | at(this.#anywhere, key);
+        if (!made.replaced.has(key)) value |= at(made, SPREAD);
+        // Only methods may put something under any key of an unknown object, and a record has none.
+        if (made.kind !== "record") value |= at(this.#anywhere, ANY);
+      }
     }
     return value;
   }
@@ -119,16 +136,20 @@ export class Heap {
     return this.#among(objects).some(({ kind }) => kind === "record");
   }
 
-  #put({ fields, all }: Made, key: Key, value: Origins): void {
+  #put({ fields, all }: Content, key: Key, value: Origins): void {
     const cell = fields.get(key) ?? { origins: NONE };
     fields.set(key, cell);
     this.add(cell, value);
     this.add(all, value);
   }
 
-  #among(origins: Origins): Made[] {
-    return origins <= UNKNOWN
-      ? []
-      : [...this.#objects.values()].filter(({ bit }) => (origins & bit) !== NONE);
+  #among(origins: Origins): readonly Made[] {
+    let found = this.#byOrigins.get(origins);
+    if (found === undefined) {
+      found = [...this.#objects.values()].filter(({ bit }) => (origins & bit) !== NONE);
+      this.#byOrigins.set(origins, found);
+    }
+    this.steps += found.length;
+    return found;
   }
 }

@@ -5,19 +5,21 @@
  * This is a points-to analysis (`docs/decisions/0136-origins-of-objects.md`). It evaluates the function on a
  * model of its objects, again and again, until no variable or property gets further origins. Whatever is not
  * understood is unknown. It relies on its user to refuse code that changes objects in other ways than by
- * assignments and named methods.
+ * assignments and named methods, or that assigns to `unknown[key]`.
  *
  * @module
  */
 
 import { resolveVariables } from "./free_variables.ts";
 import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
-import { type Call, callGlobal, callMethod, setOf } from "./builtin_calls.ts";
+import { type Call, callGlobal, callMethod, isChanger, setOf } from "./builtin_calls.ts";
 import { ANY, type Cell, Heap, type Key, NONE, type Origins, SPREAD, UNKNOWN } from "./heap_model.ts";
 
-/** It gives up after so many rounds, and at expressions that are nested deeper. */
-const ROUNDS_MAX = 16;
-const DEPTH_MAX = 200;
+/** Number of objects that are told apart. Their bits fit into the word by which V8 hashes a bigint. */
+const OBJECTS_MAX = 60;
+/** It gives up after so many looks at nodes and objects, and at expressions that are nested deeper. */
+const STEPS_MAX = 100_000;
+const DEPTH_MAX = 400;
 
 const FUNCTIONS = setOf("ArrowFunctionExpression FunctionDeclaration FunctionExpression");
 const PRIMITIVES = setOf("BinaryExpression TemplateLiteral UnaryExpression UpdateExpression");
@@ -26,18 +28,14 @@ const PASSING = setOf("= &&= ||= ??=");
 
 /** Returns those nodes of `fn` whose value is a primitive, or an object that the same call has made. */
 export function findNewObjects(fn: SyntaxNode): ReadonlySet<unknown> {
-  const evaluation = new Evaluation(fn);
-  for (let round = 0; round < ROUNDS_MAX; round++) {
-    const found = evaluation.round();
-    if (found !== undefined) return found;
-  }
-  return new Set();
+  // To tell no objects apart takes fewer steps, and still finds most.
+  return new Evaluation(fn, OBJECTS_MAX).run() ?? new Evaluation(fn, 0).run() ?? new Set();
 }
 
 /** Functions are not followed as values. Where one is not called, it is taken to get unknown arguments. */
 class Evaluation {
   readonly #root: SyntaxNode;
-  readonly #heap = new Heap();
+  readonly #heap: Heap;
   readonly #variables: ReadonlyMap<unknown, string>;
   /** The functions that variables are declared as. */
   readonly #declared = new Map<unknown, SyntaxNode[]>();
@@ -48,10 +46,12 @@ class Evaluation {
   #found = new Set<unknown>();
   /** Result of the function whose body is evaluated. */
   #result: Cell = { origins: NONE };
+  #steps = 0;
   #depth = 0;
-  #isTooDeep = false;
+  #hasGivenUp = false;
 
-  constructor(root: SyntaxNode) {
+  constructor(root: SyntaxNode, objectsMax: number) {
+    this.#heap = new Heap(objectsMax);
     this.#root = root;
     this.#variables = resolveVariables(root);
     for (const node of nodesIn(root)) {
@@ -62,14 +62,16 @@ class Evaluation {
     }
   }
 
-  /** Evaluates all code once. Returns the nodes with new objects, unless another round is needed. */
-  round(): ReadonlySet<unknown> | undefined {
-    const { size } = this.#defined;
-    this.#heap.hasGrown = false;
-    this.#found = new Set();
-    this.#value(this.#root);
-    if (this.#isTooDeep) return new Set();
-    return this.#heap.hasGrown || this.#defined.size > size ? undefined : this.#found;
+  /** Returns the nodes with new objects; undefined if it gives up. */
+  run(): ReadonlySet<unknown> | undefined {
+    for (;;) {
+      const { size } = this.#defined;
+      this.#heap.hasGrown = false;
+      this.#found = new Set();
+      this.#value(this.#root);
+      if (this.#hasGivenUp) return undefined;
+      if (!this.#heap.hasGrown && this.#defined.size === size) return this.#found;
+    }
   }
 
   #cell(owner: unknown): Cell {
@@ -82,8 +84,8 @@ class Evaluation {
   #value(part: unknown): Origins {
     const node = asNode(part);
     if (node === undefined) return NONE;
-    this.#isTooDeep ||= this.#depth === DEPTH_MAX;
-    if (this.#isTooDeep) return UNKNOWN;
+    this.#hasGivenUp ||= this.#depth === DEPTH_MAX || ++this.#steps + this.#heap.steps > STEPS_MAX;
+    if (this.#hasGivenUp) return UNKNOWN;
     this.#depth++;
     const origins = this.#expression(node);
     this.#depth--;
@@ -107,7 +109,7 @@ class Evaluation {
       case "SpreadElement":
         return this.#heap.iterate(this.#value(node["argument"]));
       case "MemberExpression":
-        return this.#heap.load(this.#value(node["object"]), this.#key(node));
+        return this.#member(node);
       case "ChainExpression":
         return this.#value(node["expression"]);
       case "ConditionalExpression":
@@ -150,8 +152,6 @@ class Evaluation {
       case "CatchClause":
         this.#assign(node["param"], UNKNOWN);
         return void this.#value(node["body"]);
-      case "TaggedTemplateExpression": // its tag may be a method that stores its arguments
-        this.#heap.store(UNKNOWN, ANY, UNKNOWN);
     }
     for (const child of childrenOf(node)) this.#value(child);
   }
@@ -161,6 +161,14 @@ class Evaluation {
     if (variable === undefined) return name["name"] === "undefined" ? NONE : UNKNOWN;
     if (this.#declared.has(variable)) return this.#invoke(name, []) | UNKNOWN;
     return name["name"] === "arguments" ? UNKNOWN : this.#cell(variable).origins;
+  }
+
+  #member(node: SyntaxNode): Origins {
+    const heap = this.#heap;
+    const object = this.#value(node["object"]);
+    // A method such as `push` that is not called here may be called anywhere.
+    if (isChanger(nameOf(node)) && !heap.hasRecord(object)) heap.store(object & ~UNKNOWN, ANY, UNKNOWN);
+    return heap.load(object, this.#key(node));
   }
 
   /** Evaluates the key of a member or property. */
@@ -297,7 +305,7 @@ class Evaluation {
     if (this.#isGlobal(owner)) return callGlobal(`${owner["name"]}.${name}`, call);
     const self = this.#value(owner);
     if (!this.#defined.has(name) && !this.#heap.hasRecord(self)) return callMethod(name, self, call);
-    this.#heap.store(self, ANY, UNKNOWN);
+    if (isChanger(name)) this.#heap.store(self, ANY, UNKNOWN);
     return UNKNOWN;
   }
 

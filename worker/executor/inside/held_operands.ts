@@ -65,12 +65,12 @@ export class HeldOperands<Operand extends OperandSize = OperandSize> {
     if (!this.#hasPeriod) this.#beginPeriod();
   }
 
-  /** Releases the least recently used that are not needed, until the rest fits. */
-  makeRoom(isNeeded: (operand: Operand) => boolean): void {
-    if (this.#nbytes <= this.#most) return;
+  /** Releases the least recently used that are not needed, until the rest has at most `most` bytes. */
+  makeRoom(isNeeded: (operand: Operand) => boolean, most = this.#most): void {
+    if (this.#nbytes <= most) return;
     for (const operand of this.#held.keys()) {
       if (!isNeeded(operand)) this.#release(operand);
-      if (this.#nbytes <= this.#most) return;
+      if (this.#nbytes <= most) return;
     }
   }
 

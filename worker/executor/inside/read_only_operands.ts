@@ -11,8 +11,8 @@ import type { OperandRequest } from "./kept_operands.ts";
 import { measure, type OperandSize } from "./operand_size.ts";
 import { REUSED_BYTES_MIN } from "./packing.ts";
 
-/** Part of the heap that one may take. Tasks of others need the rest. */
-const HEAP_PART = 1 / 2;
+/** Part of the heap that all may take. Tasks of others need the rest. */
+const HEAP_PART = 1 / 4;
 
 /** In place of a value that is too small or too large, so that it is not measured again. */
 const UNSUITED = Symbol("unsuited");
@@ -20,6 +20,8 @@ const UNSUITED = Symbol("unsuited");
 interface Shared extends OperandSize {
   readonly number: number;
   readonly value: unknown;
+  /** The part of its own bytes that is in the heap. */
+  readonly heapBytes: number;
   /** The task that got it last. */
   task: object;
 }
@@ -29,8 +31,9 @@ export class ReadOnlyOperands {
   readonly #byNumber = new Map<number, Shared>();
   readonly #held: HeldOperands<Shared>;
   readonly #heapBytesMax: number;
-  /** The task for which room was made last. */
-  #latest: object | undefined = undefined;
+  #heapBytes = 0;
+  /** The task for which room was made last, and which operands it takes. */
+  #latest: { readonly task: object; readonly needs: (operand: Shared) => boolean } | undefined = undefined;
 
   /**
    * @param heapBytes Limit of the thread's heap.
@@ -39,7 +42,10 @@ export class ReadOnlyOperands {
    */
   constructor(heapBytes: number, garbageBytes: number, later?: (act: () => void, ms: number) => unknown) {
     this.#heapBytesMax = heapBytes * HEAP_PART;
-    const forget = ({ number }: Shared) => void this.#byNumber.delete(number);
+    const forget = ({ number, heapBytes }: Shared) => {
+      this.#byNumber.delete(number);
+      this.#heapBytes -= heapBytes;
+    };
     this.#held = new HeldOperands(roomFor(heapBytes, garbageBytes), later, forget);
   }
 
@@ -63,18 +69,25 @@ export class ReadOnlyOperands {
       known.task = task;
       return known.value;
     }
-    if (task !== this.#latest) {
-      this.#latest = task;
-      const numbers = needed();
-      this.#held.makeRoom((other) => numbers.has(other.number));
+    if (task !== this.#latest?.task) {
+      this.#latest = { task, needs: among(needed()) };
+      this.#held.makeRoom(this.#latest.needs);
     }
     const value = decode();
     const { ownBytes, lentBytes, copiedBytes } = measure(value);
-    const shared = ownBytes >= REUSED_BYTES_MIN && ownBytes - copiedBytes <= this.#heapBytesMax
-      ? { number, task, value, ownBytes, lentBytes }
-      : { number, task, value: UNSUITED, ownBytes: REUSED_BYTES_MIN, lentBytes: 0 };
+    const heapBytes = ownBytes - copiedBytes;
+    const fits = () => this.#heapBytes + heapBytes <= this.#heapBytesMax;
+    if (!fits() && heapBytes <= this.#heapBytesMax) this.#held.makeRoom(this.#latest.needs, 0);
+    const shared = ownBytes >= REUSED_BYTES_MIN && fits()
+      ? { number, task, value, ownBytes, lentBytes, heapBytes }
+      : { number, task, value: UNSUITED, ownBytes: REUSED_BYTES_MIN, lentBytes: 0, heapBytes: 0 };
+    this.#heapBytes += shared.heapBytes;
     this.#byNumber.set(number, shared);
     this.#held.hold(shared);
     return value;
   }
+}
+
+function among(numbers: ReadonlySet<number>): (operand: Shared) => boolean {
+  return ({ number }) => numbers.has(number);
 }

@@ -24,9 +24,10 @@ Deno.test("ReadOnlyOperands keeps all operands of the latest task, and others as
   ]]);
 });
 
-Deno.test("ReadOnlyOperands gives no task an object twice, and leaves half of the heap to others", () => {
-  const run = tasksOf(new ReadOnlyOperands(100 * KB, Infinity, () => {}), (bytes) => ["x".repeat(bytes)]);
+Deno.test("ReadOnlyOperands gives no task an object twice, and leaves most of the heap to others", () => {
+  const run = tasksOf(new ReadOnlyOperands(200 * KB, Infinity, () => {}), (bytes) => ["x".repeat(bytes)]);
   assertEquals([[40], [40, 40], [40], [60], [60]].map(run), [[40], [40], [], [60], [60]]);
+  assertEquals([[20, 21, 22], [20, 21, 22], [45], [45]].map(run), [[20, 21, 22], [22], [45], []]);
 });
 
 Deno.test("ReadOnlyOperands drops what no task took for a period", () => {
