@@ -9,17 +9,10 @@ import { setTimeout } from "node:timers";
 import { freeDropped, noteDropped } from "../../../internal/shared_memory.ts";
 import type { OperandSize } from "./operand_size.ts";
 
-/** Part of the heap that all may take. */
-const HEAP_PART = 1 / 8;
 /** Smaller operands are decoded again sooner than garbage is collected. */
 const HELD_BYTES_MIN = 256 * 1024;
 /** An operand is released if no task took it for a whole period of this length. */
 const PERIOD_MS = 2000;
-
-/** Returns the bytes that held operands may take, given the limits of a thread's heap and of its garbage. */
-export function roomFor(heapBytes: number, garbageBytes: number): number {
-  return Math.min(heapBytes * HEAP_PART, garbageBytes);
-}
 
 /** The operands that one thread holds. */
 export class HeldOperands<Operand extends OperandSize = OperandSize> {
@@ -65,12 +58,12 @@ export class HeldOperands<Operand extends OperandSize = OperandSize> {
     if (!this.#hasPeriod) this.#beginPeriod();
   }
 
-  /** Releases the least recently used that are not needed, until the rest has at most `most` bytes. */
-  makeRoom(isNeeded: (operand: Operand) => boolean, most = this.#most): void {
-    if (this.#nbytes <= most) return;
+  /** Releases the least recently used that are not needed, until the rest fits. */
+  makeRoom(isNeeded: (operand: Operand) => boolean, fits = () => this.#nbytes <= this.#most): void {
+    if (fits()) return;
     for (const operand of this.#held.keys()) {
       if (!isNeeded(operand)) this.#release(operand);
-      if (this.#nbytes <= most) return;
+      if (fits()) return;
     }
   }
 

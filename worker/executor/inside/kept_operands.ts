@@ -8,12 +8,14 @@
  * @module
  */
 
-import { HeldOperands, roomFor } from "./held_operands.ts";
+import { HeldOperands } from "./held_operands.ts";
 import { measure, type Measured, type OperandSize } from "./operand_size.ts";
 import { REUSED_BYTES_MIN } from "./packing.ts";
 
 /** Part of the heap that one may take: a `WeakRef` holds its value for all tasks of the same turn. */
 const KEPT_PART = 1 / 4;
+/** Part of the heap that all may take which are held. */
+const HELD_PART = 1 / 8;
 /** Bytes of copied typed arrays that one may have, however little memory there is. */
 const COPIED_BYTES = 64 * 2 ** 20;
 /** Number of operands that are remembered. */
@@ -52,7 +54,7 @@ export class KeptOperands {
   constructor(heapBytes: number, garbageBytes: number) {
     this.#most = heapBytes * KEPT_PART;
     this.#mostCopied = Math.max(garbageBytes, COPIED_BYTES);
-    this.#held = new HeldOperands(roomFor(heapBytes, garbageBytes));
+    this.#held = new HeldOperands(Math.min(heapBytes * HELD_PART, garbageBytes));
   }
 
   /** Leaves all to the next collection of garbage. */

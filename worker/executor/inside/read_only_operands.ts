@@ -6,13 +6,15 @@
  * @module
  */
 
-import { HeldOperands, roomFor } from "./held_operands.ts";
+import { HeldOperands } from "./held_operands.ts";
 import type { OperandRequest } from "./kept_operands.ts";
 import { measure, type OperandSize } from "./operand_size.ts";
 import { REUSED_BYTES_MIN } from "./packing.ts";
 
 /** Part of the heap that all may take. Tasks of others need the rest. */
 const HEAP_PART = 1 / 4;
+/** Room for all, with their buffers, on a worker without a memory limit. */
+const USUAL_BYTES = 2 ** 30;
 
 /** In place of a value that is too small or too large, so that it is not measured again. */
 const UNSUITED = Symbol("unsuited");
@@ -46,7 +48,7 @@ export class ReadOnlyOperands {
       this.#byNumber.delete(number);
       this.#heapBytes -= heapBytes;
     };
-    this.#held = new HeldOperands(roomFor(heapBytes, garbageBytes), later, forget);
+    this.#held = new HeldOperands(garbageBytes === Infinity ? USUAL_BYTES : garbageBytes, later, forget);
   }
 
   /** Releases all, as memory is scarce. */
@@ -77,7 +79,7 @@ export class ReadOnlyOperands {
     const { ownBytes, lentBytes, copiedBytes } = measure(value);
     const heapBytes = ownBytes - copiedBytes;
     const fits = () => this.#heapBytes + heapBytes <= this.#heapBytesMax;
-    if (!fits() && heapBytes <= this.#heapBytesMax) this.#held.makeRoom(this.#latest.needs, 0);
+    if (heapBytes <= this.#heapBytesMax) this.#held.makeRoom(this.#latest.needs, fits);
     const shared = ownBytes >= REUSED_BYTES_MIN && fits()
       ? { number, task, value, ownBytes, lentBytes, heapBytes }
       : { number, task, value: UNSUITED, ownBytes: REUSED_BYTES_MIN, lentBytes: 0, heapBytes: 0 };

@@ -36,3 +36,13 @@ Deno.test("ReadOnlyOperands drops what no task took for a period", () => {
   const decoded = [[10, 20], [10], [10, 20]].map((numbers) => (timers.shift()?.(), run(numbers)));
   assertEquals(decoded, [[10, 20], [], [20]]);
 });
+
+Deno.test("ReadOnlyOperands has room for buffers beyond the heap, and drops no more than it must", () => {
+  const run = tasksOf(new ReadOnlyOperands(100 * KB, 500 * KB, () => {}));
+  assertEquals([[200], [201], [200], [201]].map(run), [[200], [201], [], []]);
+  const runOnTexts = tasksOf(
+    new ReadOnlyOperands(200 * KB, Infinity, () => {}),
+    (bytes) => "x".repeat(bytes),
+  );
+  assertEquals([[20], [21], [22], [21]].map(runOnTexts), [[20], [21], [22], []]);
+});

@@ -21,14 +21,12 @@ export class RepeatedDecoding {
   readonly #times = new Map<number, number>();
   #lostMs = 0;
 
-  /** Notes that an operand took `ms`, where a whole task takes `taskMs`. Returns a warning, at most once. */
-  note(number: number, ms: number, taskMs: number): string | undefined {
-    if (this.#lostMs >= LOST_MS_MAX || ms < COUNTED_MS || ms < taskMs * COUNTED_PART) return undefined;
+  /** Notes that an operand took `ms`, where a whole task takes `taskMs`. Returns true once: time to warn. */
+  note(number: number, ms: number, taskMs: number): boolean {
+    if (this.#lostMs >= LOST_MS_MAX || ms < COUNTED_MS || ms < taskMs * COUNTED_PART) return false;
     const times = (this.#times.get(number) ?? 0) + 1;
     if (times === 1 && this.#times.size === RECENT_MAX) this.#times.clear();
     this.#times.set(number, times);
-    if (times <= FREE_TIMES || (this.#lostMs += ms) < LOST_MS_MAX) return undefined;
-    return `Tasks of this function get copies of the same large operand, which takes ${Math.round(ms)} ms ` +
-      "each time. If it changes none of its operands, submit readOnly(fn): then they share one";
+    return times > FREE_TIMES && (this.#lostMs += ms) >= LOST_MS_MAX;
   }
 }

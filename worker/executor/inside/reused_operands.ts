@@ -1,6 +1,10 @@
 /**
  * Operands that several tasks of a thread take. Decides whether they share a value, or each gets its own.
  *
+ * - `kept_operands.ts` has the values for functions whose source was checked.
+ * - `read_only_operands.ts` has those for functions that `readOnly` has marked.
+ * - Both save values from the garbage collector by `held_operands.ts`.
+ *
  * @module
  */
 
@@ -61,19 +65,29 @@ export class ReusedOperands {
     const check = this.validates
       ? (value: unknown) => checkSame(job, value, payload(), isPromised)
       : undefined;
-    if (isPromised) return this.#readOnly.get({ number, task, decode, check }, () => numbersOf(job));
-    const timed = () => this.#timed(job, loaded, number, decode);
-    return changesNothing(loaded.get()) ? this.#kept.get({ number, task, decode: timed, check }) : timed();
+    const request = { number, task, decode: () => this.#timed(job, loaded, number, decode), check };
+    if (isPromised) return this.#readOnly.get(request, () => numbersOf(job));
+    return changesNothing(loaded.get()) ? this.#kept.get(request) : request.decode();
   }
 
   #timed(job: Job, fn: LoadedFunction, number: number, decode: () => unknown): unknown {
     const start = now();
     const value = decode();
     const repeated = this.#repeated.getOrInsertComputed(fn, () => new RepeatedDecoding());
-    const warning = repeated.note(number, now() - start, fn.longest);
-    if (warning !== undefined) this.#warn(warning, job.slot);
+    const ms = now() - start;
+    if (repeated.note(number, ms, fn.longest)) this.#warn(warningOf(ms, isReadOnly(fn.get())), job.slot);
     return value;
   }
+}
+
+function warningOf(ms: number, isPromised: boolean): string {
+  const advice = isPromised
+    ? "Their thread could not keep it: submit the tasks of one operand together, or raise --memory-limit and " +
+      "--thread-heap"
+    : "If it changes none of its operands, submit readOnly(fn): then they share one";
+  return `Tasks of this function get copies of the same large operand, in ${
+    Math.round(ms)
+  } ms each. ${advice}`;
 }
 
 /** Returns the numbers by which the operands of a task may be kept. */
