@@ -97,10 +97,8 @@ export class ScatterRelay {
       await clock.sleep(RELEASES_MS, signal);
     }
     const isAnywhere = typescript && workers === null && broadcast === false;
-    if (isAnywhere && keys.every((key) => state.holdersOf(key).length > 0)) {
-      this.#checkClient(client);
-      performer.clientSays(client, [{ op: "client-desires-keys", keys }]);
-      return keys;
+    if (isAnywhere && keys.some((key) => this.#isHeld(key))) {
+      return await this.#scatterWithHeld(request, signal);
     }
     const turn = this.#turn;
     this.#turn += keys.length;
@@ -158,6 +156,22 @@ export class ScatterRelay {
     }
     performer.clientSays(client, [{ op: "update-data", client, ...stored }]);
     return keys;
+  }
+
+  #isHeld(key: Key): boolean {
+    return this.#host.state.holdersOf(key).length > 0;
+  }
+
+  /** Lets a client have the values that workers hold already, and stores only the others. */
+  async #scatterWithHeld(request: Scatter, signal: AbortSignal): Promise<Key[]> {
+    const { client, data } = request;
+    const keys = Object.keys(data) as Key[];
+    const held = keys.filter((key) => this.#isHeld(key));
+    const others = Object.entries(data).filter(([key]) => !this.#isHeld(key as Key));
+    this.#checkClient(client);
+    this.#host.performer.clientSays(client, [{ op: "client-desires-keys", keys: held }]);
+    if (others.length === 0) return held;
+    return held.concat(await this.scatter({ ...request, data: Object.fromEntries(others) }, signal));
   }
 
   /** Returns `give`, with workers of Python that fetch a large broadcast from each other. */

@@ -5,7 +5,8 @@
  * @module
  */
 
-import type { Address, Key } from "../../messages/common.ts";
+import type { Key } from "../../messages/common.ts";
+import { MessageTooLarge } from "../../protocol/message_limits.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import type { Values } from "../../rpc/scatter_to_workers.ts";
 
@@ -20,41 +21,48 @@ interface Joint<Reply> {
   readonly stored: Promise<Reply>;
 }
 
-/** Joins values that go to the same peer. */
-export class JointScatters<Reply> {
-  readonly #send: (peer: Address, data: Values) => Promise<Reply>;
+/** Joins values that go to the same target, such as a worker. */
+export class JointScatters<Target, Reply> {
+  readonly #send: (target: Target, data: Values) => Promise<Reply>;
   readonly #bytesMax: number;
   /** The requests that are sent in the next microtask. */
-  readonly #open = new Map<Address, Joint<Reply>>();
+  readonly #open = new Map<Target, Joint<Reply>>();
 
   /**
    * @param send Makes one request.
    * @param bytesMax Bytes up to which further values join it.
    */
-  constructor(send: (peer: Address, data: Values) => Promise<Reply>, bytesMax: number) {
+  constructor(send: (target: Target, data: Values) => Promise<Reply>, bytesMax: number) {
     this.#send = send;
     this.#bytesMax = bytesMax;
   }
 
   /** Sends a value. Resolves to the reply for all that went with it. */
-  store(peer: Address, key: Key, payload: Serialized): Promise<Reply> {
-    const open = this.#open.get(peer);
+  async store(target: Target, key: Key, payload: Serialized): Promise<Reply> {
+    const open = this.#open.get(target);
     const hasRoom = open !== undefined && open.count < JOINT_MAX &&
       open.nbytes + payload.nbytes <= this.#bytesMax;
-    const joint = hasRoom ? open : this.#begin(peer);
+    const joint = hasRoom ? open : this.#begin(target);
     joint.data[key] = payload;
     joint.count++;
     joint.nbytes += payload.nbytes;
-    return joint.stored;
+    try {
+      return await joint.stored;
+    } catch (error) {
+      if (error instanceof MessageTooLarge && joint.count > 1) {
+        return await this.#send(target, { [key]: payload });
+      }
+      throw error;
+    }
   }
 
-  #begin(peer: Address): Joint<Reply> {
+  #begin(target: Target): Joint<Reply> {
     const stored = Promise.resolve().then(() => {
-      if (this.#open.get(peer) === joint) this.#open.delete(peer);
-      return this.#send(peer, joint.data);
+      if (this.#open.get(target) === joint) this.#open.delete(target);
+      return this.#send(target, joint.data);
     });
     const joint: Joint<Reply> = { data: {}, count: 0, nbytes: 0, stored };
-    this.#open.set(peer, joint);
+    this.#open.set(target, joint);
     return joint;
   }
 }

@@ -30,7 +30,6 @@ import { RpcError } from "../../rpc/errors.ts";
 import type { ConnectionPool } from "../../rpc/pool.ts";
 import type { KeyState } from "../state/key_state.ts";
 import type { Announce } from "../state/stimulus.ts";
-import { MessageTooLarge } from "../../protocol/message_limits.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import {
   deserializeValue,
@@ -54,7 +53,7 @@ const logger = getLogger("distributed.client");
 
 /** Bytes up to which a distant client sends a value without asking whether the cluster has it. */
 const SMALL_BYTES = 2 ** 20;
-/** Bytes up to which values go to a worker together. */
+/** Bytes up to which values go together to a role of this package. */
 const JOINT_BYTES = 256 * 1024;
 /** Seconds that Dask's scheduler waits for a worker, as for clients of Python. Then it logs an error. */
 const PATIENCE_SECONDS = 2;
@@ -154,8 +153,12 @@ export class Scatterer {
   #host: ScatterHost;
   readonly #memory: SpareMemory;
   readonly #onDask: ScatteredKeys;
-  readonly #toDask = new JointScatters((_, data) => this.#sendToDask(data), SMALL_BYTES);
-  readonly #toWorkers = new JointScatters((worker, data) => this.#sendTo(worker, data), JOINT_BYTES);
+  readonly #toDask = new JointScatters((_: Address, data) => this.#sendToDask(data), SMALL_BYTES);
+  readonly #toWorkers = new JointScatters((worker: Address, data) => this.#sendTo(worker, data), JOINT_BYTES);
+  readonly #toRelay = new JointScatters(
+    (broadcast: boolean | number, data) => this.#relay(data, { broadcast }),
+    JOINT_BYTES,
+  );
   readonly #joint: JointStores<Future<unknown>>;
   readonly #uploads = new Uploads();
   /** Begins by chance: else all clients, such as those of tasks, would fill the same few workers. */
@@ -247,16 +250,16 @@ export class Scatterer {
   async #tryThroughScheduler(
     key: Key,
     payload: Serialized,
-    { workers, broadcast = false }: ScatterOptions,
+    options: ScatterOptions,
     signal: AbortSignal | undefined,
   ): Promise<Future<unknown> | undefined> {
     const host = this.#host;
     const expected = host.future(host.expect(key));
-    const request = { data: { [key]: payload }, workers: workers ?? null, client: host.id, broadcast };
     try {
-      const fields = { ...request, timeout: 0, typescript: true } as const;
-      const keys = await host.pool.call(host.schedulerAddress, SCHEDULER_OPERATIONS.scatter, fields, signal);
-      if (keys.length === 0) return undefined;
+      const keys = signal === undefined && options.workers === undefined
+        ? await this.#toRelay.store(options.broadcast ?? false, key, payload)
+        : await this.#relay({ [key]: payload }, options, signal);
+      if (!keys.includes(key)) return undefined;
       // The report is about to come, unless the value overtook earlier messages: then only asking brings one.
       return await this.#find(key, signal);
     } catch (error) {
@@ -268,6 +271,24 @@ export class Scatterer {
     } finally {
       expected.release();
     }
+  }
+
+  /** Returns the keys that the cluster has now. New values need a worker of TypeScript. */
+  #relay(
+    data: Values,
+    { workers, broadcast = false }: ScatterOptions,
+    signal?: AbortSignal,
+  ): Promise<readonly Key[]> {
+    const { id: client, schedulerAddress, pool } = this.#host;
+    const request = {
+      data,
+      workers: workers ?? null,
+      client,
+      broadcast,
+      timeout: 0,
+      typescript: true,
+    } as const;
+    return pool.call(schedulerAddress, SCHEDULER_OPERATIONS.scatter, request, signal);
   }
 
   /** Gives Dask's own scheduler a value with others. Returns undefined if it must be given alone. */
@@ -425,7 +446,7 @@ export class Scatterer {
       try {
         // An abort ends the link of its request, and with it the values of others.
         const taken = await (signal === undefined
-          ? this.#sendJointly(worker, key, payload)
+          ? this.#toWorkers.store(worker, key, payload)
           : this.#sendTo(worker, values, signal));
         if (taken?.frees !== undefined) {
           frees[worker] = taken.frees;
@@ -526,20 +547,6 @@ export class Scatterer {
       return this.#host.future(this.#host.desire(key));
     } catch (error) {
       this.#disown(key);
-      throw error;
-    }
-  }
-
-  /** As {@linkcode Scatterer.#sendTo}, with other values of this moment. */
-  async #sendJointly(
-    worker: Address,
-    key: Key,
-    payload: Serialized,
-  ): Promise<UpdateWorkerDataReply | undefined> {
-    try {
-      return await this.#toWorkers.store(worker, key, payload);
-    } catch (error) {
-      if (error instanceof MessageTooLarge) return await this.#sendTo(worker, { [key]: payload });
       throw error;
     }
   }

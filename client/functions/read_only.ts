@@ -22,7 +22,8 @@ const promised = new WeakMap<NamedFunctionBody, NamedFunctionBody>();
  * Usually each task gets a copy of such a value, unless the source of its function shows that it only reads.
  * With this promise, tasks of one thread share a copy, as all tasks of a worker
  * [do in Dask](https://docs.dask.org/en/stable/delayed-best-practices.html#don-t-mutate-inputs). That also
- * holds for functions of a `remoteModule`. Values below 4 KiB are not shared.
+ * holds for functions of a `remoteModule`. Values below 4 KiB are not shared. In a graph, write
+ * `delayed(readOnly(fn))`.
  *
  * If `fn` breaks the promise, later tasks of read-only functions may see the change. Other tasks don't, nor
  * does the Future. A worker with `distributed.worker.validate` fails a task that would see it.

@@ -53,6 +53,8 @@ export type RemoteModule<M> = {
  * in the exact version that they name, or that the program's `deno.lock` has. Modules from `https:` URLs must
  * have the text that `deno.lock` has of them; if it has none, name a version in the URL.
  *
+ * Each call reads the files, so don't make one for each task.
+ *
  * ```ts
  * import { Client, remoteModule } from "jsr:@dask/distributed";
  *

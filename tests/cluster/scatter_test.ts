@@ -3,14 +3,7 @@ import { Scatterer } from "../../client/fetch/scatter.ts";
 import { SpareMemory } from "../../client/fetch/spare_memory.ts";
 import { UPLOADS_MAX } from "../../client/fetch/uploads.ts";
 import { Session } from "../../client/session.ts";
-import {
-  CancelledError,
-  type Client,
-  CommClosed,
-  type Future,
-  LocalCluster,
-  TimeoutError,
-} from "../../mod.ts";
+import { CancelledError, Client, CommClosed, type Future, LocalCluster, TimeoutError } from "../../mod.ts";
 import { connect } from "../../comm/connect.ts";
 import type { ClientId } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
@@ -229,20 +222,34 @@ Deno.test("Client.scatter of many values at once has a few on their way, whose t
   assertEquals([new Set(futures.map(({ status }) => status)), most], [new Set(["finished"]), UPLOADS_MAX]);
 });
 
-Deno.test("Client.scatter sends small values of one moment together, and spreads them as before", async () => {
+for (const directToWorkers of [true, false]) {
+  Deno.test(`Client.scatter sends small values together, and spreads them (direct: ${directToWorkers})`, async () => {
+    await using cluster = await startCluster({ nWorkers: 2, protocol: "tcp" });
+    await using stack = new AsyncDisposableStack();
+    const session = stack.adopt(
+      await Session.open(cluster.scheduler.address, { directToWorkers }),
+      (open) => open.close(),
+    );
+    const ask = session.pool.call.bind(session.pool);
+    const asked: string[] = [];
+    session.pool.call =
+      ((...request: Parameters<typeof ask>) => (asked.push(request[1].op), ask(...request))) as typeof ask;
+    const scatterer = new Scatterer(session);
+    const values = Array.from({ length: 100 }, (_, i) => i);
+    const futures = await Promise.all(values.map((value) => scatterer.scatter(value, { hash: false })));
+    assertEquals(asked, directToWorkers ? ["wait_for_workers", "update_data", "update_data"] : ["scatter"]);
+    assertEquals(Object.values(await cluster.client.hasWhat()).map(({ length }) => length), [50, 50]);
+    assertEquals(await Promise.all(futures.map((future) => future.result())), values);
+  });
+}
+
+Deno.test("Client.scatter through the scheduler stores no value again that comes with new ones", async () => {
   await using cluster = await startCluster({ nWorkers: 2, protocol: "tcp" });
-  await using stack = new AsyncDisposableStack();
-  const session = stack.adopt(await Session.open(cluster.scheduler.address, {}), (open) => open.close());
-  const ask = session.pool.call.bind(session.pool);
-  const asked: string[] = [];
-  session.pool.call =
-    ((...request: Parameters<typeof ask>) => (asked.push(request[1].op), ask(...request))) as typeof ask;
-  const scatterer = new Scatterer(session);
-  const values = Array.from({ length: 100 }, (_, i) => i);
-  const futures = await Promise.all(values.map((value) => scatterer.scatter(value, { hash: false })));
-  assertEquals(asked, ["wait_for_workers", "update_data", "update_data"]);
-  assertEquals(Object.values(await cluster.client.hasWhat()).map(({ length }) => length), [50, 50]);
-  assertEquals(await Promise.all(futures.map((future) => future.result())), values);
+  await using other = await Client.connect(cluster.scheduler.address, { directToWorkers: false });
+  const old = await Promise.all([1, 2].map((x) => cluster.client.scatter(x, { workers: ["w0"] })));
+  const all = await Promise.all([1, 2, 3].map((x) => other.scatter(x)));
+  assertEquals(await other.gather(all), [1, 2, 3]);
+  for (const future of old) assertEquals((await holdersOf(cluster.client, future)).length, 1);
 });
 
 Deno.test("Client.scatter sends an equal value once for calls at once that name the same places", async () => {

@@ -1,0 +1,16 @@
+import { assertEquals } from "@std/assert";
+import type { Key } from "../../messages/common.ts";
+import { MessageTooLarge } from "../../protocol/message_limits.ts";
+import { serializeValue } from "../../protocol/values.ts";
+import { JointScatters } from "./joint_scatters.ts";
+
+Deno.test("JointScatters joins by target, and fails only the value that is too large by itself", async () => {
+  const joint = new JointScatters((_: number, data) => {
+    const keys = Object.keys(data).join();
+    return "large" in data ? Promise.reject(new MessageTooLarge(keys)) : Promise.resolve(keys);
+  }, 1000);
+  const replies = ["a", "b", "c", "large"].map((key, i) =>
+    joint.store(i % 2, key as Key, serializeValue(i)).catch(() => "refused")
+  );
+  assertEquals(await Promise.all(replies), ["a,c", "b", "a,c", "refused"]);
+});
