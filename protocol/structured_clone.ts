@@ -177,23 +177,13 @@ class CloneWriter {
   }
 
   #slot(value: unknown, parent: number, step: Step): Slot {
-    switch (typeof value) {
-      case "string":
-        return textSlot(value);
-      case "number":
-      case "boolean":
-        return value;
-      case "undefined":
-        return UNDEFINED;
-      case "bigint":
-        return [-2, bigintText(value)];
-      case "object":
-        return value === null ? null : [this.#idOf(value, parent, step)];
-      default: {
-        const name = typeof value === "function" && value.name !== "" ? ` "${value.name}"` : "";
-        throw this.#refused(`a ${typeof value}${name} is no data`, parent, step);
-      }
-    }
+    if (typeof value === "number" || typeof value === "boolean" || value === null) return value;
+    if (typeof value === "string") return textSlot(value);
+    if (typeof value === "object") return [this.#idOf(value, parent, step)];
+    if (value === undefined) return UNDEFINED;
+    if (typeof value === "bigint") return [-2, bigintText(value)];
+    const name = typeof value === "function" && value.name !== "" ? ` "${value.name}"` : "";
+    throw this.#refused(`a ${typeof value}${name} is no data`, parent, step);
   }
 
   #idOf(object: object, parent: number, step: Step): number {
@@ -220,6 +210,7 @@ class CloneWriter {
       if (!Array.isArray(prototype)) throw this.#classLost(object, id);
       return this.#array(object, id);
     }
+    if (prototype === Date.prototype && isBareDate(object)) return [CloneKind.Date, object.getTime()];
     if (isPlainPrototype(prototype)) {
       this.#checkSymbols(object, id);
       const kind = prototype === null ? CloneKind.Bare : CloneKind.Object;
@@ -406,6 +397,11 @@ class CloneWriter {
       path,
     );
   }
+}
+
+/** A short way for the dates of many rows. */
+function isBareDate(object: object): object is Date {
+  return Reflect.ownKeys(object).length === 0 && Object.prototype.toString.call(object) === "[object Date]";
 }
 
 function textSlot(text: string): Slot {
