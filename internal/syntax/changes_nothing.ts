@@ -117,7 +117,7 @@ class Writes {
       : node?.type === "VariableDeclaration";
   }
 
-  /** Notes a change of the object of `member`. `isNoElement`: whether no typed array can have it. */
+  /** Notes a change of the object of `member`. `isNoElement`: it can't be of a typed array's elements. */
   #mayChange(member: SyntaxNode, isNoElement: boolean): boolean {
     if ((this.#newObjects ??= findNewObjects(this.#fn)).has(member["object"])) return true;
     this.changesOthers = true;

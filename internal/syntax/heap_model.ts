@@ -12,8 +12,10 @@ export type Origins = bigint;
 
 /** A primitive. */
 export const NONE: Origins = 0n;
-/** Any object: a part of an argument, a function, or a new one whose way was not followed. */
+/** Any object: a part of an argument, or a new one whose way was not followed. */
 export const UNKNOWN: Origins = 1n;
+/** A function that is written in the source. It has the bit of {@linkcode UNKNOWN}, too. */
+export const FUNCTION: Origins = 3n;
 
 /** The key of a property that may be any; also of the values in a `Map` or `Set`. */
 export const ANY = Symbol("any");
@@ -51,6 +53,8 @@ const at = ({ fields }: Content, key: Key): Origins => fields.get(key)?.origins 
 export class Heap {
   /** Set whenever a cell gets more origins. Then what was read from it has to be read again. */
   hasGrown = false;
+  /** Whether a function was given a name that the source does not show. Then any method may be that. */
+  hasUnnamedMethods = false;
   /** Number of looks at objects so far. */
   steps = 0;
   readonly #objectsMax: number;
@@ -78,11 +82,12 @@ export class Heap {
     const id = isApart ? name : "further";
     let made = this.#objects.get(id);
     if (made === undefined) {
-      const bit = 2n << BigInt(this.#objects.size);
+      const bit = 4n << BigInt(this.#objects.size);
       const empty = { fields: new Map(), all: { origins: NONE }, replaced: new Set<Key>() };
       this.#objects.set(id, made = { bit, node, kind: isApart ? kind : "list", ...empty });
     }
-    this.#put(made, ANY, isApart ? content : UNKNOWN);
+    this.#put(made, ANY, isApart ? content : content | UNKNOWN);
+    if (kind === "record") this.noteUnnamed(content);
     return made.bit;
   }
 
@@ -92,6 +97,13 @@ export class Heap {
     this.store(pair, "0", UNKNOWN);
     this.store(pair, "1", values);
     return pair;
+  }
+
+  /** Notes that a value becomes a property with a computed name. */
+  noteUnnamed(value: Origins): void {
+    if (!this.hasUnnamedMethods && (value & FUNCTION) === FUNCTION) {
+      this.hasUnnamedMethods = this.hasGrown = true;
+    }
   }
 
   /** Notes that a literal has `key` after its last spread. */
@@ -114,7 +126,7 @@ export class Heap {
       else {
         value |= at(made, key) | at(made, ANY) | at(this.#anywhere, key);
         if (!made.replaced.has(key)) value |= at(made, SPREAD);
-        // Only methods may put something under any key of an unknown object, and a record has none.
+        // That is from methods such as `push`, which records lack: `unknown[key] = …` is refused anyway.
         if (made.kind !== "record") value |= at(this.#anywhere, ANY);
       }
     }
@@ -131,9 +143,9 @@ export class Heap {
     return value;
   }
 
-  /** Whether one of the objects is a record. */
-  hasRecord(objects: Origins): boolean {
-    return this.#among(objects).some(({ kind }) => kind === "record");
+  /** Returns those of the objects that are records. */
+  recordsOf(objects: Origins): Origins {
+    return this.#among(objects).reduce((all, { kind, bit }) => kind === "record" ? all | bit : all, NONE);
   }
 
   #put({ fields, all }: Content, key: Key, value: Origins): void {

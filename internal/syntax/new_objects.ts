@@ -13,7 +13,17 @@
 import { resolveVariables } from "./free_variables.ts";
 import { asNode, childrenOf, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
 import { type Call, callGlobal, callMethod, isChanger, setOf } from "./builtin_calls.ts";
-import { ANY, type Cell, Heap, type Key, NONE, type Origins, SPREAD, UNKNOWN } from "./heap_model.ts";
+import {
+  ANY,
+  type Cell,
+  FUNCTION,
+  Heap,
+  type Key,
+  NONE,
+  type Origins,
+  SPREAD,
+  UNKNOWN,
+} from "./heap_model.ts";
 
 /** Number of objects that are told apart. Their bits fit into the word by which V8 hashes a bigint. */
 const OBJECTS_MAX = 60;
@@ -101,7 +111,7 @@ class Evaluation {
         return this.#read(node);
       case "ArrowFunctionExpression":
       case "FunctionExpression":
-        return this.#invoke(node, []) | UNKNOWN;
+        return this.#invoke(node, []) | FUNCTION;
       case "ArrayExpression":
         return this.#array(node);
       case "ObjectExpression":
@@ -159,7 +169,7 @@ class Evaluation {
   #read(name: SyntaxNode): Origins {
     const variable = this.#variables.get(name);
     if (variable === undefined) return name["name"] === "undefined" ? NONE : UNKNOWN;
-    if (this.#declared.has(variable)) return this.#invoke(name, []) | UNKNOWN;
+    if (this.#declared.has(variable)) return this.#invoke(name, []) | FUNCTION;
     return name["name"] === "arguments" ? UNKNOWN : this.#cell(variable).origins;
   }
 
@@ -167,7 +177,7 @@ class Evaluation {
     const heap = this.#heap;
     const object = this.#value(node["object"]);
     // A method such as `push` that is not called here may be called anywhere.
-    if (isChanger(nameOf(node)) && !heap.hasRecord(object)) heap.store(object & ~UNKNOWN, ANY, UNKNOWN);
+    if (isChanger(nameOf(node))) heap.store(object & ~UNKNOWN & ~heap.recordsOf(object), ANY, UNKNOWN);
     return heap.load(object, this.#key(node));
   }
 
@@ -202,6 +212,7 @@ class Evaluation {
 
   #define(object: Origins, key: Key, value: Origins): void {
     if ((value & UNKNOWN) !== NONE) this.#defined.add(key); // else it is no function
+    if (key === ANY) this.#heap.noteUnnamed(value);
     this.#heap.store(object, key, value);
   }
 
@@ -304,7 +315,8 @@ class Evaluation {
     const [owner, name] = [callee["object"] as SyntaxNode, nameOf(callee)];
     if (this.#isGlobal(owner)) return callGlobal(`${owner["name"]}.${name}`, call);
     const self = this.#value(owner);
-    if (!this.#defined.has(name) && !this.#heap.hasRecord(self)) return callMethod(name, self, call);
+    const mayBeOwn = this.#defined.has(name) || this.#heap.hasUnnamedMethods;
+    if (!mayBeOwn && this.#heap.recordsOf(self) === NONE) return callMethod(name, self, call);
     if (isChanger(name)) this.#heap.store(self, ANY, UNKNOWN);
     return UNKNOWN;
   }

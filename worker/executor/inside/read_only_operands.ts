@@ -6,6 +6,7 @@
  * @module
  */
 
+import { sum } from "../../../internal/sum.ts";
 import { HeldOperands } from "./held_operands.ts";
 import type { OperandRequest } from "./kept_operands.ts";
 import { measure, type OperandSize } from "./operand_size.ts";
@@ -16,7 +17,7 @@ const HEAP_PART = 1 / 4;
 /** Room for all, with their buffers, on a worker without a memory limit. */
 const USUAL_BYTES = 2 ** 30;
 
-/** In place of a value that is too small or too large, so that it is not measured again. */
+/** In place of a value that is too small, or did not fit. It is not measured again for a period. */
 const UNSUITED = Symbol("unsuited");
 
 interface Shared extends OperandSize {
@@ -28,14 +29,15 @@ interface Shared extends OperandSize {
   task: object;
 }
 
-/** Those of one thread. The operands of its latest task may exceed their room: it needs them anyway. */
+/** Those of one thread. The buffers of its latest task may exceed their room: it needs them anyway. */
 export class ReadOnlyOperands {
   readonly #byNumber = new Map<number, Shared>();
   readonly #held: HeldOperands<Shared>;
   readonly #heapBytesMax: number;
   #heapBytes = 0;
-  /** The task for which room was made last, and which operands it takes. */
-  #latest: { readonly task: object; readonly needs: (operand: Shared) => boolean } | undefined = undefined;
+  /** The task for which room was made last, and the numbers of its operands. */
+  #latest: { readonly task: object; readonly numbers: ReadonlySet<number> } | undefined = undefined;
+  readonly #isNeeded = ({ number }: Shared) => this.#latest?.numbers.has(number) === true;
 
   /**
    * @param heapBytes Limit of the thread's heap.
@@ -65,22 +67,20 @@ export class ReadOnlyOperands {
   get({ number, task, decode, check }: OperandRequest, needed: () => ReadonlySet<number>): unknown {
     const known = this.#byNumber.get(number);
     if (known !== undefined) {
-      this.#held.hold(known);
       if (known.value === UNSUITED || known.task === task) return decode();
+      this.#held.hold(known);
       check?.(known.value);
       known.task = task;
       return known.value;
     }
     if (task !== this.#latest?.task) {
-      this.#latest = { task, needs: among(needed()) };
-      this.#held.makeRoom(this.#latest.needs);
+      this.#latest = { task, numbers: needed() };
+      this.#held.makeRoom(this.#isNeeded);
     }
     const value = decode();
     const { ownBytes, lentBytes, copiedBytes } = measure(value);
     const heapBytes = ownBytes - copiedBytes;
-    const fits = () => this.#heapBytes + heapBytes <= this.#heapBytesMax;
-    if (heapBytes <= this.#heapBytesMax) this.#held.makeRoom(this.#latest.needs, fits);
-    const shared = ownBytes >= REUSED_BYTES_MIN && fits()
+    const shared = ownBytes >= REUSED_BYTES_MIN && this.#makeHeapRoom(heapBytes)
       ? { number, task, value, ownBytes, lentBytes, heapBytes }
       : { number, task, value: UNSUITED, ownBytes: REUSED_BYTES_MIN, lentBytes: 0, heapBytes: 0 };
     this.#heapBytes += shared.heapBytes;
@@ -88,8 +88,13 @@ export class ReadOnlyOperands {
     this.#held.hold(shared);
     return value;
   }
-}
 
-function among(numbers: ReadonlySet<number>): (operand: Shared) => boolean {
-  return ({ number }) => numbers.has(number);
+  /** Releases others until so many more bytes fit, unless they never would. Returns whether they do. */
+  #makeHeapRoom(bytes: number): boolean {
+    const fits = () => this.#heapBytes + bytes <= this.#heapBytesMax;
+    if (fits()) return true;
+    const staying = sum([...this.#latest?.numbers ?? []], (one) => this.#byNumber.get(one)?.heapBytes ?? 0);
+    if (staying + bytes <= this.#heapBytesMax) this.#held.makeRoom(this.#isNeeded, fits);
+    return fits();
+  }
 }

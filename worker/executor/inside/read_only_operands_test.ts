@@ -46,3 +46,11 @@ Deno.test("ReadOnlyOperands has room for buffers beyond the heap, and drops no m
   );
   assertEquals([[20], [21], [22], [21]].map(runOnTexts), [[20], [21], [22], []]);
 });
+
+Deno.test("ReadOnlyOperands drops nothing in vain for one that does not fit, and tries that again later", () => {
+  const timers: (() => void)[] = [];
+  const operands = new ReadOnlyOperands(200 * KB, Infinity, (act) => timers.push(act));
+  const run = tasksOf(operands, (bytes) => "x".repeat(bytes));
+  assertEquals([[5], [30, 31], [5]].map(run), [[5], [30, 31], []]);
+  assertEquals([[31], [31], [31]].map((numbers) => (timers.shift()?.(), run(numbers))), [[31], [31], []]);
+});
