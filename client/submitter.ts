@@ -11,7 +11,7 @@ import type { Address } from "../messages/common.ts";
 import { type Actor, type ActorMaker, actorOf } from "./actors.ts";
 import { gather, GATHER_OPTIONS, type GatherOptions } from "./fetch/gather.ts";
 import { SCATTER_OPTIONS, type Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
-import { makerOf, markPythonCall } from "./functions/function_source.ts";
+import { makerOf, refuseAsTask } from "./functions/function_source.ts";
 import { pythonFunction } from "./functions/python_function.ts";
 import type { Future } from "./futures/future.ts";
 import { runOnWorkers } from "./run.ts";
@@ -266,7 +266,10 @@ export class SessionSubmitter implements Submitter {
       );
     });
     const body = pythonFunction(fn, keywords);
-    return markPythonCall((...args) => this.#tasks.submitPython(body, args) as Future<R>);
+    return refuseAsTask((...args) => this.#tasks.submitPython(body, args) as Future<R>, {
+      why: "each call of it submits a task for Python",
+      whatToDo: "call it: f(x), or xs.map((x) => f(x))",
+    });
   }
 
   async gather<const T, const O extends GatherOptions = GatherOptions>(

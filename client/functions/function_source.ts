@@ -4,7 +4,6 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { DISTRIBUTED } from "../../internal/errors.ts";
 import { shortName } from "../../internal/short_names.ts";
 import type { SyntaxNode } from "../../internal/syntax/node.ts";
@@ -17,8 +16,8 @@ import {
 } from "../../internal/syntax/own_properties.ts";
 import { findStrictDifference } from "../../internal/syntax/strict_mode.ts";
 import { findReadParameters } from "../../internal/syntax/read_parameters.ts";
-import type { FunctionHash } from "../../messages/common.ts";
 import { encodeMsgpack } from "../../protocol/msgpack.ts";
+import { bodyHash } from "./body_hash.ts";
 import { currentCall, type Later, rememberSite } from "./call_sites.ts";
 import { adviceForCompiled, isCompiledImport, noteOnMinified, withWrittenImports } from "./compiled_names.ts";
 import { findDependencies, type NameUse } from "../../internal/syntax/free_variables.ts";
@@ -28,7 +27,6 @@ import { findImpurity } from "./impurity.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { NAME_KEEPER, withoutKeptNames } from "./kept_names.ts";
 import type { StopPoints } from "../../messages/stop_points.ts";
-import { shortBodyHash } from "../hash/short_hash.ts";
 import { findStopPoints } from "./stop_points.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./thread_globals.ts";
 
@@ -123,9 +121,8 @@ export function functionBody( // hot: per submit
     return known;
   }
   const name = shortName(fn.name, NAMELESS);
-  if (pythonCalls.has(fn)) {
-    throw refuse(name, "each call of it submits a task for Python", "call it: f(x), or xs.map((x) => f(x))");
-  }
+  const refused = refusals.get(fn);
+  if (refused !== undefined) throw refuse(name, refused.why, refused.whatToDo);
   const text = Function.prototype.toString.call(fn);
   const id = `${name}\n${text}`;
   let made = bodiesByText.get(id);
@@ -217,16 +214,21 @@ function makeBody(name: string, text: string): NamedFunctionBody {
     harmless: isHarmless || undefined,
     immediate: isImmediate || undefined,
   });
-  const hash = (shortBodyHash(body) ?? createHash("sha256").update(body).digest("hex")) as FunctionHash;
   const { impurity, usesProperty, strictDifference } = standalone;
-  return { hash, body, name, impurity, usesProperty, strictDifference };
+  return { hash: bodyHash(body), body, name, impurity, usesProperty, strictDifference };
 }
 
-const pythonCalls = new WeakSet<(...args: never[]) => unknown>();
+/** Why a function of this package can't be a task, and what to do instead. */
+interface Refusal {
+  readonly why: string;
+  readonly whatToDo: string;
+}
 
-/** Marks a function that submits a task for Python each time. In a task it could not do that. */
-export function markPythonCall<F extends (...args: never[]) => unknown>(call: F): F {
-  pythonCalls.add(call);
+const refusals = new WeakMap<(...args: never[]) => unknown, Refusal>();
+
+/** Marks a function that makes a task at each call. In a task it could not do that. */
+export function refuseAsTask<F extends (...args: never[]) => unknown>(call: F, words: Refusal): F {
+  refusals.set(call, words);
   return call;
 }
 

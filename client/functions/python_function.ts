@@ -4,12 +4,11 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { shortName } from "../../internal/short_names.ts";
-import type { FunctionHash } from "../../messages/common.ts";
 import { PyGlobal, PyObject } from "../../protocol/pickle.ts";
 import { encodePickle } from "../../protocol/pickle_encode.ts";
 import { valueForPython } from "../../protocol/python_values.ts";
+import { bodyHash } from "./body_hash.ts";
 import type { NamedFunctionBody } from "./function_source.ts";
 
 /** A function of Python, and the call that makes it on a worker. */
@@ -69,6 +68,5 @@ export function pythonFunction(
   const callable = hasKeywords ? new PyObject(PARTIAL, [plain, valueForPython(keywords, "keywords")]) : plain;
   const name = isSource ? [...text.matchAll(DEFINITION)].at(-1)?.[1] : path.split(".").at(-1);
   const body = encodePickle(callable);
-  const hash = createHash("sha256").update(body).digest("hex") as FunctionHash;
-  return { hash, body, name: shortName(name ?? "", "lambda"), callable };
+  return { hash: bodyHash(body), body, name: shortName(name ?? "", "lambda"), callable };
 }

@@ -4,11 +4,10 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { wrongArgument } from "../../internal/errors.ts";
-import type { FunctionHash } from "../../messages/common.ts";
 import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack.ts";
 import { typenameOf } from "../../protocol/values.ts";
+import { bodyHash } from "./body_hash.ts";
 import { shareSite } from "./call_sites.ts";
 import { functionBody, type NamedFunctionBody, registerBody } from "./function_source.ts";
 
@@ -54,5 +53,5 @@ export function readOnly<F extends (...args: never[]) => unknown>(fn: F): F {
 
 function withPromise(plain: NamedFunctionBody): NamedFunctionBody {
   const body = encodeMsgpack({ ...decodeMsgpack(plain.body) as object, read_only: true });
-  return { ...plain, body, hash: createHash("sha256").update(body).digest("hex") as FunctionHash };
+  return { ...plain, body, hash: bodyHash(body) };
 }

@@ -1,4 +1,5 @@
 import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
+import { delayed } from "../submit/delayed.ts";
 import { functionBody, FunctionSourceError } from "./function_source.ts";
 import { readOnly } from "./read_only.ts";
 
@@ -15,4 +16,8 @@ Deno.test("readOnly returns the function with another body, and leaves the given
 Deno.test("readOnly refuses what can't be submitted", () => {
   assertThrows(() => readOnly([] as never), TypeError, "needs a function, not Array");
   assertThrows(() => readOnly(() => size([])), FunctionSourceError, '"size"');
+});
+
+Deno.test("readOnly tells the right order for a delayed function", () => {
+  assertThrows(() => readOnly(delayed(() => 1)), FunctionSourceError, "delayed(readOnly(fn))");
 });

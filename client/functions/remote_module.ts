@@ -4,13 +4,12 @@
  * @module
  */
 
-import { createHash } from "node:crypto";
 import { wrongArgument } from "../../internal/errors.ts";
 import { BOOLEAN } from "../../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../../internal/options.ts";
 import { shortName } from "../../internal/short_names.ts";
-import type { FunctionHash } from "../../messages/common.ts";
 import { encodeMsgpack } from "../../protocol/msgpack.ts";
+import { bodyHash } from "./body_hash.ts";
 import { adviceFor, exactPackage } from "./exact_packages.ts";
 import { registerBody } from "./function_source.ts";
 import { type ModuleGraph, readModuleGraph } from "./module_graph.ts";
@@ -131,8 +130,7 @@ function remoteFunction(
   };
   Object.defineProperty(fn, "name", { value: shown });
   const body = encodeMsgpack({ kind: "module", name: shown, url, export: name, ...graph });
-  const hash = createHash("sha256").update(body).digest("hex") as FunctionHash;
-  registerBody(fn, { hash, body, name: shown });
+  registerBody(fn, { hash: bodyHash(body), body, name: shown });
   return fn;
 }
 

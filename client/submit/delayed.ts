@@ -11,11 +11,16 @@ import { checkArgument } from "../../internal/options.ts";
 import type { WaitOptions } from "../../internal/wait_options.ts";
 import { keepSpecimen } from "../../internal/specimens.ts";
 import { adviseAgainstSending } from "../../protocol/unsendable.ts";
-import { functionBody } from "../functions/function_source.ts";
+import { functionBody, refuseAsTask } from "../functions/function_source.ts";
 import type { Future } from "../futures/future.ts";
 import { currentClient } from "./current.ts";
 import { checkTaskOptions, mergeOptions, type TaskOptions } from "./task_options.ts";
 import type { IsTuple, WholeValue } from "./types.ts";
+
+const ALREADY_DELAYED = {
+  why: "it was made by delayed(), so each call of it makes a task",
+  whatToDo: "use the function itself, as in client.submit(fn) or delayed(readOnly(fn))",
+} as const;
 
 /** `T`, or a task or Future that gives it, or `T` with such things instead of nested values. */
 export type Later<T> =
@@ -149,6 +154,9 @@ export function delayed<P extends readonly unknown[], R>(
   checkTaskOptions(options, "delayed");
   const { name } = functionBody(fn as (...args: never[]) => unknown);
   const own = mergeOptions({}, options); // one object for all calls, so that they share a message
-  return (...args) =>
-    newDelayed(name, { fn: fn as (...args: never[]) => unknown, args, options: own, token: undefined });
+  return refuseAsTask(
+    (...args) =>
+      newDelayed(name, { fn: fn as (...args: never[]) => unknown, args, options: own, token: undefined }),
+    ALREADY_DELAYED,
+  );
 }
