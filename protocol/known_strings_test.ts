@@ -18,10 +18,28 @@ Deno.test("KnownStrings returns what is in the bytes, however many strings there
 
 Deno.test("KnownStrings tells strings of one hash apart, and leaves others than ASCII to others", () => {
   const strings = new KnownStrings();
-  for (const text of ["Aa", "BB", "Aa", "x".repeat(40), "x".repeat(READ_BYTES)]) {
+  for (
+    const text of [
+      ...["A", "B", "A"].map((first) => first.padEnd(13)),
+      "x".repeat(40),
+      "x".repeat(READ_BYTES),
+    ]
+  ) {
     assertEquals(read(strings, text), text);
   }
   assertEquals(read(strings, "ö".repeat(20)), undefined);
   assertEquals(read(strings, "größer"), undefined);
   assertEquals(read(strings, "groesser"), "groesser");
+});
+
+Deno.test("KnownStrings tells strings apart that differ in one character, at any place", () => {
+  const strings = new KnownStrings();
+  for (let length = 0; length <= READ_BYTES; length++) {
+    for (let at = 0; at <= length; at++) {
+      const same = "\0".repeat(length);
+      for (const text of [same, `${same.slice(0, at)}y${same}`.slice(0, length)]) {
+        assertEquals(read(strings, text), text);
+      }
+    }
+  }
 });
