@@ -28,6 +28,13 @@ export function isFloatList(list: readonly unknown[]): boolean { // hot: per arr
   return true;
 }
 
+/** Whether all elements are numbers. */
+export function isNumberList(list: readonly unknown[]): boolean { // hot: per array
+  if (isFloatList(list)) return true;
+  for (let i = 0; i < list.length; i++) if (typeof list[i] !== "number") return false;
+  return true;
+}
+
 function isFloat(value: unknown): boolean {
   return typeof value === "number" && (value | 0) !== value;
 }

@@ -1,23 +1,24 @@
 /** Values and errors of other processes take memory and time by the bytes that came, not by what they say. */
 
 import { assert, assertEquals, assertThrows } from "@std/assert";
+import { cloneBody, rootArray, slot } from "../testing/clone_body.ts";
 import { heapBytes } from "../testing/heap.ts";
 import { flat } from "../testing/fuzz/corpus.ts";
 import { encodeFrames, FrameReader } from "./frames.ts";
-import { encodeMsgpack } from "./msgpack.ts";
+import { signatureOf } from "./long_texts.ts";
 import { splitPayload } from "./payload.ts";
 import { decodePickle } from "./pickle.ts";
 import { decodeError, type RemoteErrorInfo } from "./remote_error.ts";
 import { SerializationError, Serialized } from "./serialized.ts";
-import { CloneKind, encodeClone } from "./structured_clone.ts";
+import { encodeClone } from "./structured_clone.ts";
 import { decodeClone } from "./structured_clone_decode.ts";
 import { deserializeValue } from "./values.ts";
 
 const MIB = 2 ** 20;
 
 /** A payload of the family of structured clones. */
-function clone(root: unknown, nodes: readonly unknown[], ...buffers: Uint8Array[]): Serialized {
-  return new Serialized({ serializer: "javascript" }, [encodeMsgpack([root, nodes]), ...buffers]);
+function clone(values: readonly unknown[], table?: unknown, ...buffers: Uint8Array[]): Serialized {
+  return new Serialized({ serializer: "javascript" }, [cloneBody(values, table), ...buffers]);
 }
 
 /** A pickle. Texts are opcodes with their data, a byte for each character. */
@@ -48,15 +49,12 @@ const ENDLESS = "]\x940" + Array.from({ length: 60 }, (_, i) => {
 }).join("") + "h\x3c";
 
 Deno.test("deserializeValue takes no memory for the length of a sparse array, nor for numbers as names", () => {
-  const sparse = clone([0], [
-    [CloneKind.Array, Array.from({ length: 20 }, (_, i) => [i + 1])],
-    ...Array(20).fill([CloneKind.Sparse, 30_000_000, []]),
-  ]);
-  const named = clone([0], [
-    [CloneKind.Array, Array.from({ length: 2000 }, (_, i) => [i + 1])],
-    ...Array(2000).fill([CloneKind.Object, ["1000", 1]]),
-  ]);
-  for (const payload of [sparse, named]) {
+  const many = (count: number, made: unknown[], contents: unknown[]) =>
+    clone([...rootArray(Array(count).fill(made)), ...Array(count).fill(contents).flat()]);
+  const sparse = many(20, slot("Sparse", 30_000_000), [0]);
+  const named = many(2000, slot("Object"), [null, 1, "1000", 1]);
+  const shaped = many(2000, slot("Object"), [["1000"], 1]);
+  for (const payload of [sparse, named, shaped]) {
     const bytes = heapBytes(() => deserializeValue(payload));
     assert(bytes < 8 * MIB, `${bytes} bytes`); // it was 4.7 GB and 24 MB
   }
@@ -66,10 +64,13 @@ Deno.test("deserializeValue takes no memory for the length of a sparse array, no
 
 Deno.test("deserializeValue refuses what says one thing many times", () => {
   const buffer = new Uint8Array(100).subarray(1);
+  const long = "x".repeat(2000);
   const cases: readonly (readonly [payload: Serialized, reason: string])[] = [
-    [clone([0], [[CloneKind.Buffer, 0, 0], [CloneKind.Buffer, 0, 0]], buffer), "a buffer that occurs twice"],
-    [clone([0], [[CloneKind.Object, [[1], 1]], [CloneKind.Array, []]]), "a property whose name is no text"],
-    [clone([0], [[CloneKind.Array, [], ["1000", 1]]]), "an element as a property"],
+    [clone([1], [[0, 0], []], buffer), "a buffer that occurs twice"],
+    [clone(slot("Object", null, 1, ...slot("SameObject", 0), 1)), "in the wrong place"],
+    [clone(slot("Map", 1, long, ...slot("SameText", signatureOf(long)))), "in the wrong place"],
+    [clone(slot("Object", [long], 1)), "a shape that is none"],
+    [clone(slot("Array", 0, 1, "1000", 1)), "an element as a property"],
     [collection([1, -1, 1]), "its header does not fit"],
     [collection([1, 0.5]), "its header does not fit"],
     [collection([2]), "its header does not fit"],
@@ -185,7 +186,7 @@ Deno.test("decodeClone takes no time by the square of a bigint's length", () => 
     }
   }
   for (const text of ["9".repeat(1001), "0x", "--1", "-", "1e3", "", " 1"]) {
-    assertThrows(() => decodeClone(encodeMsgpack([[-2, text], []]), []), SerializationError, "a bigint");
+    assertThrows(() => decodeClone(cloneBody(slot("BigInt", text)), []), SerializationError, "a bigint");
   }
 });
 

@@ -54,6 +54,24 @@ export function define(record: object, key: string, value: unknown): void {
   Object.defineProperty(record, key, { value, writable: true, enumerable: true, configurable: true });
 }
 
+/** The place of a payload in a message: the value of its placeholder. */
+export interface Placeholder {
+  /** Number of its first frame. */
+  readonly index: number;
+  /** Whether it is `__Pickled__`, and not `__Serialized__`. */
+  readonly pickled: boolean;
+}
+
+/** Returns where the payload is for which a record stands, if it does (`core.py`, `loads`). */
+export function placeholderIn(record: Record<string, unknown>, count: number): Placeholder | undefined {
+  if (count !== 1) return undefined;
+  const serialized = record["__Serialized__"];
+  if (typeof serialized === "number" && serialized > 0) return { index: serialized, pickled: false };
+  const pickled = record["__Pickled__"];
+  if (typeof pickled === "number" && pickled > 0) return { index: pickled, pickled: true };
+  return undefined;
+}
+
 /** Whether a property with this name is an element of an array. */
 export function isIndex(key: string): boolean {
   if (key.length > 10) return false;

@@ -26,6 +26,8 @@ import {
   mapOf,
   MARKED,
   NumericKeys,
+  type Placeholder,
+  placeholderIn,
   putRare,
   type Rare,
 } from "./msgpack_containers.ts";
@@ -41,6 +43,7 @@ import {
 import { RecordSpecimens } from "./record_specimens.ts";
 import { readShortUtf8 } from "./short_utf8.ts";
 import { decodeUtf8 } from "./utf8.ts";
+import { isWide, wideRecords } from "./wide_records.ts";
 
 /** Returns the payloads for placeholders in the body of a message. */
 export interface PayloadSource {
@@ -48,12 +51,6 @@ export interface PayloadSource {
   header(index: number): Uint8Array;
   /** Returns the payload for `{"__Serialized__": index}` or `{"__Pickled__": index}`. */
   payload(index: number, header: unknown, pickled: boolean): unknown;
-}
-
-/** The place of a payload in a message: the value of its placeholder. */
-interface Placeholder {
-  readonly index: number;
-  readonly pickled: boolean;
 }
 
 /** Larger arrays grow while their entries are read, because a length alone costs a peer nothing. */
@@ -113,6 +110,18 @@ export class Decoder implements ValueReader {
     this.#begin(bytes, payloads, limits);
     try {
       const value = this.#value();
+      this.#checkOver();
+      return value;
+    } finally {
+      this.#forget();
+    }
+  }
+
+  /** Has `read` take all values in `bytes`, one after the other. */
+  decodeSeries<T>(bytes: Uint8Array, read: (input: ValueReader) => T): T {
+    this.#begin(bytes, undefined, NO_LIMITS);
+    try {
+      const value = read(this);
       this.#checkOver();
       return value;
     } finally {
@@ -242,7 +251,7 @@ export class Decoder implements ValueReader {
     if (container instanceof MapInProgress) specimens.note(value as object, count);
     if (!isMarked) return value;
     const record = value as Record<string, unknown>;
-    const placeholder = this.#placeholder(record, count);
+    const placeholder = this.#payloads && placeholderIn(record, count);
     if (placeholder === undefined) return this.#unmark(record, count);
     open.push(this.#openHeader(placeholder));
     return OPENED;
@@ -292,7 +301,7 @@ export class Decoder implements ValueReader {
     }
   }
 
-  /** Returns the next value of a short form. Only for its `read`. */
+  /** Returns the next value of a short form or a series. Only for its `read`. */
   next(): unknown { // hot: per value
     return this.#value();
   }
@@ -415,8 +424,9 @@ export class Decoder implements ValueReader {
     }
     this.#depth--;
     specimens.note(record, count);
+    if (isWide(count) && this === shared) return wideRecords.adopt(record); // values have rows, messages none
     if ((rare & MARKED) === 0) return record;
-    const placeholder = this.#placeholder(record, count);
+    const placeholder = this.#payloads && placeholderIn(record, count);
     return placeholder === undefined ? this.#unmark(record, count) : this.#payload(placeholder);
   }
 
@@ -455,16 +465,6 @@ export class Decoder implements ValueReader {
       }
     }
     return record;
-  }
-
-  /** Returns where the payload is for which a record stands, if it does (`core.py`, `loads`). */
-  #placeholder(record: Record<string, unknown>, count: number): Placeholder | undefined {
-    if (this.#payloads === undefined || count !== 1) return undefined;
-    const serialized = record["__Serialized__"];
-    if (typeof serialized === "number" && serialized > 0) return { index: serialized, pickled: false };
-    const pickled = record["__Pickled__"];
-    if (typeof pickled === "number" && pickled > 0) return { index: pickled, pickled: true };
-    return undefined;
   }
 
   #payload(placeholder: Placeholder): unknown {
@@ -580,4 +580,9 @@ const shared = new Decoder();
  */
 export function decodeMsgpack(bytes: Uint8Array): unknown { // hot: per task
   return shared.decode(bytes);
+}
+
+/** See {@linkcode Decoder.decodeSeries}. `read` must decode nothing else. */
+export function decodeSeries<T>(bytes: Uint8Array, read: (input: ValueReader) => T): T {
+  return shared.decodeSeries(bytes, read);
 }

@@ -9,6 +9,7 @@ import { classNameOf } from "../internal/short_names.ts";
 import type { Slab } from "../internal/slab.ts";
 import { codeAt } from "../internal/code_at.ts";
 import { mayBeFloatList } from "../internal/float_lists.ts";
+import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { NUMBER_BYTES, writeFloat, writeNumber } from "./msgpack_numbers.ts";
 import { isBareArray, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
 import {
@@ -54,6 +55,9 @@ const LOOP_LENGTH = 64;
 /** Numbers for which room is made at a time: as if each took the most bytes that one can. */
 const NUMBERS_AT_ONCE = 4096;
 
+/** Data that repeats more characters of long texts does not count as plain: a clone has each text once. */
+const REPEATED_MAX = 2 ** 20;
+
 const textEncoder = new TextEncoder();
 
 /**
@@ -76,6 +80,7 @@ export class Encoder implements ValueWriter {
   /** The first container in plain data, and the others: one that occurs twice would become two. */
   #first: object | undefined = undefined;
   readonly #others = new Set<object>();
+  #texts: LongTexts | undefined = undefined;
   /** Payloads in order; their placeholders name frames from 1 on. */
   #payloads: Payload[] = [];
   #nextFrame = 1;
@@ -366,6 +371,7 @@ export class Encoder implements ValueWriter {
 
   #forget(): void {
     this.#first = undefined;
+    this.#texts = undefined;
     if (this.#others.size > 0) this.#others.clear();
   }
 
@@ -497,6 +503,10 @@ export class Encoder implements ValueWriter {
     if (!value.isWellFormed()) {
       if (this.#plain) throw NOT_PLAIN;
       throw new MsgpackError("Cannot encode a message: a string holds half of a surrogate pair");
+    }
+    if (this.#plain && value.length >= LONG_TEXT_LENGTH) {
+      (this.#texts ??= new LongTexts()).note(value);
+      if (this.#texts.repeated > REPEATED_MAX) throw NOT_PLAIN;
     }
     const guess = stringHeadBytes(value.length);
     const written = value.length <= LOOP_LENGTH

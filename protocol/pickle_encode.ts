@@ -5,6 +5,7 @@
  * @module
  */
 
+import { LONG_TEXT_LENGTH, signatureOf } from "./long_texts.ts";
 import { PERSISTENT, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { ByteWriter } from "./pickle_bytes.ts";
 import { SerializationError } from "./serialized.ts";
@@ -49,6 +50,8 @@ class Pickler {
   readonly #out: ByteWriter;
   /** The objects that were written, and their places in the memo of the reader. */
   readonly #memo = new Map<object, number>();
+  /** The latest long text with each signature. With the first, a peer could keep another from being found. */
+  #texts: Map<number, { readonly text: string; readonly place: number }> | undefined = undefined;
   /** For each place, the levels that its object has below itself. */
   readonly #heights: number[] = [];
   /** The greatest depth so far in the object that is being written. */
@@ -70,7 +73,7 @@ class Pickler {
       case "bigint":
         return out.long(value);
       case "string":
-        return out.text(value);
+        return value.length < LONG_TEXT_LENGTH ? out.text(value) : this.#longText(value);
       case "undefined":
         out.byte(0x4e);
         return;
@@ -92,7 +95,7 @@ class Pickler {
       const deepest = this.#deepest;
       this.#deepest = depth;
       this.#object(value, depth + 1);
-      this.#memo.set(value, this.#memo.size);
+      this.#memo.set(value, this.#heights.length);
       this.#heights.push(this.#deepest - depth);
       this.#reach(deepest);
       out.byte(0x94); // MEMOIZE
@@ -100,6 +103,17 @@ class Pickler {
       this.#reach(depth + (this.#heights[place] ?? 0));
       out.wide(0x6a, place); // LONG_BINGET
     }
+  }
+
+  #longText(text: string): void {
+    const signature = signatureOf(text);
+    this.#texts ??= new Map();
+    const known = this.#texts.get(signature);
+    if (known?.text === text) return this.#out.wide(0x6a, known.place); // LONG_BINGET
+    this.#texts.set(signature, { text, place: this.#heights.length });
+    this.#heights.push(0);
+    this.#out.text(text);
+    this.#out.byte(0x94); // MEMOIZE
   }
 
   #object(value: object, depth: number): void {

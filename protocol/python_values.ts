@@ -15,6 +15,7 @@ import { PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { SerializationError, shownPath } from "./serialized.ts";
 import { isBuiltinView, stepTo, viewName } from "./structured_clone.ts";
 import { adviceFor } from "./unsendable.ts";
+import { isWide, wideRecords } from "./wide_records.ts";
 
 const DEPTH_MAX = 500;
 
@@ -115,6 +116,7 @@ class Converter {
       }
       return map;
     }
+    if (isWide(value.size)) wideRecords.expect([...value.keys()] as string[]);
     const record: Record<string, unknown> = this.#keep(value, {});
     let rare: Rare = 0;
     for (const [key, entry] of value) {

@@ -383,7 +383,7 @@ Deno.test("decodeError names classes that a pickle makes by a call, and others E
 });
 
 Deno.test("decodeError reads pickles of at most 1 MiB", () => {
-  const text = "x".repeat(2 ** 20 - 8);
+  const text = "x".repeat(2 ** 20 - 9);
   assertEquals(decodeError(encodePickle(text)).message.length, text.length);
   const { message } = decodeError(encodePickle(`${text}x`));
   assertEquals(message, "The remote error can't be read: it has 1048577 bytes, and at most 1048576 are read");

@@ -1,65 +1,30 @@
 /**
  * Encodes all values that structured clone supports: the family `javascript`. Decoding restores them exactly,
  * including identity, cycles, holes, `undefined`, `-0` and bigints. Methods and instances of classes are
- * refused.
- *
- * A value is a list of nodes, one per object, that refer to each other by index, so there is no recursion.
- * Body: `[slot of the root, [node, …]]` in MessagePack. A slot is a primitive, or an array:
- *
- * | slot | stands for |
- * |---|---|
- * | `[]` | `undefined` |
- * | `[i]` | node `i` |
- * | `[-1]` | a hole |
- * | `[-2, text]` | a bigint; in hexadecimal, such as `-0xff`, if it is long |
- * | `[-3, bin]` | a string that is not well-formed, in UTF-16 |
+ * refused. The format is that of `clone_format.ts`.
  *
  * @module
  */
 
+import { isNumberList } from "../internal/float_lists.ts";
 import { nameOn } from "../internal/named_properties.ts";
 import { classNameOf } from "../internal/short_names.ts";
-import { BIG_FRAME_BYTES } from "./frames.ts";
+import { keepSpecimen } from "../internal/specimens.ts";
+import { CloneBuffers } from "./clone_buffers.ts";
+import { CloneKind, DECIMALS_MAX, DENO_ERRORS, ERROR_FIELDS, isShape } from "./clone_format.ts";
 import { isLent, memoryOf } from "./lent_arrays.ts";
+import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { isIndex } from "./msgpack_containers.ts";
-import { encodeMsgpack } from "./msgpack_encode.ts";
-import { isBareArray, isPlainPrototype } from "./plain_data.ts";
-import { SerializationError, shownPath } from "./serialized.ts";
+import { Encoder } from "./msgpack_encode.ts";
+import { areSameNames, isBareArray, isPlainPrototype } from "./plain_data.ts";
+import { SerializationError, shownPath, Written } from "./serialized.ts";
 import { adviceFor } from "./unsendable.ts";
-import { ALIGNMENT, withoutGaps } from "./view_gaps.ts";
 
-/** Kinds of nodes, the first entry of each. */
-export const CloneKind = {
-  Array: 0,
-  Object: 1,
-  Map: 2,
-  Set: 3,
-  Date: 4,
-  RegExp: 5,
-  Error: 6,
-  Buffer: 7,
-  View: 8,
-  Boxed: 9,
-  Sparse: 10,
-  /** An object without a prototype. */
-  Bare: 11,
-} as const;
-
-/** Smaller buffers are part of the body. */
-const INLINE_BYTES = 1024;
-/**
- * In a value with more buffers than this, only big ones are frames. Links and threads copy the others anyway,
- * each by itself, and a message has a limited number of frames.
- */
-const FEW_BUFFERS = 16;
-/** Bytes that are expected in the body for a node, without the data of a buffer. */
-const NODE_BYTES = 32;
-/** Gaps between views are left out if they have this many bytes more than the views. That takes a copy. */
-const GAP_BYTES = 1024;
 /** An array with more holes than this, and with more holes than entries, is written as a list of entries. */
 const HOLES_MAX = 64;
-/** Fields of an error that are encoded. */
-export const ERROR_FIELDS: readonly string[] = ["message", "stack", "cause", "errors"];
+/** Shapes of one value, and of these with the same first name. Further objects get none. */
+const SHAPES_MAX = 1024;
+const SIMILAR_SHAPES_MAX = 16;
 
 let cleaned = (stack: string): string => stack;
 
@@ -68,8 +33,6 @@ export function cleanStacksBy(clean: (stack: string) => string): void {
   cleaned = clean;
 }
 
-/** A longer bigint is written in hexadecimal: to read it takes the time of its length, not of its square. */
-export const DECIMALS_MAX = 1000;
 const SHORT_BIGINT = 10n ** BigInt(DECIMALS_MAX - 1);
 
 function bigintText(value: bigint): string {
@@ -81,24 +44,37 @@ const TRANSFERRED = "its memory was transferred to another thread or object";
 
 /** An encoded value. */
 export interface ClonedValue {
-  /** The nodes. */
+  /** All but large buffers. */
   readonly body: Uint8Array;
   /** Large buffers, not copied. */
   readonly buffers: readonly Uint8Array[];
 }
 
-type Slot = unknown;
-type Node = readonly unknown[];
 /**
  * The way from an object to a part of it: a name, or the position of its slot. It becomes text only for an
  * error, as that takes longer than to encode the part.
  */
 type Step = PropertyKey | undefined;
 
-const UNDEFINED: Slot = [];
-const HOLE: Slot = [-1];
-/** Stands for the node of a buffer until all of its views are known. */
-const LATER: Node = [];
+/** Names that objects of a value have in common. */
+interface Shape {
+  readonly number: number;
+  readonly names: readonly string[];
+}
+
+/** What was found when an array got its slot. */
+interface ArrayParts {
+  /** Elements that are written as slots. */
+  readonly length: number;
+  readonly hasHoles: boolean;
+  /** Those that are written as properties. */
+  readonly names: readonly string[];
+}
+
+const NO_NAMES: readonly string[] = [];
+
+/** The encoder of the last value, for the next one. It is taken while in use: a getter could encode, too. */
+let spare: Encoder | undefined = new Encoder(false);
 
 /**
  * Encodes `value`; `path` names it in errors.
@@ -106,170 +82,284 @@ const LATER: Node = [];
  * @throws {SerializationError} If it contains a value that structured clone does not support.
  */
 export function encodeClone(value: unknown, path: string): ClonedValue {
-  const writer = new CloneWriter(path);
-  return writer.write(value);
-}
-
-interface UsedBuffer {
-  readonly buffer: ArrayBufferLike;
-  start: number;
-  end: number;
-  /** Bytes of all its uses together. */
-  shown: number;
+  const out = spare ?? new Encoder(false);
+  spare = undefined;
+  const cloned = new CloneWriter(out, path).write(value);
+  spare = out;
+  return cloned;
 }
 
 class CloneWriter {
+  readonly #out: Encoder;
   readonly #root: string;
   readonly #ids = new Map<object, number>();
   readonly #objects: object[] = [];
+  /** How the contents of each object are written. */
+  readonly #kinds: (CloneKind | ArrayParts)[] = [];
   /** First place of each object: its parent, and the step from there. */
   readonly #parents: number[] = [];
   readonly #steps: Step[] = [];
-  readonly #buffers = new Map<number, UsedBuffer>();
-  /** Buffers that occur only through views. */
-  readonly #partial = new Set<number>();
+  /** By their first names. */
+  readonly #shapes = new Map<string | undefined, Shape[]>();
+  #shapeCount = 0;
+  #buffers: CloneBuffers | undefined = undefined;
+  #texts: LongTexts | undefined = undefined;
 
-  constructor(root: string) {
+  constructor(out: Encoder, root: string) {
+    this.#out = out;
     this.#root = root;
   }
 
   write(value: unknown): ClonedValue {
-    const root = this.#slot(value, -1, undefined);
-    const nodes: Node[] = [];
-    while (nodes.length < this.#objects.length) nodes.push(this.#node(nodes.length));
-    this.#closeGaps(nodes);
-    const frames: Uint8Array[] = [];
-    const frameBytesMin = this.#buffers.size > FEW_BUFFERS ? BIG_FRAME_BYTES : INLINE_BYTES;
-    let bodyBytes = NODE_BYTES * nodes.length;
-    for (const [id, { buffer, start, end }] of this.#buffers) {
-      const used = new Uint8Array(buffer, start, end - start);
-      const isInline = used.byteLength < frameBytesMin;
-      if (isInline) bodyBytes += used.byteLength;
-      nodes[id] = [CloneKind.Buffer, start, isInline ? used : frames.push(used) - 1];
-    }
-    return { body: encodeMsgpack([root, nodes], bodyBytes), buffers: frames };
+    const out = this.#out;
+    out.begin();
+    out.value(null); // no table of buffers, so far
+    this.#slot(value, -1, undefined);
+    for (let id = 0; id < this.#objects.length; id++) this.#contents(id);
+    const body = out.end();
+    if (this.#buffers === undefined) return { body, buffers: [] };
+    const { table, tableBytes, frames } = this.#buffers.finish();
+    out.begin(undefined, tableBytes + body.length);
+    out.value(table);
+    out.value(new Written(body.subarray(1), 0));
+    return { body: out.end(), buffers: frames };
   }
 
-  /** Replaces buffers of which views show little by copies of that, and moves the views there. */
-  #closeGaps(nodes: Node[]): void {
-    const sparse = new Map<number, ArrayBufferView[]>();
-    for (const [id, { start, end, shown }] of this.#buffers) {
-      if (end - start - shown > shown + GAP_BYTES) sparse.set(id, []);
-    }
-    if (sparse.size === 0) return;
-    for (const object of this.#objects) {
-      if (ArrayBuffer.isView(object)) sparse.get(this.#bufferIdOf(nodes, object))?.push(object);
-    }
-    for (const [id, views] of sparse) {
-      const { bytes, offsets } = withoutGaps(this.#objects[id] as ArrayBuffer, views);
-      this.#buffers.set(id, { buffer: bytes.buffer, start: 0, end: bytes.length, shown: bytes.length });
-      for (const [view, offset] of offsets) {
-        const viewId = this.#ids.get(view) as number;
-        nodes[viewId] = (nodes[viewId] as Node).with(3, offset);
-      }
+  /** Begins a slot that is no value of MessagePack. Returns its kind. */
+  #begin(kind: CloneKind, detail?: unknown): CloneKind { // hot: per object
+    this.#out.value(null);
+    this.#out.value(kind);
+    if (detail !== undefined) this.#out.value(detail);
+    return kind;
+  }
+
+  #slot(value: unknown, parent: number, step: Step): void { // hot: per value
+    if (typeof value === "number" || typeof value === "boolean") this.#out.value(value);
+    else if (typeof value === "string") {
+      const same = value.length < LONG_TEXT_LENGTH
+        ? undefined
+        : (this.#texts ??= new LongTexts()).note(value);
+      if (same === undefined) this.#text(value);
+      else this.#begin(CloneKind.SameText, same);
+    } else if (value === null) this.#begin(CloneKind.Null);
+    else if (typeof value === "object") this.#object(value, parent, step);
+    else if (value === undefined) this.#begin(CloneKind.Undefined);
+    else if (typeof value === "bigint") this.#begin(CloneKind.BigInt, bigintText(value));
+    else {
+      const name = typeof value === "function" && value.name !== "" ? ` "${value.name}"` : "";
+      throw this.#refused(`a ${typeof value}${name} is no data`, parent, step);
     }
   }
 
-  /** A small `Buffer` is sent with another buffer than its own, so its node is asked. */
-  #bufferIdOf(nodes: readonly Node[], view: ArrayBufferView): number {
-    const [, , [id]] = nodes[this.#ids.get(view) as number] as readonly [unknown, unknown, readonly [number]];
-    return id;
+  /** Writes a slot in which a text is never repeated by its signature. */
+  #key(value: unknown, parent: number, step: Step): void {
+    if (typeof value === "string") this.#text(value);
+    else this.#slot(value, parent, step);
   }
 
-  #slot(value: unknown, parent: number, step: Step): Slot {
-    if (typeof value === "number" || typeof value === "boolean" || value === null) return value;
-    if (typeof value === "string") return textSlot(value);
-    if (typeof value === "object") return [this.#idOf(value, parent, step)];
-    if (value === undefined) return UNDEFINED;
-    if (typeof value === "bigint") return [-2, bigintText(value)];
-    const name = typeof value === "function" && value.name !== "" ? ` "${value.name}"` : "";
-    throw this.#refused(`a ${typeof value}${name} is no data`, parent, step);
+  #text(text: string): void {
+    if (text.isWellFormed()) this.#out.value(text);
+    else this.#begin(CloneKind.Utf16, utf16(text));
   }
 
-  #idOf(object: object, parent: number, step: Step): number {
+  #object(object: object, parent: number, step: Step): void { // hot: per object
     const known = this.#ids.get(object);
     if (known !== undefined) {
-      if (this.#partial.has(known)) {
-        this.#partial.delete(known);
-        this.#use(object as ArrayBuffer, known, 0, (object as ArrayBuffer).byteLength);
-      }
-      return known;
+      this.#begin(CloneKind.SameObject, known);
+      return;
     }
     const id = this.#objects.length;
     this.#ids.set(object, id);
     this.#objects.push(object);
     this.#parents.push(parent);
     this.#steps.push(step);
-    return id;
+    this.#kinds.push(this.#newObject(object, id));
   }
 
-  #node(id: number): Node { // hot: per object
-    const object = this.#objects[id] as object;
+  /** Checks an object, and writes the slot that makes it. */
+  #newObject(object: object, id: number): CloneKind | ArrayParts { // hot: per object
     const prototype = Object.getPrototypeOf(object) as object | null;
     if (Array.isArray(object)) {
       if (!Array.isArray(prototype)) throw this.#classLost(object, id);
-      return this.#array(object, id);
+      return this.#newArray(object);
     }
-    if (prototype === Date.prototype && isBareDate(object)) return [CloneKind.Date, object.getTime()];
+    if (prototype === Date.prototype && isBareDate(object)) return this.#newBuiltin(object, "Date", id);
     if (isPlainPrototype(prototype)) {
       this.#checkSymbols(object, id);
-      const kind = prototype === null ? CloneKind.Bare : CloneKind.Object;
-      return [kind, this.#properties(object, Object.keys(object), id)];
+      return this.#begin(prototype === null ? CloneKind.Bare : CloneKind.Object);
     }
-    if (ArrayBuffer.isView(object)) return this.#view(object, id);
+    if (ArrayBuffer.isView(object)) return this.#newView(object, id);
     const tag = tagOf(object);
-    if (tag === "SharedArrayBuffer" && this.#partial.has(id)) return LATER; // of lent arrays
-    if (tag === "Error") return this.#error(object as Error, id);
+    if (tag === "Error") return this.#newError(object as Error, id);
     if (!isPlainPrototype(Object.getPrototypeOf(prototype))) throw this.#classLost(object, id);
-    const node = this.#builtin(object, tag, id);
+    const kind = this.#newBuiltin(object, tag, id);
     if (tag !== "ArrayBuffer") this.#checkSymbols(object, id); // Node marks those of its Buffers
     const characters = tag === "String" ? String(object).length : 0; // they come first, each by its index
     const name = Object.keys(object)[characters];
     if (name !== undefined) throw this.#refused(withoutProperties(tag), id, name);
-    return node;
+    return kind;
+  }
+
+  #newArray(array: readonly unknown[]): CloneKind | ArrayParts {
+    const { length } = array;
+    if (isBareArray(array)) { // to list the keys of a long array takes longer than all else
+      if (isNumberList(array)) return this.#begin(CloneKind.Numbers, array);
+      if (!hasHole(array)) { // one could hide a property
+        this.#begin(CloneKind.Array, length);
+        return { length, hasHoles: false, names: NO_NAMES };
+      }
+    }
+    const keys = Object.keys(array);
+    let indices = 0;
+    while (indices < keys.length && isIndex(keys[indices] as string)) indices++;
+    if (length - indices > Math.max(HOLES_MAX, indices)) {
+      this.#begin(CloneKind.Sparse, length);
+      return { length: 0, hasHoles: false, names: keys };
+    }
+    this.#begin(CloneKind.Array, length);
+    return { length, hasHoles: indices < length, names: keys.slice(indices) };
+  }
+
+  /** For an object of a builtin class, whose own properties are not sent. */
+  #newBuiltin(object: object, tag: string, id: number): CloneKind {
+    switch (tag) {
+      case "Date":
+        return this.#begin(CloneKind.Date, Number((object as Date).getTime()));
+      case "Map":
+        return this.#begin(CloneKind.Map);
+      case "Set":
+        return this.#begin(CloneKind.Set);
+      case "RegExp":
+        this.#begin(CloneKind.RegExp);
+        this.#text((object as RegExp).source);
+        this.#out.value((object as RegExp).flags);
+        this.#out.value((object as RegExp).lastIndex);
+        return CloneKind.RegExp;
+      case "ArrayBuffer":
+        return this.#newBuffer(object as ArrayBuffer, id);
+      case "Boolean":
+      case "Number":
+      case "String":
+      case "BigInt": {
+        const primitive: unknown = object.valueOf();
+        if (typeof primitive === "object") throw this.#classLost(object, id);
+        this.#begin(CloneKind.Boxed);
+        this.#key(primitive, id, undefined);
+        return CloneKind.Boxed;
+      }
+      default:
+        throw this.#classLost(object, id);
+    }
+  }
+
+  #newError(error: Error, id: number): CloneKind {
+    this.#begin(CloneKind.Error);
+    this.#text(String(error.name));
+    this.#key(familyOf(error), id, undefined);
+    return CloneKind.Error;
+  }
+
+  #newBuffer(buffer: ArrayBuffer, id: number): CloneKind {
+    if (buffer.detached) throw this.#refusedAt(TRANSFERRED, id);
+    if (buffer.resizable) {
+      throw this.#refusedAt("it would lose that it can be resized; send a copy, made by slice()", id);
+    }
+    return this.#begin(CloneKind.Buffer, (this.#buffers ??= new CloneBuffers()).addWhole(buffer));
+  }
+
+  #newView(view: ArrayBufferView, id: number): CloneKind {
+    const lentMemory = isLent(view) ? memoryOf(view) : undefined;
+    if (lentMemory === undefined) this.#checkView(view, id);
+    const name = nameOn(view);
+    if (name !== undefined) throw this.#refused(withoutProperties(viewName(view)), id, name);
+    const sent = mayBeInPool(view) ? new Uint8Array(view) : view;
+    const { byteOffset, byteLength } = sent;
+    this.#buffers ??= new CloneBuffers();
+    this.#begin(CloneKind.View, isNodeBuffer(view) ? "Buffer" : viewName(view));
+    this.#out.value(this.#buffers.addView(lentMemory ?? sent.buffer, byteOffset, byteLength));
+    this.#out.value(view instanceof DataView ? byteLength : (view as Uint8Array).length);
+    return CloneKind.View;
+  }
+
+  #contents(id: number): void { // hot: per object
+    const object = this.#objects[id] as object;
+    const kind = this.#kinds[id];
+    if (typeof kind === "object") this.#elements(object as readonly unknown[], kind, id);
+    else if (kind === CloneKind.Object || kind === CloneKind.Bare) this.#fields(object, id);
+    else if (kind === CloneKind.Map) this.#entries(object as ReadonlyMap<unknown, unknown>, id);
+    else if (kind === CloneKind.Set) this.#members(object as ReadonlySet<unknown>, id);
+    else if (kind === CloneKind.Error) this.#errorFields(object as Error, id);
+  }
+
+  #elements(array: readonly unknown[], { length, hasHoles, names }: ArrayParts, id: number): void {
+    for (let i = 0; i < length; i++) {
+      if (hasHoles && !(i in array)) this.#begin(CloneKind.Nothing);
+      else this.#slot(array[i], id, i);
+    }
+    this.#properties(array, names, id);
+  }
+
+  #fields(object: object, id: number): void { // hot: per object
+    const names = Object.keys(object);
+    const shape = this.#shapeFor(names);
+    this.#out.value(shape);
+    if (shape === null) return this.#properties(object, names, id);
+    for (let i = 0; i < names.length; i++) {
+      const name = names[i] as string;
+      this.#slot((object as Readonly<Record<string, unknown>>)[name], id, name);
+    }
+  }
+
+  /** Returns the number of a known shape, the names of a new one, or null for none. */
+  #shapeFor(names: readonly string[]): number | readonly string[] | null { // hot: per object
+    const similar = this.#shapes.get(names[0]) ?? [];
+    for (const shape of similar) if (areSameNames(shape.names, names)) return shape.number;
+    if (similar.length >= SIMILAR_SHAPES_MAX || this.#shapeCount >= SHAPES_MAX || !isShape(names)) {
+      return null;
+    }
+    this.#shapes.set(names[0], [{ number: this.#shapeCount++, names }, ...similar]);
+    return names;
+  }
+
+  #properties(object: object, names: readonly string[], id: number): void {
+    this.#out.value(names.length);
+    for (const name of names) {
+      this.#text(name);
+      this.#slot((object as Readonly<Record<string, unknown>>)[name], id, name);
+    }
+  }
+
+  #entries(map: ReadonlyMap<unknown, unknown>, id: number): void {
+    let step = 0;
+    for (const [key, value] of map) {
+      this.#key(key, id, step++);
+      this.#slot(value, id, step++);
+    }
+    this.#begin(CloneKind.Nothing);
+  }
+
+  #members(set: ReadonlySet<unknown>, id: number): void {
+    let step = 0;
+    for (const member of set) this.#key(member, id, step++);
+    this.#begin(CloneKind.Nothing);
+  }
+
+  #errorFields(error: Error, id: number): void {
+    const fields = ERROR_FIELDS.filter((field) => Object.hasOwn(error, field));
+    if (error instanceof DOMException) fields.push("message"); // it is a getter there
+    const others = Object.keys(error).filter((field) => field !== "name" && !ERROR_FIELDS.includes(field));
+    this.#out.value(fields.length + others.length);
+    for (const name of [...fields, ...others]) {
+      const value: unknown = Reflect.get(error, name);
+      this.#text(name);
+      this.#slot(name === "stack" && typeof value === "string" ? cleaned(value) : value, id, name);
+    }
   }
 
   #checkSymbols(object: object, id: number): void {
     const symbol = Object.getOwnPropertySymbols(object).find((name) => isEnumerable(object, name));
     if (symbol === undefined) return;
     throw this.#refused("names that are symbols can't be sent", id, symbol);
-  }
-
-  /** Returns the node of an object of a builtin class, whose own properties are not part of it. */
-  #builtin(object: object, tag: string, id: number): Node {
-    switch (tag) {
-      case "Map":
-        return this.#map(object as ReadonlyMap<unknown, unknown>, id);
-      case "Set":
-        return this.#set(object as ReadonlySet<unknown>, id);
-      case "Date":
-        return [CloneKind.Date, (object as Date).getTime()];
-      case "RegExp":
-        return [
-          CloneKind.RegExp,
-          textSlot((object as RegExp).source),
-          (object as RegExp).flags,
-          (object as RegExp).lastIndex,
-        ];
-      case "ArrayBuffer":
-        if (!this.#partial.has(id)) this.#wholeBuffer(object as ArrayBuffer, id);
-        return LATER;
-      case "Boolean":
-      case "Number":
-      case "String":
-      case "BigInt":
-        return [CloneKind.Boxed, this.#slot(object.valueOf(), id, undefined)];
-      default:
-        throw this.#classLost(object, id);
-    }
-  }
-
-  #wholeBuffer(buffer: ArrayBuffer, id: number): void {
-    if (buffer.detached) throw this.#refusedAt(TRANSFERRED, id);
-    if (buffer.resizable) {
-      throw this.#refusedAt("it would lose that it can be resized; send a copy, made by slice()", id);
-    }
-    this.#use(buffer, id, 0, buffer.byteLength);
   }
 
   #classLost(object: object, id: number): SerializationError {
@@ -283,103 +373,10 @@ class CloneWriter {
     return this.#refusedAt(what, id);
   }
 
-  #array(array: readonly unknown[], id: number): Node {
-    // To list the keys of a long array takes longer than all else. A hole could hide a property.
-    if (isBareArray(array) && !array.includes(undefined)) {
-      return [CloneKind.Array, this.#elements(array, id, false)];
-    }
-    const keys = Object.keys(array);
-    let indices = 0;
-    while (indices < keys.length && isIndex(keys[indices] as string)) indices++;
-    if (array.length - indices > Math.max(HOLES_MAX, indices)) {
-      return [CloneKind.Sparse, array.length, this.#properties(array, keys, id)];
-    }
-    const node = [CloneKind.Array, this.#elements(array, id, indices < array.length)];
-    return keys.length > indices ? [...node, this.#properties(array, keys.slice(indices), id)] : node;
-  }
-
-  #elements(array: readonly unknown[], id: number, hasHoles: boolean): Slot[] {
-    const slots = new Array<Slot>(array.length);
-    for (let i = 0; i < slots.length; i++) {
-      slots[i] = hasHoles && !(i in array) ? HOLE : this.#slot(array[i], id, i);
-    }
-    return slots;
-  }
-
-  #properties(object: object, keys: readonly string[], id: number): Slot[] {
-    const slots = new Array<Slot>(2 * keys.length);
-    for (let i = 0; i < keys.length; i++) {
-      const key = keys[i] as string;
-      slots[2 * i] = textSlot(key);
-      slots[2 * i + 1] = this.#slot((object as Readonly<Record<string, unknown>>)[key], id, key);
-    }
-    return slots;
-  }
-
-  #map(map: ReadonlyMap<unknown, unknown>, id: number): Node {
-    const slots: Slot[] = [];
-    for (const [key, value] of map) {
-      slots.push(this.#slot(key, id, slots.length));
-      slots.push(this.#slot(value, id, slots.length));
-    }
-    return [CloneKind.Map, slots];
-  }
-
-  #set(set: ReadonlySet<unknown>, id: number): Node {
-    const slots: Slot[] = [];
-    for (const item of set) slots.push(this.#slot(item, id, slots.length));
-    return [CloneKind.Set, slots];
-  }
-
-  #error(error: Error, id: number): Node {
-    const stack = Object.hasOwn(error, "stack") ? error.stack as unknown : undefined;
-    const hasText = typeof stack === "string";
-    const family = familyOf(error);
-    const fields = ERROR_FIELDS.filter((field) =>
-      Object.hasOwn(error, field) && !(hasText && field === "stack")
-    );
-    if (family === "DOMException") fields.push("message"); // it is a getter there
-    const others = Object.keys(error).filter((field) => field !== "name" && !ERROR_FIELDS.includes(field));
-    const properties = this.#properties(error, [...fields, ...others], id);
-    if (hasText) properties.push("stack", textSlot(cleaned(stack)));
-    const node = [CloneKind.Error, textSlot(String(error.name)), properties];
-    return family === undefined ? node : [...node, textSlot(family)];
-  }
-
   #checkView(view: ArrayBufferView, id: number): void {
     if (tagOf(view.buffer) !== "ArrayBuffer") throw this.#refusedAt("shared memory can't be sent", id);
     if ((view.buffer as ArrayBuffer).detached) throw this.#refusedAt(TRANSFERRED, id);
     if (!isBuiltinView(view) && !isNodeBuffer(view)) throw this.#classLost(view, id);
-  }
-
-  #view(view: ArrayBufferView, id: number): Node {
-    const lentMemory = isLent(view) ? memoryOf(view) : undefined;
-    if (lentMemory === undefined) this.#checkView(view, id);
-    const name = nameOn(view);
-    if (name !== undefined) throw this.#refused(withoutProperties(viewName(view)), id, name);
-    const sent = mayBeInPool(view) ? new Uint8Array(view) : view;
-    const { byteOffset, byteLength } = sent;
-    const buffer = lentMemory ?? sent.buffer;
-    // If a buffer itself is not part of the value, only the bytes that views show are sent.
-    let bufferId = this.#ids.get(buffer);
-    if (bufferId === undefined) {
-      bufferId = this.#idOf(buffer, id, "buffer");
-      this.#partial.add(bufferId);
-    }
-    this.#use(buffer, bufferId, byteOffset - byteOffset % ALIGNMENT, byteOffset + byteLength);
-    const length = view instanceof DataView ? byteLength : (view as Uint8Array).length;
-    return [CloneKind.View, isNodeBuffer(view) ? "Buffer" : viewName(view), [bufferId], byteOffset, length];
-  }
-
-  #use(buffer: ArrayBufferLike, id: number, start: number, end: number): void {
-    const used = this.#buffers.get(id);
-    if (used === undefined) {
-      this.#buffers.set(id, { buffer, start, end, shown: end - start });
-    } else {
-      used.start = Math.min(used.start, start);
-      used.end = Math.max(used.end, end);
-      used.shown += end - start;
-    }
   }
 
   #refusedAt(reason: string, id: number): SerializationError {
@@ -399,13 +396,17 @@ class CloneWriter {
   }
 }
 
+keepSpecimen(new CloneWriter(spare, ""));
+
 /** A short way for the dates of many rows. */
 function isBareDate(object: object): object is Date {
   return Reflect.ownKeys(object).length === 0 && Object.prototype.toString.call(object) === "[object Date]";
 }
 
-function textSlot(text: string): Slot {
-  return text.isWellFormed() ? text : [-3, utf16(text)];
+function hasHole(array: readonly unknown[]): boolean {
+  if (!array.includes(undefined)) return false;
+  for (let i = 0; i < array.length; i++) if (!(i in array)) return true;
+  return false;
 }
 
 function stepText(parent: object, step: Step): string {
@@ -485,10 +486,6 @@ function utf16(text: string): Uint8Array {
   for (let i = 0; i < text.length; i++) view.setUint16(2 * i, text.charCodeAt(i), true);
   return bytes;
 }
-
-/** Classes of errors that Deno has; other runtimes have none of them. */
-export const DENO_ERRORS: Readonly<Record<string, new (message?: string) => Error>> =
-  (globalThis as { readonly Deno?: { readonly errors: object } }).Deno?.errors as typeof DENO_ERRORS ?? {};
 
 /** Where the class of an error is, if it is one of the platform's; see `makeError` in the decoder. */
 function familyOf(error: Error): "DOMException" | "Deno.errors" | undefined {

@@ -6,13 +6,20 @@
  */
 
 import { codeOf, ownErrorClass } from "../internal/errors.ts";
+import { isNumberList } from "../internal/float_lists.ts";
+import { keepSpecimen } from "../internal/specimens.ts";
+import { CloneKind, DECIMALS_MAX, DENO_ERRORS, ERROR_FIELDS, isShape } from "./clone_format.ts";
 import { lend } from "./lent_arrays.ts";
+import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { define, expectElements, isIndex } from "./msgpack_containers.ts";
-import { decodeMsgpack } from "./msgpack_decode.ts";
+import { decodeSeries } from "./msgpack_decode.ts";
 import { ownBytes, sharedBytes } from "./payload.ts";
 import { SerializationError } from "./serialized.ts";
-import { CloneKind, DECIMALS_MAX, DENO_ERRORS, ERROR_FIELDS } from "./structured_clone.ts";
+import type { ValueReader } from "./short_forms.ts";
+import { isWide, wideRecords } from "./wide_records.ts";
 
+/** What is read for a slot of the kind `Nothing`. */
+const NOTHING = Symbol("nothing");
 /** Maximum length of a sparse array. */
 const LENGTH_MAX = 2 ** 32 - 1;
 /** Characters that are made in one call. */
@@ -70,8 +77,7 @@ function makeView(
  * @throws {SerializationError} If they are damaged.
  */
 export function decodeClone(body: Uint8Array, buffers: readonly Uint8Array[]): unknown {
-  const [root, nodes] = partsOf(body);
-  return new CloneReader(nodes, buffers, ownBytes).read(root);
+  return decodeSeries(body, (input) => new CloneReader(input, body.length).read(buffers, ownBytes));
 }
 
 /**
@@ -79,220 +85,293 @@ export function decodeClone(body: Uint8Array, buffers: readonly Uint8Array[]): u
  * memory in another form, too: an `ArrayBuffer`, `Buffer` or `DataView` can't be lent.
  */
 export function decodeLentClone(body: Uint8Array, buffers: readonly Uint8Array[]): unknown {
-  const [root, nodes] = partsOf(body);
-  const reader = new CloneReader(nodes, buffers, sharedBytes);
-  const value = reader.read(root);
-  return reader.exposesShared ? new CloneReader(nodes, buffers, ownBytes).read(root) : value;
+  const lent = decodeSeries(body, (input) => {
+    const reader = new CloneReader(input, body.length);
+    const value = reader.read(buffers, sharedBytes);
+    return reader.exposesShared ? undefined : { value };
+  });
+  return lent === undefined ? decodeClone(body, buffers) : lent.value;
 }
 
-function partsOf(body: Uint8Array): readonly [root: unknown, nodes: readonly unknown[]] {
-  const parts = decodeMsgpack(body);
-  if (!Array.isArray(parts) || parts.length !== 2 || !Array.isArray(parts[1])) {
-    throw damaged("no list of nodes");
-  }
-  return [parts[0], parts[1]];
+/** Returns the bytes that a value gets for those of a frame. */
+type Take = (bytes: Uint8Array) => Uint8Array;
+
+/** Names that objects of a value have in common. */
+interface Shape {
+  readonly names: readonly string[];
+  readonly hasIndex: boolean;
+  /** Whether objects inherit one of them. */
+  readonly hasInherited: boolean;
 }
 
 class CloneReader {
   /** Whether the value has shared memory other than in lent arrays. */
   exposesShared = false;
-  /** Returns the bytes that the value gets for those of a frame. */
-  readonly #take: (bytes: Uint8Array) => Uint8Array;
-  /** Nodes of buffers that are shared memory. */
-  #shared: Set<number> | undefined = undefined;
-  readonly #nodes: readonly unknown[];
-  readonly #buffers: readonly Uint8Array[];
-  /** Buffers that belong to an object already. */
-  readonly #taken = new Set<number>();
-  readonly #objects: unknown[] = [];
-  /** Offset of the first byte that was sent, for each buffer. */
-  readonly #starts: number[] = [];
+  readonly #input: Pick<ValueReader, "next">;
+  readonly #objects: object[] = [];
+  readonly #kinds: unknown[] = [];
+  readonly #shapes: Shape[] = [];
+  #texts: LongTexts | undefined = undefined;
+  #buffers: readonly ArrayBufferLike[] = [];
+  #offsets: readonly unknown[] = [];
+  #views = 0;
+  /** Elements that further arrays may have. Each takes a byte: a length alone must not take memory. */
+  #elementsLeft: number;
 
-  constructor(
-    nodes: readonly unknown[],
-    buffers: readonly Uint8Array[],
-    take: (bytes: Uint8Array) => Uint8Array,
-  ) {
-    this.#take = take;
-    this.#nodes = nodes;
-    this.#buffers = buffers;
+  constructor(input: Pick<ValueReader, "next">, bodyBytes: number) {
+    this.#input = input;
+    this.#elementsLeft = bodyBytes;
   }
 
-  read(root: unknown): unknown {
-    const views: number[] = [];
-    for (let id = 0; id < this.#nodes.length; id++) {
-      this.#starts.push(0);
-      const node = this.#nodeAt(id);
-      if (node[0] === CloneKind.View) views.push(id);
-      this.#objects.push(this.#make(node, id));
+  read(frames: readonly Uint8Array[], take: Take): unknown {
+    const table = this.#input.next();
+    if (table !== null) {
+      const [buffers, offsets] = listOf(table);
+      this.#buffers = buffersOf(listOf(buffers), frames, take);
+      this.#offsets = listOf(offsets);
     }
-    for (const id of views) this.#objects[id] = this.#view(this.#nodeAt(id));
-    for (let id = 0; id < this.#nodes.length; id++) this.#fill(this.#nodeAt(id), this.#objects[id]);
-    return this.#value(root);
+    const root = this.#value();
+    for (let id = 0; id < this.#objects.length; id++) this.#contents(id);
+    return root;
   }
 
-  #nodeAt(id: number): readonly unknown[] {
-    return listOf(this.#nodes[id]);
+  #value(): unknown { // hot: per value
+    const value = this.#slot(false);
+    if (value === NOTHING) throw damaged("nothing in the place of a value");
+    return value;
   }
 
-  /** Creates the object of a node, still empty. */
-  #make(node: readonly unknown[], id: number): unknown {
-    switch (node[0]) {
-      case CloneKind.Array:
-      case CloneKind.Sparse:
-        return [];
+  /** @param isKey A key is compared with others. If a few bytes could repeat a long one, that took hours. */
+  #slot(isKey: boolean): unknown { // hot: per value
+    let value = this.#input.next();
+    if (typeof value === "number") return value;
+    if (value === null) {
+      const kind = indexOf(this.#input.next());
+      if (kind >= CloneKind.Array) return this.#add(kind, this.#newObject(kind));
+      if (kind === CloneKind.Nothing) return NOTHING;
+      if (kind === CloneKind.SameObject) return this.#sameObject();
+      if (kind === CloneKind.SameText && !isKey) return this.#sameText();
+      value = this.#primitiveOf(kind);
+    } else if (typeof value === "object") throw damaged("a slot that is none");
+    if (typeof value === "string" && value.length >= LONG_TEXT_LENGTH && !isKey) {
+      (this.#texts ??= new LongTexts()).note(value);
+    }
+    return value;
+  }
+
+  /** Reads a slot that makes no object, and repeats nothing. */
+  #primitive(): unknown {
+    const value = this.#input.next();
+    if (value === null) return this.#primitiveOf(indexOf(this.#input.next()));
+    if (typeof value === "object") throw damaged("a slot that is none");
+    return value;
+  }
+
+  #primitiveOf(kind: number): unknown {
+    if (kind === CloneKind.Null) return null;
+    if (kind === CloneKind.Undefined) return undefined;
+    if (kind === CloneKind.BigInt) return bigintOf(textOf(this.#input.next()));
+    if (kind === CloneKind.Utf16) return fromUtf16(this.#input.next());
+    throw damaged(`kind ${kind} in the wrong place`);
+  }
+
+  #sameObject(): object {
+    const id = indexOf(this.#input.next());
+    return this.#objects[id] ?? missing(`object ${id}`);
+  }
+
+  #sameText(): string {
+    const signature = indexOf(this.#input.next());
+    return this.#texts?.get(signature) ?? missing(`text ${signature}`);
+  }
+
+  #add(kind: number, object: object): object {
+    this.#kinds.push(kind);
+    this.#objects.push(object);
+    return object;
+  }
+
+  /** Reads the details of a slot, and makes its object, still without contents. */
+  #newObject(kind: number): object { // hot: per object
+    switch (kind) {
       case CloneKind.Object:
         return {};
+      case CloneKind.Date:
+        return new Date(numberOf(this.#input.next()));
+      case CloneKind.Array:
+        return this.#newArray(indexOf(this.#input.next()));
+      case CloneKind.Numbers:
+        return numbersOf(this.#input.next());
+      case CloneKind.Sparse:
+        return sparseArray(indexOf(this.#input.next()));
       case CloneKind.Bare:
-        return Object.create(null) as unknown;
+        return Object.create(null) as object;
       case CloneKind.Map:
         return new Map<unknown, unknown>();
       case CloneKind.Set:
         return new Set<unknown>();
-      case CloneKind.Date:
-        return new Date(numberOf(node[1]));
       case CloneKind.RegExp:
-        return this.#regExp(node);
+        return makeRegExp(textOf(this.#primitive()), textOf(this.#input.next()), indexOf(this.#input.next()));
       case CloneKind.Error:
-        return makeError(
-          textOf(this.#value(node[1])),
-          node.length > 3 ? textOf(this.#value(node[3])) : undefined,
-        );
-      case CloneKind.Buffer:
-        this.#starts[id] = indexOf(node[1]);
-        return this.#buffer(node[2], id);
-      case CloneKind.View:
-        return undefined;
+        return makeError(textOf(this.#primitive()), this.#primitive());
       case CloneKind.Boxed:
-        return Object(this.#value(node[1])) as unknown;
+        return Object(this.#primitive()) as object;
+      case CloneKind.Buffer: {
+        const buffer = this.#buffer();
+        this.exposesShared ||= !(buffer instanceof ArrayBuffer);
+        return buffer;
+      }
+      case CloneKind.View:
+        return this.#newView(textOf(this.#input.next()), this.#buffer(), indexOf(this.#input.next()));
       default:
-        throw damaged(`no kind ${String(node[0])}`);
+        return missing(`kind ${kind}`);
     }
   }
 
-  #fill(node: readonly unknown[], object: unknown): void {
-    switch (node[0]) {
-      case CloneKind.Array:
-        return this.#array(node, object as unknown[]);
-      case CloneKind.Sparse: {
-        const length = indexOf(node[1]);
-        if (length > LENGTH_MAX) throw damaged("an array that is too long");
-        expectElements(object as unknown[]); // a length alone must not take memory
-        (object as unknown[]).length = length;
-        return this.#properties(listOf(node[2]), object as object);
-      }
-      case CloneKind.Object:
-      case CloneKind.Bare:
-        return this.#properties(listOf(node[1]), object as object);
-      case CloneKind.Map: {
-        const slots = listOf(node[1]);
-        for (let i = 0; i + 1 < slots.length; i += 2) {
-          (object as Map<unknown, unknown>).set(this.#value(slots[i]), this.#value(slots[i + 1]));
-        }
-        return;
-      }
-      case CloneKind.Set:
-        for (const slot of listOf(node[1])) (object as Set<unknown>).add(this.#value(slot));
-        return;
-      case CloneKind.Error:
-        this.#error(listOf(node[2]), object as Error);
-        return restoreClass(object as Error);
-    }
+  #newArray(length: number): unknown[] {
+    if ((this.#elementsLeft -= length) < 0) throw damaged("an array that is too long");
+    return new Array<unknown>(length);
   }
 
-  #array(node: readonly unknown[], array: unknown[]): void {
-    const slots = listOf(node[1]);
-    array.length = slots.length;
-    for (let i = 0; i < slots.length; i++) {
-      const slot = slots[i];
-      if (Array.isArray(slot) && slot[0] === -1) continue;
-      array[i] = this.#value(slot);
-    }
-    if (node[2] === undefined) return;
-    const properties = listOf(node[2]);
-    if (properties.some((slot, i) => i % 2 === 0 && typeof slot === "string" && isIndex(slot))) {
-      throw damaged("an element as a property");
-    }
-    this.#properties(properties, array);
+  #buffer(): ArrayBufferLike {
+    const place = indexOf(this.#input.next());
+    return this.#buffers[place] ?? missing(`buffer ${place}`);
   }
 
-  #properties(slots: readonly unknown[], object: object): void {
-    let hasElements = Array.isArray(object);
-    for (let i = 0; i + 1 < slots.length; i += 2) {
-      const key = this.#value(slots[i]);
-      if (typeof key !== "string") throw damaged("a property whose name is no text");
-      if (Array.isArray(object) && key === "length") throw damaged("a length as a property");
-      if (!hasElements && isIndex(key)) {
-        expectElements(object);
-        hasElements = true;
-      }
-      const value = this.#value(slots[i + 1]);
-      // An assignment is several times as fast, but would call an inherited setter, such as `__proto__`.
-      if (key in object) define(object, key, value);
-      else (object as Record<string, unknown>)[key] = value;
-    }
-  }
-
-  #error(slots: readonly unknown[], error: Error): void {
-    for (let i = 0; i + 1 < slots.length; i += 2) {
-      const key = slots[i];
-      if (typeof key !== "string" || key === "name") throw damaged("an error's field");
-      const value = this.#value(slots[i + 1]);
-      if (ERROR_FIELDS.includes(key)) hide(error, key, value);
-      else define(error, key, value);
-    }
-  }
-
-  #regExp(node: readonly unknown[]): RegExp {
-    try {
-      const regExp = new RegExp(textOf(this.#value(node[1])), textOf(node[2]));
-      regExp.lastIndex = indexOf(node[3]);
-      return regExp;
-    } catch (cause) {
-      throw damaged("a RegExp that there is not here", cause);
-    }
-  }
-
-  #buffer(data: unknown, id: number): ArrayBufferLike {
-    if (data instanceof Uint8Array) return ownBytes(data).buffer;
-    const index = indexOf(data);
-    const bytes = this.#buffers[index];
-    if (bytes === undefined) throw damaged("a missing buffer");
-    if (this.#taken.has(index)) throw damaged("a buffer that occurs twice"); // each may be a copy
-    this.#taken.add(index);
-    const { buffer } = this.#take(bytes);
-    if (!(buffer instanceof ArrayBuffer)) (this.#shared ??= new Set()).add(id);
-    return buffer;
-  }
-
-  #view(node: readonly unknown[]): unknown {
-    const name = textOf(node[1]);
-    const bufferId = indexOf(listOf(node[2])[0]);
-    const buffer = this.#objects[bufferId] as ArrayBufferLike;
-    const isShared = this.#shared?.has(bufferId) === true;
-    if (!isShared && !(buffer instanceof ArrayBuffer)) throw damaged("a view of no buffer");
+  #newView(name: string, buffer: ArrayBufferLike, length: number): object {
+    const offset = indexOf(this.#offsets[this.#views++]);
     let view: ArrayBufferView | undefined;
     try {
-      view = makeView(name, buffer, indexOf(node[3]) - (this.#starts[bufferId] ?? 0), indexOf(node[4]));
+      view = makeView(name, buffer, offset, length);
     } catch (cause) {
       throw damaged("a view beyond its buffer", cause);
     }
     if (view === undefined) throw damaged(`no views are called "${name}" here`);
-    if (!isShared) return view;
+    if (buffer instanceof ArrayBuffer) return view;
     if (name !== "Buffer" && name !== "DataView") return lend(view);
     this.exposesShared = true;
     return view;
   }
 
-  #value(slot: unknown): unknown {
-    if (!Array.isArray(slot)) return slot;
-    if (slot.length === 0) return undefined;
-    const id = indexOf(slot[0], -3);
-    if (id === -2 && typeof slot[1] === "string") return bigintOf(slot[1]);
-    if (id === -3 && slot[1] instanceof Uint8Array) return fromUtf16(slot[1]);
-    if (id < 0 || id >= this.#objects.length) throw damaged(`no node ${id}`);
-    if (this.#shared?.has(id) === true) this.exposesShared = true;
-    return this.#objects[id];
+  #contents(id: number): void { // hot: per object
+    const object = this.#objects[id] as object;
+    const kind = this.#kinds[id];
+    if (kind === CloneKind.Object || kind === CloneKind.Bare) this.#fields(object as Record<string, unknown>);
+    else if (kind === CloneKind.Array) this.#elements(object as unknown[]);
+    else if (kind === CloneKind.Sparse) this.#arrayProperties(object, true);
+    else if (kind === CloneKind.Map) this.#entries(object as Map<unknown, unknown>);
+    else if (kind === CloneKind.Set) this.#members(object as Set<unknown>);
+    else if (kind === CloneKind.Error) this.#errorFields(object as Error);
+  }
+
+  #elements(array: unknown[]): void {
+    for (let i = 0; i < array.length; i++) {
+      const element = this.#slot(false);
+      if (element !== NOTHING) array[i] = element;
+    }
+    this.#arrayProperties(array, false);
+  }
+
+  #arrayProperties(array: object, isSparse: boolean): void {
+    for (let left = indexOf(this.#input.next()); left > 0; left--) {
+      const name = textOf(this.#primitive());
+      if (name === "length") throw damaged("a length as a property");
+      if (!isSparse && isIndex(name)) throw damaged("an element as a property");
+      put(array, name, this.#value());
+    }
+  }
+
+  #fields(object: Record<string, unknown>): void { // hot: per object
+    const shape = this.#input.next();
+    if (shape === null) return this.#properties(object);
+    const { names, hasIndex, hasInherited } = typeof shape === "number"
+      ? this.#shapes[shape] ?? missing(`shape ${shape}`)
+      : this.#newShape(listOf(shape));
+    if (hasIndex) expectElements(object);
+    else if (isWide(names.length)) wideRecords.expect(names);
+    for (let i = 0; i < names.length; i++) {
+      if (hasInherited) put(object, names[i] as string, this.#value());
+      else object[names[i] as string] = this.#value();
+    }
+  }
+
+  #newShape(names: readonly unknown[]): Shape {
+    if (!isShape(names)) throw damaged("a shape that is none");
+    const hasInherited = names.some((name) => name in Object.prototype);
+    const shape = { names, hasIndex: names.some(isIndex), hasInherited };
+    this.#shapes.push(shape);
+    return shape;
+  }
+
+  #properties(object: object): void {
+    const count = indexOf(this.#input.next());
+    let hasElements = false;
+    for (let i = 0; i < count; i++) {
+      const name = textOf(this.#primitive());
+      if (!hasElements && isIndex(name)) {
+        expectElements(object);
+        hasElements = true;
+      }
+      put(object, name, this.#value());
+    }
+  }
+
+  #entries(map: Map<unknown, unknown>): void {
+    for (let key = this.#slot(true); key !== NOTHING; key = this.#slot(true)) map.set(key, this.#value());
+  }
+
+  #members(set: Set<unknown>): void {
+    for (let key = this.#slot(true); key !== NOTHING; key = this.#slot(true)) set.add(key);
+  }
+
+  #errorFields(error: Error): void {
+    for (let left = indexOf(this.#input.next()); left > 0; left--) {
+      const name = this.#primitive();
+      if (typeof name !== "string" || name === "name") throw damaged("an error's field");
+      if (ERROR_FIELDS.includes(name)) hide(error, name, this.#value());
+      else define(error, name, this.#value());
+    }
+    restoreClass(error);
+  }
+}
+
+keepSpecimen(new CloneReader({ next: () => null }, 0));
+
+/** Returns the buffers of a table. */
+function buffersOf(
+  entries: readonly unknown[],
+  frames: readonly Uint8Array[],
+  take: Take,
+): ArrayBufferLike[] {
+  let taken = 0;
+  return entries.map((entry) => {
+    if (entry instanceof Uint8Array) return ownBytes(entry).buffer;
+    const index = indexOf(entry);
+    if (index < taken) throw damaged("a buffer that occurs twice"); // each may be a copy
+    taken = index + 1;
+    return take(frames[index] ?? missing(`frame ${index}`)).buffer;
+  });
+}
+
+/** An assignment is several times as fast as `define`, but would call an inherited setter: `__proto__`. */
+function put(object: object, name: string, value: unknown): void {
+  if (name in object) define(object, name, value);
+  else (object as Record<string, unknown>)[name] = value;
+}
+
+function sparseArray(length: number): unknown[] {
+  if (length > LENGTH_MAX) throw damaged("an array that is too long");
+  const array: unknown[] = [];
+  expectElements(array); // a length alone must not take memory
+  array.length = length;
+  return array;
+}
+
+function makeRegExp(source: string, flags: string, lastIndex: number): RegExp {
+  try {
+    return Object.assign(new RegExp(source, flags), { lastIndex });
+  } catch (cause) {
+    throw damaged("a RegExp that there is not here", cause);
   }
 }
 
@@ -305,7 +384,7 @@ function bigintOf(text: string): bigint {
 }
 
 /** @param family Says that it is of a class of the platform: `"DOMException"`, or one in `"Deno.errors"`. */
-function makeError(name: string, family: string | undefined): Error {
+function makeError(name: string, family: unknown): Error {
   if (family === "DOMException") return new DOMException("", name);
   const classes = family === "Deno.errors" ? DENO_ERRORS : ERRORS;
   const Known = Object.hasOwn(classes, name) ? classes[name] : undefined;
@@ -327,7 +406,8 @@ function hide(error: Error, key: string, value: unknown): void {
   Object.defineProperty(error, key, { value, writable: true, enumerable: false, configurable: true });
 }
 
-function fromUtf16(bytes: Uint8Array): string {
+function fromUtf16(bytes: unknown): string {
+  if (!(bytes instanceof Uint8Array)) throw damaged("a text without bytes");
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const parts: string[] = [];
   for (let at = 0; at + 1 < bytes.byteLength;) {
@@ -347,8 +427,13 @@ function textOf(value: unknown): string {
 }
 
 function listOf(value: unknown): readonly unknown[] {
-  if (!Array.isArray(value)) throw damaged("a node that is no list");
+  if (!Array.isArray(value)) throw damaged("a list that is none");
   return value;
+}
+
+function numbersOf(value: unknown): readonly unknown[] {
+  if (Array.isArray(value) && isNumberList(value)) return value;
+  throw damaged("numbers that are none");
 }
 
 function numberOf(value: unknown): number {
@@ -356,9 +441,13 @@ function numberOf(value: unknown): number {
   return value;
 }
 
-function indexOf(value: unknown, min = 0): number {
-  if (typeof value === "number" && Number.isSafeInteger(value) && value >= min) return value;
+function indexOf(value: unknown): number {
+  if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
   throw damaged("an index that is none");
+}
+
+function missing(what: string): never {
+  throw damaged(`no ${what}`);
 }
 
 function damaged(reason: string, cause?: unknown): SerializationError {

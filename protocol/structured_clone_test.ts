@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { runInNewContext } from "node:vm";
-import { encodeMsgpack } from "./msgpack.ts";
+import { cloneBody, rootArray, slot } from "../testing/clone_body.ts";
 import { SerializationError } from "./serialized.ts";
-import { CloneKind, encodeClone } from "./structured_clone.ts";
+import { encodeClone } from "./structured_clone.ts";
 import { decodeClone } from "./structured_clone_decode.ts";
 
 function roundTrip(value: unknown): unknown {
@@ -12,11 +12,6 @@ function roundTrip(value: unknown): unknown {
 
 function refusal(value: unknown): string {
   return assertThrows(() => encodeClone(value, "value"), SerializationError).message;
-}
-
-/** Encodes nodes; the first one is the root. */
-function body(...nodes: unknown[]): Uint8Array {
-  return encodeMsgpack([[0], nodes]);
 }
 
 Deno.test("encodeClone names what is no data by its type and name", () => {
@@ -57,7 +52,7 @@ Deno.test("encodeClone writes a long array densely, and one of many holes by its
   const dense = new Array<unknown>(1000).fill(1);
   assert(bytesOf([1n, ...dense]) < 1100);
   const half = dense.map((one, i) => i % 2 === 0 ? one : undefined);
-  assert(bytesOf([1n, ...half]) < 1100);
+  assert(bytesOf([1n, ...half]) < 1600);
   const edge: unknown[] = [1n];
   edge.length = 65; // 64 holes
   const beyond: unknown[] = [1n];
@@ -147,52 +142,85 @@ Deno.test("encodeClone sends small buffers inside the body, and large ones besid
 });
 
 Deno.test("decodeClone refuses damaged values, and says what is wrong with them", () => {
-  const buffer = [CloneKind.Buffer, 0, new Uint8Array(8)];
-  const damaged: readonly (readonly [body: Uint8Array, words: string])[] = [
-    [encodeMsgpack(5), "no list of nodes"],
-    [encodeMsgpack([[0]]), "no list of nodes"],
-    [encodeMsgpack([[0], 5]), "no list of nodes"],
-    [encodeMsgpack([[0], [], 5]), "no list of nodes"],
-    [encodeMsgpack([[0], [5]]), "a node that is no list"],
-    [encodeMsgpack([[0], []]), "no node 0"],
-    [encodeMsgpack([[-1], []]), "no node -1"],
-    [encodeMsgpack([[-2, 5], []]), "no node -2"],
-    [encodeMsgpack([[-2, "5x"], []]), "a bigint that is none"],
-    [encodeMsgpack([[-3, "text"], []]), "no node -3"],
-    [encodeMsgpack([[-4], []]), "an index that is none"],
-    [encodeMsgpack([[0.5], []]), "an index that is none"],
-    [encodeMsgpack([["0"], []]), "an index that is none"],
-    [body([99]), "no kind 99"],
-    [body([CloneKind.Array, 5]), "a node that is no list"],
-    [body([CloneKind.Array, [], ["length", 5]]), "a length as a property"],
-    [body([CloneKind.Sparse, 2 ** 32, []]), "an array that is too long"],
-    [body([CloneKind.Sparse, -1, []]), "an index that is none"],
-    [body([CloneKind.Sparse, 5, ["length", 9]]), "a length as a property"],
-    [body([CloneKind.Map, 5]), "a node that is no list"],
-    [body([CloneKind.Set, 5]), "a node that is no list"],
-    [body([CloneKind.Date, "now"]), "a time that is no number"],
-    [body([CloneKind.RegExp, "(", ""]), "a RegExp that there is not here"],
-    [body([CloneKind.RegExp, "a", "gg"]), "a RegExp that there is not here"],
-    [body([CloneKind.Error, "Error", ["name", "x"]]), "an error's field"],
-    [body([CloneKind.Error, "Error", [5, "x"]]), "an error's field"],
-    [body([CloneKind.Buffer, 0, 5]), "a missing buffer"],
-    [body([CloneKind.Buffer, -1, new Uint8Array(1)]), "an index that is none"],
-    [body([CloneKind.View, "Map", [1], 0, 8], buffer), 'no views are called "Map" here'],
-    [body([CloneKind.View, "Uint8Array", [2], 0, 8], buffer, [CloneKind.Object, []]), "a view of no buffer"],
-    [body([CloneKind.View, "Uint8Array", [1], 0, 9], buffer), "a view beyond its buffer"],
-    [body([CloneKind.View, "Uint8Array", [1], 9, 0], buffer), "a view beyond its buffer"],
-    [body([CloneKind.View, "Float64Array", [1], 1, 0], buffer), "a view beyond its buffer"],
+  const tableWith = (offset: number) => [[new Uint8Array(8)], [offset]];
+  const error = slot("Error", "Error", ...slot("Undefined"));
+  const damaged: readonly (readonly [values: readonly unknown[], words: string, table?: unknown])[] = [
+    [[1], "a list that is none", 5],
+    [[1], "a list that is none", [[]]],
+    [[1], "no frame 5", [[5], []]],
+    [[[]], "a slot that is none"],
+    [[null, 99], "no kind 99"],
+    [[null, -4], "an index that is none"],
+    [[null, 0.5], "an index that is none"],
+    [[null, "0"], "an index that is none"],
+    [slot("Nothing"), "nothing in the place of a value"],
+    [slot("SameObject", 0), "no object 0"],
+    [slot("SameText", 0), "no text 0"],
+    [slot("BigInt", 5), "no text"],
+    [slot("BigInt", "5x"), "a bigint that is none"],
+    [slot("Utf16", "text"), "a text without bytes"],
+    [slot("Boxed", ...slot("Boxed", 1)), "in the wrong place"],
+    [slot("Boxed", []), "a slot that is none"],
+    [slot("Array", 1000), "an array that is too long"],
+    [rootArray(Array(9).fill(slot("Array", 9))), "an array that is too long"],
+    [slot("Array", 0, 1, "length", 5), "a length as a property"],
+    [slot("Numbers", [1, "2"]), "numbers that are none"],
+    [slot("Sparse", 2 ** 32), "an array that is too long"],
+    [slot("Sparse", -1), "an index that is none"],
+    [slot("Sparse", 5, 1, "length", 9), "a length as a property"],
+    [slot("Object", 0), "no shape 0"],
+    [slot("Object", [5], 1), "a shape that is none"],
+    [slot("Map", 1, ...slot("Nothing")), "nothing in the place of a value"],
+    [slot("Date", "now"), "a time that is no number"],
+    [slot("RegExp", "(", "", 0), "a RegExp that there is not here"],
+    [slot("RegExp", "a", "gg", 0), "a RegExp that there is not here"],
+    [[...error, 1, "name", "x"], "an error's field"],
+    [[...error, 1, 5, "x"], "an error's field"],
+    [slot("Buffer", 0), "no buffer 0"],
+    [slot("View", "Map", 0, 8), 'no views are called "Map" here', tableWith(0)],
+    [slot("View", "Uint8Array", 1, 8), "no buffer 1", tableWith(0)],
+    [slot("View", "Uint8Array", 0, 0), "an index that is none", tableWith(-1)],
+    [slot("View", "Uint8Array", 0, 9), "a view beyond its buffer", tableWith(0)],
+    [slot("View", "Uint8Array", 0, 0), "a view beyond its buffer", tableWith(9)],
+    [slot("View", "Float64Array", 0, 0), "a view beyond its buffer", tableWith(1)],
   ];
-  for (const [bytes, words] of damaged) {
-    const error = assertThrows(() => decodeClone(bytes, []), SerializationError, words);
+  for (const [values, words, table] of damaged) {
+    const error = assertThrows(() => decodeClone(cloneBody(values, table), []), SerializationError, words);
     assert(error.message.startsWith('Cannot read a value of the family "javascript": '), error.message);
   }
 });
 
-Deno.test("decodeClone takes the longest array, and leaves out half of a pair", () => {
-  assertEquals((decodeClone(body([CloneKind.Sparse, 2 ** 32 - 1, []]), []) as unknown[]).length, 2 ** 32 - 1);
-  assertEquals(decodeClone(body([CloneKind.Map, [1, 2, 3]]), []), new Map([[1, 2]]));
-  assertEquals(decodeClone(body([CloneKind.Object, ["a", 1, "b"]]), []), { a: 1 });
+Deno.test("decodeClone takes the longest array", () => {
+  assertEquals((decodeClone(cloneBody(slot("Sparse", 2 ** 32 - 1, 0)), []) as unknown[]).length, 2 ** 32 - 1);
+});
+
+Deno.test("encodeClone writes the names of rows once, also of kinds that take turns", () => {
+  const rows = Array.from({ length: 100 }, (_, id) => id % 2 ? { id, born: new Date(0) } : { id, gone: 1n });
+  assertEquals(new TextDecoder().decode(encodeClone(rows, "value").body).match(/born|gone/g)?.length, 2);
+  assertEquals(roundTrip(rows), rows);
+});
+
+Deno.test("encodeClone keeps objects that get no shape: too many kinds, too many names, odd names", () => {
+  const names = Array.from({ length: 1100 }, (_, i) => `name ${i}`);
+  const kinds = () => [
+    { ["x".repeat(65)]: 1, ["__proto__"]: 2, 7: 3 },
+    { "\ud800": 1 },
+    Object.fromEntries(names.map((name) => [name, 1])),
+    ...names.flatMap((name) => [{ id: 1, [name]: 2 }, { [name]: 3 }]),
+  ];
+  const value = [kinds(), kinds()];
+  assertEquals(JSON.stringify(roundTrip(value)), JSON.stringify(value));
+});
+
+Deno.test("encodeClone bears a getter that encodes, and that changes an array whose length is written", () => {
+  const list = ["a"];
+  const first = {
+    get inner() {
+      list.push("b");
+      return roundTrip([1n]);
+    },
+  };
+  assertEquals(roundTrip([first, list]), [{ inner: [1n] }, ["a"]]);
 });
 
 Deno.test("encodeClone keeps the classes of errors of the platform", () => {

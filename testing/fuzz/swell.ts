@@ -10,7 +10,7 @@ import { encodeFrames } from "../../protocol/frames.ts";
 import { encodeMessage } from "../../protocol/message.ts";
 import { encodeMsgpack } from "../../protocol/msgpack.ts";
 import { Serialized } from "../../protocol/serialized.ts";
-import { CloneKind } from "../../protocol/structured_clone.ts";
+import { cloneBody, rootArray, slot } from "../clone_body.ts";
 import type { Random } from "../../internal/random.ts";
 import { type Corpus, flat } from "./corpus.ts";
 
@@ -85,18 +85,23 @@ function nested(depth: number): unknown {
 
 /** A result whose parts are long, or the same, without having many bytes. */
 function largeValue(random: Random): Serialized {
-  const node = (): unknown => {
-    switch (random.below(4)) {
+  const length = random.pick([2, 2, TIMES]); // that arrays claim; they have two elements
+  const part = (): readonly [slot: unknown[], contents: unknown[]] => {
+    switch (random.below(5)) {
       case 0:
-        return [CloneKind.Sparse, random.pick([1000, 100_000, 1_000_000]), []];
+        return [slot("Sparse", random.pick([1000, 100_000, 1_000_000])), [0]];
       case 1:
-        return [CloneKind.Object, [String(random.below(5000)), 1]];
+        return [slot("Object"), [[String(random.below(5000))], 1]];
       case 2:
-        return [CloneKind.Buffer, 0, 0];
+        return [slot("Object"), [null, 1, String(random.below(5000)), 1]];
+      case 3:
+        return [slot("Buffer", 0), []];
       default:
-        return [CloneKind.Array, [[0], [1]]];
+        return [slot("Array", length), [...slot("SameObject", 0), ...slot("SameObject", 1), 0]];
     }
   };
-  const body = encodeMsgpack([[0], Array.from({ length: 2 + random.below(TIMES) }, node)]);
+  const parts = Array.from({ length: 2 + random.below(TIMES) }, part);
+  const values = [...rootArray(parts.map(([made]) => made)), ...parts.flatMap(([, contents]) => contents)];
+  const body = cloneBody(values, [Array(random.pick([1, 1, TIMES])).fill(0), []]);
   return new Serialized({ serializer: "javascript" }, [body, new Uint8Array(5000)]);
 }

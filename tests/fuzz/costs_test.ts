@@ -3,7 +3,7 @@ import { decodeLimits } from "../../protocol/message.ts";
 import { decodeMsgpack } from "../../protocol/msgpack.ts";
 import { Decoder } from "../../protocol/msgpack_decode.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/serialized.ts";
-import { CloneKind } from "../../protocol/structured_clone.ts";
+import { deserializeValue } from "../../protocol/values.ts";
 import { corpus } from "../../testing/fuzz/corpus.ts";
 import { fuzzCosts, type Measured, SOUND } from "../../testing/fuzz/costs.ts";
 import { FuzzFinding } from "../../testing/fuzz/fuzz.ts";
@@ -34,10 +34,9 @@ const PLANTED: readonly (readonly [bug: string, code: Partial<Measured>, found: 
   ["metrics that are kept as they came", { parse: ({ metrics }) => ({ metrics }) }, "deep, are kept of"],
   ["arrays that have memory for their length", {
     deserialize: (payload) => {
-      const [, nodes] = decodeMsgpack(payload.frames[0] ?? new Uint8Array()) as [unknown, unknown[][]];
-      return nodes.filter(([kind]) => kind === CloneKind.Sparse).map(([, length]) => {
+      return (deserializeValue(payload) as unknown[]).filter(Array.isArray).map(({ length }) => {
         const array: unknown[] = [];
-        array.length = Number(length);
+        array.length = length;
         return array;
       });
     },
