@@ -51,22 +51,38 @@ export interface ModuleGraph {
 /** What a file loads. */
 interface Imports {
   /** Names that it imports. */
-  readonly names: Set<string>;
+  readonly names: ReadonlySet<string>;
   /** Names that it requires. */
   readonly required: readonly string[];
   /** Whether the file could be parsed; else these are guesses. */
   readonly areSure: boolean;
 }
 
-interface File {
-  readonly text: string;
+/** What depends only on the bytes of a file. */
+interface Scanned extends Imports {
+  /** Their SHA-256. */
   readonly content: string;
+  /** The text for workers, once it was uploaded. */
+  runnable?: string;
+}
+
+interface File {
+  readonly bytes: Uint8Array;
+  readonly scanned: Scanned;
   readonly imported: Set<string>;
   /** What its version depends on: its text, and what the names in it mean. */
   needs: string;
 }
 
-const ABSENT: File = { text: "", content: "", imported: new Set(), needs: "" };
+const ABSENT: File = {
+  bytes: new Uint8Array(0),
+  scanned: { content: "", names: new Set(), required: [], areSure: true },
+  imported: new Set(),
+  needs: "",
+};
+
+/** By URL, for the latest text of each file. A program may call `remoteModule` for each task. */
+const scans = new Map<string, Scanned>();
 
 /**
  * Reads the module at `url` and the local modules that it imports. Returns undefined if the module is neither
@@ -99,12 +115,11 @@ export function readModuleGraph(
       continue;
     }
     unread.delete(at);
-    const text = textFrom(bytes);
-    const content = sha256(bytes);
-    const file: File = { text, content, imported: new Set(), needs: content };
+    const scanned = scan(at, bytes);
+    const file: File = { bytes, scanned, imported: new Set(), needs: scanned.content };
     files.set(at, file);
-    const { names, required, areSure } = at.endsWith(".wasm") ? importsOfWasm(bytes) : importsOf(text, at);
-    for (const target of requiredFiles(required, at)) {
+    const names = new Set(scanned.names);
+    for (const target of requiredFiles(scanned.required, at)) {
       names.delete(target.name);
       file.imported.add(target.url);
       stack.push(target.url);
@@ -113,7 +128,7 @@ export function readModuleGraph(
       const own = scoped(name, at) ?? remapped(absolute(name, at));
       const table = own === undefined ? imports : Object.assign(scopes[at] ??= {}, { [name]: own });
       const target = own === undefined ? resolveFrom(at, name, imports, resolve) : localFile(own);
-      pinPackage(at, name, table, areSure);
+      pinPackage(at, name, table, scanned.areSure);
       const mapped = Object.hasOwn(table, name) ? table[name] : undefined;
       if (mapped !== undefined) file.needs += ` ${name} ${mapped}`;
       if (isFromWeb(mapped ?? name)) fromWeb.set(mapped ?? name, at);
@@ -124,7 +139,10 @@ export function readModuleGraph(
   }
   if (!files.has(url)) return undefined;
   const present = Array.from(files).filter(([, file]) => file !== ABSENT);
-  const texts = isUploaded && Object.fromEntries(present.map(([at, { text }]) => [at, runnable(at, text)]));
+  const texts = isUploaded &&
+    Object.fromEntries(
+      present.map(([at, { scanned, bytes }]) => [at, scanned.runnable ??= runnable(at, textFrom(bytes))]),
+    );
   const pins = Array.from(fromWeb, ([target, importer]) => webPins(target, importer));
   return {
     files: versionsOf(files),
@@ -133,6 +151,19 @@ export function readModuleGraph(
     ...texts && { texts },
     ...pins.length > 0 && { web: joined(pins) },
   };
+}
+
+function scan(url: string, bytes: Uint8Array): Scanned {
+  const content = sha256(bytes);
+  const known = scans.get(url);
+  if (known?.content === content) return known;
+  const scanned = {
+    content,
+    ...url.endsWith(".wasm") ? importsOfWasm(bytes) : importsOf(textFrom(bytes), url),
+  };
+  if (scans.size >= FILES_MAX) scans.clear();
+  scans.set(url, scanned);
+  return scanned;
 }
 
 function joined(pins: readonly WebPins[]): WebPins {
@@ -327,7 +358,7 @@ function versionsOf(files: ReadonlyMap<string, File>): ModuleGraph["files"] {
     return version;
   };
   return Object.fromEntries(
-    Array.from(files, ([url, { content }]) => [url, [known.get(url) ?? versionOf(url), content]]),
+    Array.from(files, ([url, { scanned }]) => [url, [known.get(url) ?? versionOf(url), scanned.content]]),
   );
 }
 

@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertNotEquals, assertStringIncludes, assertThrows } from "@std/assert";
+import { runtime } from "../../internal/runtime.ts";
 import { captureLog } from "../../testing/logs.ts";
 import { readModuleGraph } from "./module_graph.ts";
 
@@ -231,4 +232,18 @@ Deno.test("readModuleGraph warns of a module from the Web whose text can change"
     `different texts of "https://a.example/lib.ts"`,
   );
   assertEquals(warnings("https://a.example/lib@1.2.3/mod.ts"), []);
+});
+
+Deno.test("readModuleGraph compiles a file again only if its text has changed", async () => {
+  await using files = await write({ "a.ts": 'import "./b.ts";', "b.ts": "", "c.ts": "" });
+  const read = () => readModuleGraph(files.url("a.ts"), undefined, true);
+  const first = read();
+  const { compile } = runtime;
+  const compiled = new Set<string>();
+  Object.assign(runtime, { compile: (text: string) => (compiled.add(text), compile?.(text)) });
+  using _ = { [Symbol.dispose]: () => Object.assign(runtime, { compile }) };
+  assertEquals([read(), compiled.size], [first, 0]);
+  files.put("b.ts", 'import "./c.ts";');
+  assertStringIncludes(read()?.texts?.[files.url("b.ts")] ?? "", "c.ts");
+  assertEquals([...compiled], ['import "./c.ts";', ""]);
 });
