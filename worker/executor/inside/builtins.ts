@@ -19,6 +19,12 @@ const GLOBALS =
   "BigInt64Array BigUint64Array Iterator TextDecoder TextEncoder parseInt parseFloat isNaN isFinite encodeURIComponent " +
   "decodeURIComponent encodeURI decodeURI eval";
 
+/**
+ * Are put back, but count as no change. Many libraries set them when they are imported, and work as well
+ * without. A new thread would import them again, for each task.
+ */
+const STACK_SETTINGS: readonly string[] = ["Error.stackTraceLimit", "Error.prepareStackTrace"];
+
 /** Original state of a built-in property. */
 interface Slot {
   readonly owner: object;
@@ -89,8 +95,10 @@ export class Builtins {
     for (let i = 0; i < this.#slots.length; i++) {
       const slot = this.#slots[i] as Slot;
       if (isAsBefore(slot)) continue;
+      const isBack = defineProperty(slot.owner, slot.key, slot.before);
+      if (isBack && isIn(STACK_SETTINGS, slot.name)) continue;
       name ||= slot.name;
-      isRepaired = defineProperty(slot.owner, slot.key, slot.before) && isRepaired;
+      isRepaired &&= isBack;
     }
     for (const one of arrays) {
       const stripped = strip(one);

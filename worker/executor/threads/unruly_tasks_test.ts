@@ -293,3 +293,15 @@ Deno.test("ThreadExecutor names the task that ran out of memory, and nothing tha
     /Cannot finish task \\"hog\\": its thread ran out of memory: \\"distributed\.worker\.thread-heap\\" is 32 MiB/,
   );
 });
+
+Deno.test("ThreadExecutor keeps a thread whose task has changed only how stacks are made, as Babel does", async () => {
+  await using harness = await Harness.start();
+  const look = () => [Reflect.get(globalThis, "mark"), Error.stackTraceLimit, new Error().stack === "own"];
+  const [, limit] = await harness.run(look, [], { key: "before" }) as unknown[];
+  const change = () => {
+    Reflect.set(globalThis, "mark", "same thread");
+    Object.assign(Error, { stackTraceLimit: 77, prepareStackTrace: () => "own" });
+  };
+  await harness.run(change, [], { key: "change" });
+  assertEquals(await harness.run(look, [], { key: "after" }), ["same thread", limit, false]);
+});
