@@ -507,3 +507,26 @@ Deno.test("A function that imports a name which its worker does not know fails w
   const { message } = await assertRejects(() => future.result(), Error);
   assertMatch(message, /^Module "no-such-name" not found: .* Import "npm:no-such-name" or a URL/);
 });
+
+Deno.test("remoteModule: a package can require an ES module that imports others, as those of Express do", async () => {
+  await using modules = await makeModules('export { default as version } from "./load.cjs";');
+  await Deno.mkdir(new URL("node_modules/mixed", modules.url), { recursive: true });
+  const files = {
+    "load.cjs": 'module.exports = require("mixed").version + require("./space.json");',
+    "space.json": '" "',
+    "node_modules/mixed/package.json": '{ "main": "main.cjs" }',
+    "node_modules/mixed/main.cjs": 'module.exports = require("./outer.mjs");',
+    "node_modules/mixed/outer.mjs": 'export { default as version } from "./inner.cjs";',
+    "node_modules/mixed/inner.cjs": 'module.exports = require("./version.json");',
+    "node_modules/mixed/version.json": '"v1"',
+  };
+  for (const [name, text] of Object.entries(files)) {
+    await Deno.writeTextFile(new URL(name, modules.url), text);
+  }
+  await using cluster = await startCluster({ nWorkers: 1 });
+  assertEquals(await cluster.client.submit(remoteModule<Tasks>(modules.url).answer, 1).result(), "v1 true");
+  modules.write('export const version = "v2 ";');
+  const { answer } = remoteModule<Tasks>(modules.url);
+  modules.write('export const version = "v3 ";');
+  await assertRejects(() => cluster.client.submit(answer, 1).result(), TaskError, "has another text here");
+});

@@ -10,9 +10,9 @@ import * as modules from "node:module"; // Bun has no hooks, and loads this modu
 import { messageOf } from "../../../internal/errors.ts";
 import { importModule } from "../../../internal/import_module.ts";
 import { fetchModule } from "./fetch_module.ts";
+import { setLoadHook } from "./load_hook.ts";
 import { findLockedName, lockedName } from "./locked_ranges.ts";
 import { noteResolved } from "./missing_import.ts";
-import { loadRequired } from "./require_formats.ts";
 import { requireByVersion, type VersionedFile } from "./require_versions.ts";
 import { pinnedName } from "./web_packages.ts";
 import { checkImport, noteImport, noteLoad, type WebPins } from "./web_texts.ts";
@@ -115,7 +115,8 @@ export function withoutVersions(text: string): string {
 export function setHooks(): void {
   if (areHooksSet) return;
   areHooksSet = true;
-  requireByVersion((url) => versionedFiles.has(url), requiredFile);
+  const isVersioned = (url: string) => versionedFiles.has(url);
+  requireByVersion(isVersioned, requiredFile);
   modules.registerHooks({
     resolve: (name, context, next) => {
       // In `node_modules`, Deno would drop the version.
@@ -140,24 +141,19 @@ export function setHooks(): void {
       noteImport(parentURL, wanted, url);
       return { ...found, url };
     },
-    load: (url, context, next) => {
-      if (/^https?:/.test(url) && context.importAttributes?.["type"] !== "text") noteLoad(url);
-      const module = known.get(url);
-      const read = () =>
-        isWasmFile(url)
-          ? { format: "module" as const, source: wasmModule(url), shortCircuit: true }
-          : next(url, context);
-      if (context.conditions.includes("require")) return loadRequired(url, read);
-      if (module === undefined) return read();
-      const source = module.text;
-      if (source !== undefined) {
-        const format = new URL(module.url).pathname.endsWith(".json") ? "json" : "module";
-        return { format, source, shortCircuit: true };
-      }
-      checkContent(module);
-      return read();
-    },
   });
+  setLoadHook((url, context, next) => {
+    if (/^https?:/.test(url) && context.importAttributes?.["type"] !== "text") noteLoad(url);
+    const module = known.get(url);
+    if (module?.text !== undefined) {
+      const format = new URL(module.url).pathname.endsWith(".json") ? "json" : "module";
+      return { format, source: module.text, shortCircuit: true };
+    }
+    if (module !== undefined) checkContent(module);
+    return isWasmFile(url)
+      ? { format: "module", source: wasmModule(url), shortCircuit: true }
+      : next(url, context);
+  }, isVersioned);
 }
 
 /** Returns what the client's import map makes of a name that a module imports. */
