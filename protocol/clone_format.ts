@@ -8,8 +8,8 @@
  * 2. The *slot* of the root.
  * 3. The *contents* of each object, in the order in which slots have made them. So there is no recursion.
  *
- * A slot is a boolean, a number or a text. Anything else is nil, a {@linkcode CloneKind}, and its *details*.
- * *Properties* are their number, and two slots for each: name and value.
+ * A boolean, a number or a text is its own slot. Any other slot is nil, a {@linkcode CloneKind}, and its
+ * *details*. *Properties* are their number, and two slots for each: name and value.
  *
  * @module
  */
@@ -24,7 +24,10 @@ export const CloneKind = {
   BigInt: 3,
   /** A text that is not well-formed. Details: its bytes in UTF-16. */
   Utf16: 4,
-  /** Details: a signature (`long_texts.ts`). Stands for the first text that had it. Never a name or key. */
+  /**
+   * Details: a signature (`long_texts.ts`). Stands for the first long text that had it. Names, keys and slots
+   * among details neither are of this kind, nor count as that first text.
+   */
   SameText: 5,
   /** Details: the number of an object. */
   SameObject: 6,
@@ -75,9 +78,10 @@ export const DENO_ERRORS: Readonly<Record<string, new (message?: string) => Erro
 /** A longer bigint is written in hexadecimal: to read it takes the time of its length, not of its square. */
 export const DECIMALS_MAX = 1000;
 
-/** Limits of a shape. A few bytes repeat it, and they must not stand for much. */
-const SHAPE_NAMES_MAX = 256;
-const SHAPE_NAME_LENGTH_MAX = 64;
+/** Names of a shape, at most. A few bytes repeat it, and they must not stand for much. */
+export const SHAPE_NAMES_MAX = 256;
+/** Characters of each, at most. */
+export const SHAPE_NAME_LENGTH_MAX = 64;
 
 /** Whether these names can be a shape. */
 export function isShape(names: readonly unknown[]): names is readonly string[] {

@@ -148,6 +148,7 @@ const REFUSED: Readonly<Record<string, readonly [value: unknown, path: string, r
   ],
   "a Set with a symbol": [[Object.assign(new Set(), { [Symbol("s")]: 1 })], "value[0][Symbol(s)]", /symbols/],
   "a Date with a property": [Object.assign(new Date(0), { zone: "x" }), "value.zone", /a Date can't be sent/],
+  "a RegExp at no position": [Object.assign(/a/, { lastIndex: -1 }), "value.lastIndex", /no position/],
   "a function": [{ f: () => 1 }, "value.f", /is no data/],
   "a symbol": [[Symbol("s")], "value[0]", /is no data/],
   "a promise": [{ p: Promise.resolve(1) }, "value.p", /a promise has to be awaited first/],

@@ -12,7 +12,7 @@ import { decodeError, type RemoteErrorInfo } from "./remote_error.ts";
 import { SerializationError, Serialized } from "./serialized.ts";
 import { encodeClone } from "./structured_clone.ts";
 import { decodeClone } from "./structured_clone_decode.ts";
-import { deserializeValue } from "./values.ts";
+import { deserializeValue, payloadForPython, serializeValue } from "./values.ts";
 
 const MIB = 2 ** 20;
 
@@ -232,4 +232,22 @@ Deno.test("decodeError hashes no numbers, and reads the error all the same", () 
   // Each would be compared with all before it, for minutes.
   const error = pickled("cbuiltins\nValueError\n\x8c\x01x(", collidingIntegers(79_000), "\x91\x86R");
   assertEquals(decodeError(error).message, "('x', <object>)");
+});
+
+Deno.test("payloadForPython does not write out what a clone says in few bytes", () => {
+  let key: unknown = 1;
+  for (let i = 0; i < 16; i++) key = [key, key];
+  const names = Array.from({ length: 100 }, (_, i) => String(i).padEnd(64, "€"));
+  const rows = Array.from({ length: 500 }, () => Object.fromEntries(names.map((name) => [name, 1])));
+  for (const value of [new Set([key]), [undefined, rows]]) {
+    const payload = serializeValue(value);
+    const { header, nbytes } = payloadForPython(payload);
+    assert(header["serializer"] === "pickle" && nbytes < 10 * payload.nbytes, `${nbytes} bytes`);
+  }
+  const holes = payloadForPython(serializeValue({ byId: Object.assign([], { 5_000_000: 1 }) }));
+  assertThrows(
+    () => deserializeValue(holes),
+    SerializationError,
+    '"value.byId" to Python: it has too many holes',
+  );
 });

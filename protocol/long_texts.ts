@@ -1,6 +1,7 @@
 /**
  * Finds long texts that occur again in a value, such as the `input` of each match of a regular expression.
- * A `Map` with texts as keys would read all of each, and compare the longest with all of their length.
+ * A `Map` with texts as keys would be slow: V8 hashes each character, or from 16,384 on none at all. So a
+ * text is found by a *signature* of a few. If another text has taken its signature, it is written each time.
  *
  * @module
  */
@@ -13,16 +14,22 @@ export const LONG_TEXT_LENGTH = 1024;
 /** Characters that count: so many at each end of a text, and so many spread over it. */
 const SAMPLES = 12;
 
-/** Returns a number that is the same for equal long texts. A change of it raises `WIRE_VERSION`. */
+/** Bits that the length of a text leaves in a safe integer. */
+const HASH_BITS = 22;
+
+/**
+ * Returns a number that is the same for equal long texts, and never for those of different lengths. A change
+ * of it raises `WIRE_VERSION`.
+ */
 export function signatureOf(text: string): number {
   const { length } = text;
   const stride = Math.floor(length / (SAMPLES + 1));
   let hash = length;
   for (let i = 1; i <= SAMPLES; i++) {
     const sample = codeAt(text, i - 1) ^ codeAt(text, i * stride) << 8 ^ codeAt(text, length - i) << 16;
-    hash = Math.imul(hash ^ hash >>> 15 ^ sample, 0x01000193);
+    hash = Math.imul(hash ^ hash >>> 15 ^ sample, 0x9e3779b1);
   }
-  return hash >>> 2;
+  return length * 2 ** HASH_BITS + (hash >>> 32 - HASH_BITS);
 }
 
 /** The long texts of one value: the first for each signature. */

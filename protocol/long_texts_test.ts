@@ -28,3 +28,8 @@ Deno.test("serializeValue tells texts with one signature apart, wherever they fi
   const texts = new Map([..."abaabb"].map((one, i) => [i, one.padStart(20).padEnd(LONG_TEXT_LENGTH)]));
   assertEquals(deserializeValue(payloadForPython(serializeValue(texts))), texts);
 });
+
+Deno.test("signatureOf is never the same for texts of different lengths", () => {
+  const signatures = Array.from({ length: 100 }, (_, i) => signatureOf(TEXT.slice(0, LONG_TEXT_LENGTH + i)));
+  assertEquals(signatures, signatures.toSorted((a, b) => a - b));
+});

@@ -5,12 +5,15 @@
  * @module
  */
 
+import { SHAPE_NAME_LENGTH_MAX, SHAPE_NAMES_MAX } from "./clone_format.ts";
 import { LONG_TEXT_LENGTH, signatureOf } from "./long_texts.ts";
 import { PERSISTENT, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { ByteWriter } from "./pickle_bytes.ts";
 import { SerializationError } from "./serialized.ts";
 
 const DEPTH_MAX = 100;
+/** Longer names are written once, if the shape of a clone could repeat them. */
+const SHORT_NAME = 12;
 
 /** The writer of the last pickle, for the next one. It is taken while in use: a getter could pickle, too. */
 let spare: ByteWriter | undefined;
@@ -50,8 +53,10 @@ class Pickler {
   readonly #out: ByteWriter;
   /** The objects that were written, and their places in the memo of the reader. */
   readonly #memo = new Map<object, number>();
-  /** The latest long text with each signature. With the first, a peer could keep another from being found. */
+  /** Places of long texts, by their signatures. */
   #texts: Map<number, { readonly text: string; readonly place: number }> | undefined = undefined;
+  /** Places of long names of records. */
+  #names: Map<string, number> | undefined = undefined;
   /** For each place, the levels that its object has below itself. */
   readonly #heights: number[] = [];
   /** The greatest depth so far in the object that is being written. */
@@ -105,15 +110,29 @@ class Pickler {
     }
   }
 
+  /**
+   * A clone can repeat one string for each signature. The latest string is kept here, even an equal one. So
+   * to have a text written or compared again, a peer has to send another of that length in between.
+   */
   #longText(text: string): void {
     const signature = signatureOf(text);
     this.#texts ??= new Map();
     const known = this.#texts.get(signature);
-    if (known?.text === text) return this.#out.wide(0x6a, known.place); // LONG_BINGET
-    this.#texts.set(signature, { text, place: this.#heights.length });
-    this.#heights.push(0);
+    this.#texts.set(signature, {
+      text,
+      place: this.#textOnce(text, known?.text === text ? known.place : undefined),
+    });
+  }
+
+  /** Writes a text, or its place in the memo if it has one. Returns that place. */
+  #textOnce(text: string, place: number | undefined): number {
+    if (place !== undefined) {
+      this.#out.wide(0x6a, place); // LONG_BINGET
+      return place;
+    }
     this.#out.text(text);
     this.#out.byte(0x94); // MEMOIZE
+    return this.#heights.push(0) - 1;
   }
 
   #object(value: object, depth: number): void {
@@ -166,8 +185,12 @@ class Pickler {
       }
       return;
     }
-    for (const name of Object.keys(value)) {
-      this.#out.text(name);
+    const names = Object.keys(value);
+    for (const name of names) {
+      if (
+        name.length <= SHORT_NAME || name.length > SHAPE_NAME_LENGTH_MAX || names.length > SHAPE_NAMES_MAX
+      ) this.#out.text(name);
+      else (this.#names ??= new Map()).set(name, this.#textOnce(name, this.#names.get(name)));
       this.write((value as Record<string, unknown>)[name], depth);
     }
   }

@@ -156,6 +156,9 @@ class Converter {
   }
 }
 
+/** Holes in a value, beyond one for each element. They take no memory here, but would in a pickle. */
+const HOLES_MAX = 2 ** 20;
+
 const SET = new PyGlobal("builtins", "set");
 const DATETIME = new PyGlobal("datetime", "datetime.fromisoformat");
 const BYTEARRAY = new PyGlobal("builtins", "bytearray");
@@ -177,6 +180,9 @@ export function valueForPython(value: unknown, path: string): unknown {
 class ForPython {
   /** What was converted, and to what. */
   readonly #done = new Map<object, unknown>();
+  /** The same for arrays that became tuples. */
+  #tuples: Map<object, PyTuple> | undefined = undefined;
+  #holes = 0;
   readonly #name: string;
   /** Indexes and names that lead to the part at hand. Only an error makes a path of them. */
   readonly #steps: (number | string)[] = [];
@@ -211,6 +217,7 @@ class ForPython {
     const prototype = Object.getPrototypeOf(value) as object | null;
     if (Array.isArray(value)) {
       if (!Array.isArray(prototype)) throw this.#refusal("is an instance of a class");
+      this.#countHoles(value);
       const list = new Array<unknown>(value.length);
       for (let i = 0; i < list.length; i++) list[i] = this.#inside(value[i], i);
       return list;
@@ -242,12 +249,28 @@ class ForPython {
     this.#steps.push(index);
     let converted: unknown;
     if (Array.isArray(value) && this.#steps.length <= DEPTH_MAX) {
-      converted = new PyTuple(Array.from(value, (item, i) => this.#hashable(item, i)));
+      converted = this.#tuple(value);
     } else if (value instanceof Date || value instanceof Uint8Array) converted = this.#object(value);
     else if (typeof value !== "object" || value === null) converted = this.convert(value);
     else throw this.#refusal("is an object in a Set, or the key of a Map, where Python takes none");
     this.#steps.pop();
     return converted;
+  }
+
+  #tuple(array: readonly unknown[]): PyTuple {
+    const known = this.#tuples?.get(array);
+    if (known !== undefined) return known;
+    this.#countHoles(array);
+    const tuple = new PyTuple(Array.from(array, (item, i) => this.#hashable(item, i)));
+    (this.#tuples ??= new Map()).set(array, tuple);
+    return tuple;
+  }
+
+  #countHoles(array: readonly unknown[]): void {
+    if (!array.includes(undefined)) return;
+    const elements = Object.values(array).length;
+    this.#holes += Math.max(0, array.length - 2 * elements);
+    if (this.#holes > HOLES_MAX) throw this.#refusal("has too many holes, each of which would be a None");
   }
 
   #view(view: ArrayBufferView): unknown {

@@ -95,7 +95,7 @@ class CloneWriter {
   readonly #ids = new Map<object, number>();
   readonly #objects: object[] = [];
   /** How the contents of each object are written. */
-  readonly #kinds: (CloneKind | ArrayParts)[] = [];
+  readonly #layouts: (CloneKind | ArrayParts)[] = [];
   /** First place of each object: its parent, and the step from there. */
   readonly #parents: number[] = [];
   readonly #steps: Step[] = [];
@@ -152,7 +152,7 @@ class CloneWriter {
   }
 
   /** Writes a slot in which a text is never repeated by its signature. */
-  #key(value: unknown, parent: number, step: Step): void {
+  #literalSlot(value: unknown, parent: number, step: Step): void {
     if (typeof value === "string") this.#text(value);
     else this.#slot(value, parent, step);
   }
@@ -173,7 +173,7 @@ class CloneWriter {
     this.#objects.push(object);
     this.#parents.push(parent);
     this.#steps.push(step);
-    this.#kinds.push(this.#newObject(object, id));
+    this.#layouts.push(this.#newObject(object, id));
   }
 
   /** Checks an object, and writes the slot that makes it. */
@@ -230,11 +230,7 @@ class CloneWriter {
       case "Set":
         return this.#begin(CloneKind.Set);
       case "RegExp":
-        this.#begin(CloneKind.RegExp);
-        this.#text((object as RegExp).source);
-        this.#out.value((object as RegExp).flags);
-        this.#out.value((object as RegExp).lastIndex);
-        return CloneKind.RegExp;
+        return this.#newRegExp(object as RegExp, id);
       case "ArrayBuffer":
         return this.#newBuffer(object as ArrayBuffer, id);
       case "Boolean":
@@ -244,7 +240,7 @@ class CloneWriter {
         const primitive: unknown = object.valueOf();
         if (typeof primitive === "object") throw this.#classLost(object, id);
         this.#begin(CloneKind.Boxed);
-        this.#key(primitive, id, undefined);
+        this.#literalSlot(primitive, id, undefined);
         return CloneKind.Boxed;
       }
       default:
@@ -252,10 +248,21 @@ class CloneWriter {
     }
   }
 
+  #newRegExp({ source, flags, lastIndex }: RegExp, id: number): CloneKind {
+    if (!Number.isSafeInteger(lastIndex) || lastIndex < 0) {
+      throw this.#refused("it is no position", id, "lastIndex");
+    }
+    this.#begin(CloneKind.RegExp);
+    this.#text(source);
+    this.#out.value(flags);
+    this.#out.value(lastIndex);
+    return CloneKind.RegExp;
+  }
+
   #newError(error: Error, id: number): CloneKind {
     this.#begin(CloneKind.Error);
     this.#text(String(error.name));
-    this.#key(familyOf(error), id, undefined);
+    this.#literalSlot(familyOf(error), id, undefined);
     return CloneKind.Error;
   }
 
@@ -283,7 +290,7 @@ class CloneWriter {
 
   #contents(id: number): void { // hot: per object
     const object = this.#objects[id] as object;
-    const kind = this.#kinds[id];
+    const kind = this.#layouts[id];
     if (typeof kind === "object") this.#elements(object as readonly unknown[], kind, id);
     else if (kind === CloneKind.Object || kind === CloneKind.Bare) this.#fields(object, id);
     else if (kind === CloneKind.Map) this.#entries(object as ReadonlyMap<unknown, unknown>, id);
@@ -332,7 +339,7 @@ class CloneWriter {
   #entries(map: ReadonlyMap<unknown, unknown>, id: number): void {
     let step = 0;
     for (const [key, value] of map) {
-      this.#key(key, id, step++);
+      this.#literalSlot(key, id, step++);
       this.#slot(value, id, step++);
     }
     this.#begin(CloneKind.Nothing);
@@ -340,7 +347,7 @@ class CloneWriter {
 
   #members(set: ReadonlySet<unknown>, id: number): void {
     let step = 0;
-    for (const member of set) this.#key(member, id, step++);
+    for (const member of set) this.#literalSlot(member, id, step++);
     this.#begin(CloneKind.Nothing);
   }
 

@@ -22,9 +22,10 @@ const NAMES_LENGTH_MAX = 8192;
 
 /**
  * Objects such as counts of words have other names each time, and a hidden class takes long to make. So each
- * record earns a credit, and a new kind costs so many.
+ * record earns a credit, and a new kind costs so many: a prime, so that kinds that take turns are seen.
  */
 export const KIND_CREDITS = 127;
+/** Enough for the first rows of several tables. */
 const CREDITS_MAX = 16 * KIND_CREDITS;
 
 /** Whether a record with so many fields needs {@linkcode WideRecords}. */
@@ -32,8 +33,9 @@ export function isWide(fields: number): boolean {
   return fields >= FIELDS_MIN && fields <= FIELDS_MAX;
 }
 
-/** The kinds of wide records that were seen last. */
+/** The kinds of wide records that were learnt last. */
 export class WideRecords {
+  /** Nothing reads a specimen: it keeps the hidden class alive. */
   readonly #kinds: { readonly names: readonly string[]; readonly specimen: object }[] = [];
   #credits = CREDITS_MAX;
 

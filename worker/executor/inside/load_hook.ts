@@ -1,6 +1,6 @@
 /**
  * Sets a hook that loads modules, and keeps `require` working beside it. While there is such a hook, Deno
- * takes all that is required for JavaScript, and can't require an ES module that imports another file.
+ * parses every required file as JavaScript, and can't require an ES module that imports another file.
  *
  * @module
  */
@@ -14,7 +14,7 @@ const LOAD_ADDON = "process.dlopen(module, __filename)";
  * Sets the hook. Called once.
  *
  * @param isVersioned Whether a job has a version of the file at a URL. Other files, such as those of
- * packages, are required without the hook.
+ * packages, are required without the hook, and so is all that they load meanwhile.
  */
 export function setLoadHook(hook: modules.LoadHookSync, isVersioned: (url: string) => boolean): void {
   const load: modules.LoadHookSync = (url, context, next) => {
