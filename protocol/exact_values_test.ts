@@ -121,7 +121,7 @@ structuredClone(moved, { transfer: [moved] });
 const REFUSED: Readonly<Record<string, readonly [value: unknown, path: string, reason: RegExp]>> = {
   "an instance of a class": [{ p: new Point() }, "value.p", /"Point" would lose its class/],
   "an array of a class": [[List.from([1])], "value[0]", /"List" would lose its class/],
-  "a Map of a class": [{ t: new Table() }, "value.t", /"Table" would lose its class/],
+  "a Map of a class": [{ t: new Table() }, "value.t", /"Table" would lose its class \(new Map/],
   "a typed array of a class": [[new Bytes(2)], "value[0]", /"Bytes" would lose its class/],
   "a typed array of a class, alone": [new Bytes(2), "value", /"Bytes" would lose its class/],
   "an object with a prototype": [{ o: Object.create({ a: 1 }) }, "value.o", /lose its prototype/],

@@ -5,7 +5,7 @@ import { deserializeValue, payloadForPython, serializeValue } from "./values.ts"
 const TEXT = "some words ".repeat(1000);
 
 Deno.test("serializeValue writes a long text once, in matches and in plain rows, also for Python", () => {
-  const rows = Array.from({ length: 1000 }, (_, id) => ({ id, text: `${id % 3} ${TEXT}` }));
+  const rows = Array.from({ length: 1000 }, (_, id) => ({ id, text: id % 3 + "€".repeat(5000) }));
   const matches = [...TEXT.matchAll(/words/g)];
   const payloads = [serializeValue(matches), serializeValue(rows), payloadForPython(serializeValue(rows))];
   for (const { nbytes } of payloads) assert(nbytes < 100_000, `${nbytes} bytes`);

@@ -55,7 +55,7 @@ const LOOP_LENGTH = 64;
 /** Numbers for which room is made at a time: as if each took the most bytes that one can. */
 const NUMBERS_AT_ONCE = 4096;
 
-/** Data is left to a clone if repeated long texts have more characters than this, and are most of it. */
+/** Data is left to a clone if repeated long texts have more characters than this, and are much of it. */
 const REPEATED_MAX = 2 ** 20;
 
 const textEncoder = new TextEncoder();
@@ -506,7 +506,7 @@ export class Encoder implements ValueWriter {
     }
     if (this.#plain && value.length >= LONG_TEXT_LENGTH) {
       (this.#texts ??= new LongTexts()).note(value);
-      if (this.#texts.repeated > Math.max(REPEATED_MAX, start / 2)) throw NOT_PLAIN;
+      if (this.#texts.repeated > Math.max(REPEATED_MAX, start / 4)) throw NOT_PLAIN; // one can take 3 bytes
     }
     const guess = stringHeadBytes(value.length);
     const written = value.length <= LOOP_LENGTH

@@ -377,7 +377,7 @@ class CloneWriter {
     const what = name === "Object"
       ? "it would lose its prototype"
       : `an instance of "${name}" would lose its class`;
-    return this.#refusedAt(what, id);
+    return this.#refusedAt(what + copyAdvice(object), id);
   }
 
   #checkView(view: ArrayBufferView, id: number): void {
@@ -408,6 +408,16 @@ keepSpecimen(new CloneWriter(spare, ""));
 /** A short way for the dates of many rows. */
 function isBareDate(object: object): object is Date {
   return Reflect.ownKeys(object).length === 0 && Object.prototype.toString.call(object) === "[object Date]";
+}
+
+/** Libraries return such subclasses, as D3 does. */
+function copyAdvice(object: object): string {
+  const copy = Array.isArray(object)
+    ? "[...x]"
+    : object instanceof Map
+    ? "new Map(x)"
+    : object instanceof Set && "new Set(x)";
+  return copy === false ? "" : ` (${copy} makes a copy without it)`;
 }
 
 function hasHole(array: readonly unknown[]): boolean {
