@@ -516,7 +516,8 @@ Deno.test("remoteModule: a package can require an ES module that imports others,
     "space.json": '" "',
     "node_modules/mixed/package.json": '{ "main": "main.cjs" }',
     "node_modules/mixed/main.cjs": 'module.exports = require("./outer.mjs");',
-    "node_modules/mixed/outer.mjs": 'export { default as version } from "./inner.cjs";',
+    "node_modules/mixed/outer.mjs": 'export * from "./middle.mjs";',
+    "node_modules/mixed/middle.mjs": 'export { default as version } from "./inner.cjs";',
     "node_modules/mixed/inner.cjs": 'module.exports = require("./version.json");',
     "node_modules/mixed/version.json": '"v1"',
   };
@@ -529,4 +530,23 @@ Deno.test("remoteModule: a package can require an ES module that imports others,
   const { answer } = remoteModule<Tasks>(modules.url);
   modules.write('export const version = "v3 ";');
   await assertRejects(() => cluster.client.submit(answer, 1).result(), TaskError, "has another text here");
+});
+
+Deno.test("remoteModule: a required ES module can import others, local ones and those of npm, as jsdom's do", async () => {
+  await using modules = await makeModules('export { default as version } from "./load.cjs";');
+  const files = {
+    "load.cjs": 'module.exports = require("./outer.mjs").version;',
+    "outer.mjs": `import { constant } from "${import.meta.resolve("fast-check")}";
+import { space } from "./inner.mjs";
+export const version = typeof constant + space;`,
+    "inner.mjs": 'export const space = " ";',
+  };
+  for (const [name, text] of Object.entries(files)) {
+    await Deno.writeTextFile(new URL(name, modules.url), text);
+  }
+  await using cluster = await startCluster({ nWorkers: 1 });
+  assertEquals(
+    await cluster.client.submit(remoteModule<Tasks>(modules.url).answer, 1).result(),
+    "function true",
+  );
 });

@@ -23,7 +23,11 @@ const GLOBALS =
  * Are put back, but count as no change. Many libraries set them when they are imported, and work as well
  * without. A new thread would import them again, for each task.
  */
-const STACK_SETTINGS: readonly string[] = ["Error.stackTraceLimit", "Error.prepareStackTrace"];
+const COSMETIC: readonly string[] = [
+  "Error.stackTraceLimit",
+  "Error.prepareStackTrace",
+  "Function.prototype.toString",
+];
 
 /** Original state of a built-in property. */
 interface Slot {
@@ -96,7 +100,7 @@ export class Builtins {
       const slot = this.#slots[i] as Slot;
       if (isAsBefore(slot)) continue;
       const isBack = defineProperty(slot.owner, slot.key, slot.before);
-      if (isBack && isIn(STACK_SETTINGS, slot.name)) continue;
+      if (isBack && isIn(COSMETIC, slot.name)) continue;
       name ||= slot.name;
       isRepaired &&= isBack;
     }

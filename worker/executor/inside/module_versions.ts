@@ -6,11 +6,10 @@
  */
 
 import { createHash } from "node:crypto";
-import * as modules from "node:module"; // Bun has no hooks, and loads this module though it runs no tasks
 import { messageOf } from "../../../internal/errors.ts";
 import { importModule } from "../../../internal/import_module.ts";
 import { fetchModule } from "./fetch_module.ts";
-import { setLoadHook } from "./load_hook.ts";
+import { setImportHooks } from "./import_hooks.ts";
 import { findLockedName, lockedName } from "./locked_ranges.ts";
 import { noteResolved } from "./missing_import.ts";
 import { requireByVersion, type VersionedFile } from "./require_versions.ts";
@@ -115,9 +114,8 @@ export function withoutVersions(text: string): string {
 export function setHooks(): void {
   if (areHooksSet) return;
   areHooksSet = true;
-  const isVersioned = (url: string) => versionedFiles.has(url);
-  requireByVersion(isVersioned, requiredFile);
-  modules.registerHooks({
+  requireByVersion((url) => versionedFiles.has(url), requiredFile);
+  setImportHooks({
     resolve: (name, context, next) => {
       // In `node_modules`, Deno would drop the version.
       if (known.get(name)?.text !== undefined) return { url: name, shortCircuit: true };
@@ -141,19 +139,19 @@ export function setHooks(): void {
       noteImport(parentURL, wanted, url);
       return { ...found, url };
     },
+    load: (url, context, next) => {
+      if (/^https?:/.test(url) && context.importAttributes?.["type"] !== "text") noteLoad(url);
+      const module = known.get(url);
+      if (module?.text !== undefined) {
+        const format = new URL(module.url).pathname.endsWith(".json") ? "json" : "module";
+        return { format, source: module.text, shortCircuit: true };
+      }
+      if (module !== undefined) checkContent(module);
+      return isWasmFile(url)
+        ? { format: "module", source: wasmModule(url), shortCircuit: true }
+        : next(url, context);
+    },
   });
-  setLoadHook((url, context, next) => {
-    if (/^https?:/.test(url) && context.importAttributes?.["type"] !== "text") noteLoad(url);
-    const module = known.get(url);
-    if (module?.text !== undefined) {
-      const format = new URL(module.url).pathname.endsWith(".json") ? "json" : "module";
-      return { format, source: module.text, shortCircuit: true };
-    }
-    if (module !== undefined) checkContent(module);
-    return isWasmFile(url)
-      ? { format: "module", source: wasmModule(url), shortCircuit: true }
-      : next(url, context);
-  }, isVersioned);
 }
 
 /** Returns what the client's import map makes of a name that a module imports. */

@@ -294,13 +294,18 @@ Deno.test("ThreadExecutor names the task that ran out of memory, and nothing tha
   );
 });
 
-Deno.test("ThreadExecutor keeps a thread whose task has changed only how stacks are made, as Babel does", async () => {
+Deno.test("ThreadExecutor keeps a thread whose task has changed only the texts of stacks and functions", async () => {
   await using harness = await Harness.start();
-  const look = () => [Reflect.get(globalThis, "mark"), Error.stackTraceLimit, new Error().stack === "own"];
+  const look = () => [
+    Reflect.get(globalThis, "mark"),
+    Error.stackTraceLimit,
+    [new Error().stack, String(isNaN)].includes("own"),
+  ];
   const [, limit] = await harness.run(look, [], { key: "before" }) as unknown[];
   const change = () => {
     Reflect.set(globalThis, "mark", "same thread");
-    Object.assign(Error, { stackTraceLimit: 77, prepareStackTrace: () => "own" });
+    Object.assign(Error, { stackTraceLimit: 77, prepareStackTrace: () => "own" }); // as Babel does
+    Function.prototype.toString = () => "own"; // as PDF.js does
   };
   await harness.run(change, [], { key: "change" });
   assertEquals(await harness.run(look, [], { key: "after" }), ["same thread", limit, false]);
