@@ -32,6 +32,7 @@ import {
   type Rare,
 } from "./msgpack_containers.ts";
 import { MsgpackError } from "./msgpack_encode.ts";
+import { bytesBehind, endOfNumbers, readNumber, readNumbers } from "./msgpack_numbers.ts";
 import { EnumMember } from "./serialized.ts";
 import {
   REPEATED_FIELDS,
@@ -55,9 +56,8 @@ export interface PayloadSource {
 
 /** Larger arrays grow while their entries are read, because a length alone costs a peer nothing. */
 const PREALLOCATED_ENTRIES = 4096;
-/** Shorter arrays of floats are read as all others. */
-const FLOAT_ENTRIES = 8;
-const FLOAT_64 = 0xcb;
+/** Shorter arrays of numbers are read as all others. */
+const NUMBER_ENTRIES = 8;
 
 /**
  * Work between two pauses of {@linkcode Decoder.decodeInSlices}: bytes that were read, and 64 for each value.
@@ -334,79 +334,39 @@ export class Decoder implements ValueReader {
   }
 
   #number(tag: number): number | bigint {
-    switch (tag) {
-      case 0xca:
-        return this.#view().getFloat32(this.#take(4));
-      case 0xcb:
-        return this.#view().getFloat64(this.#take(8));
-      case 0xcc:
-        return this.#uint8();
-      case 0xcd:
-        return this.#uint16();
-      case 0xce:
-        return this.#uint32();
-      case 0xcf:
-        return this.#wide(false);
-      case 0xd0:
-        return this.#view().getInt8(this.#take(1));
-      case 0xd1:
-        return this.#view().getInt16(this.#take(2));
-      case 0xd2:
-        return this.#view().getInt32(this.#take(4));
-      case 0xd3:
-        return this.#wide(true);
-      default:
-        throw new MsgpackError(
-          `Cannot decode: byte 0x${tag.toString(16)} at ${this.#at - 1} ` +
-            (tag === 0xc1 ? "begins no value" : "begins an extension type, which Dask does not use"),
-        );
-    }
+    if (tag === 0xcc) return this.#uint8(); // these need no view
+    if (tag === 0xcd) return this.#uint16();
+    if (tag === 0xce) return this.#uint32();
+    if (tag === 0xcb) return this.#view().getFloat64(this.#take(8));
+    return this.#rareNumber(tag);
   }
 
-  #wide(signed: boolean): number | bigint {
-    const at = this.#take(8);
-    const high = signed ? this.#view().getInt32(at) : this.#view().getUint32(at);
-    const value = high * 0x100000000 + this.#view().getUint32(at + 4);
-    if (Number.isSafeInteger(value)) return value;
-    return signed ? this.#view().getBigInt64(at) : this.#view().getBigUint64(at);
+  #rareNumber(tag: number): number | bigint {
+    if (bytesBehind(tag) < 0) {
+      throw new MsgpackError(
+        `Cannot decode: byte 0x${tag.toString(16)} at ${this.#at - 1} ` +
+          (tag === 0xc1 ? "begins no value" : "begins an extension type, which Dask does not use"),
+      );
+    }
+    const at = this.#take(bytesBehind(tag));
+    const value = readNumber(this.#view(), at, tag);
+    if (tag === 0xca || Number.isSafeInteger(value)) return value;
+    return tag === 0xd3 ? this.#view().getBigInt64(at) : this.#view().getBigUint64(at);
   }
 
   #array(count: number): unknown[] {
     this.#enter(count);
+    const end = count >= NUMBER_ENTRIES ? endOfNumbers(this.#bytes, this.#at, count) : undefined;
     let array: unknown[];
-    if (count >= FLOAT_ENTRIES && this.#isBeforeFloats) array = this.#floats(count);
+    if (end !== undefined) array = readNumbers(this.#view(), this.#take(end - this.#at), count);
     else if (count <= PREALLOCATED_ENTRIES) {
       array = new Array<unknown>(count);
       for (let i = 0; i < count; i++) array[i] = this.#value();
-    } else array = this.#filled([], count);
-    this.#depth--;
-    return array;
-  }
-
-  /** Whether a float is next, or comes after a small integer, as in `[0, 0.5, 1]`. */
-  get #isBeforeFloats(): boolean {
-    const tag = this.#bytes[this.#at] as number;
-    return (tag < 0x80 ? this.#bytes[this.#at + 1] : tag) === FLOAT_64;
-  }
-
-  /** Reads an array that begins with floats. An array literal of its own lets V8 store them unboxed. */
-  #floats(count: number): unknown[] {
-    const view = this.#view();
-    const floats: number[] = [];
-    while (floats.length < count) { // hot: per value
-      if (this.#bytes[this.#at] === FLOAT_64) {
-        floats.push(view.getFloat64(this.#take(9) + 1));
-        continue;
-      }
-      const value = this.#value();
-      if (typeof value !== "number") return this.#filled([...floats, value], count);
-      floats.push(value);
+    } else {
+      array = [];
+      while (array.length < count) array.push(this.#value());
     }
-    return floats;
-  }
-
-  #filled(array: unknown[], count: number): unknown[] {
-    while (array.length < count) array.push(this.#value());
+    this.#depth--;
     return array;
   }
 

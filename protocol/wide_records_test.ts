@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import { printedWithNatives } from "../testing/natives.ts";
 import { KIND_CREDITS, KINDS_MAX, WideRecords } from "./wide_records.ts";
 
 function row(prefix: string): Record<string, unknown> {
@@ -30,9 +31,7 @@ Deno.test("deserializeValue makes no dictionary of any wide row, in any family",
         if (!values.deserializeValue(encode(rows))[0].every(isFast)) console.log(family, length);
       }
     }`;
-  const args = ["eval", "--v8-flags=--allow-natives-syntax", program];
-  const { code, stdout } = await new Deno.Command(Deno.execPath(), { args, stderr: "inherit" }).output();
-  assertEquals([code, new TextDecoder().decode(stdout)], [0, ""]);
+  assertEquals(await printedWithNatives(program), "");
 });
 
 Deno.test("WideRecords copies the first of a kind exactly", () => {

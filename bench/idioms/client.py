@@ -6,6 +6,7 @@ import os
 import random
 import sys
 import time
+from datetime import datetime
 
 import numpy
 from distributed import Client, Lock, Queue, wait, worker_client
@@ -113,6 +114,16 @@ async def chunks(client, count, start):
 
 async def errors(client, count, start):
     return all(await asyncio.gather(*[future.exception() for future in client.map(fail, distinct(count))]))
+
+
+async def rows(client, count, start):
+    def make(x):
+        fields = {f"field{i}": x + i for i in range(24)}
+        return [{**fields, "at": datetime.fromtimestamp(i)} for i in range(5000)]
+
+    extended = client.map(lambda table: [{**row, "weight": 2} for row in table], client.map(make, distinct(count)))
+    totals = await client.gather(client.map(lambda table: sum(row["weight"] for row in table), extended))
+    return all(total == 10_000 for total in totals)
 
 
 async def records(client, count, start):

@@ -110,6 +110,19 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
       Array.from({ length }, (_, id) => ({ id, name: `n${id}`, x }));
     return (await client.submit(make, count, Math.random()).result()).length === count;
   },
+  async rows(client, count) {
+    type Row = Readonly<Record<string, number | Date>>;
+    const make = (x: number): Row[] => {
+      const fields = Object.fromEntries(Array.from({ length: 24 }, (_, i) => [`field${i}`, x + i]));
+      return Array.from({ length: 5000 }, (_, i) => ({ ...fields, at: new Date(1000 * i) }));
+    };
+    const extend = (rows: readonly Row[]) => rows.map((row) => ({ ...row, weight: 2 }));
+    const total = (rows: readonly { weight: number }[]) => rows.reduce((sum, row) => sum + row.weight, 0);
+    const totals = await client.gather(
+      client.map(total, client.map(extend, client.map(make, distinct(count)))),
+    );
+    return totals.every((sum) => sum === 10_000);
+  },
   async nested(client, count) {
     const outer = async (x: number) => {
       await using inner = await workerClient();

@@ -28,6 +28,7 @@ const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] 
   ["chunks", 200, "tasks that each have an argument of 1 MiB"],
   ["errors", 500, "tasks that fail"],
   ["records", 250_000, "records in one result"],
+  ["rows", 20, "tables of 5,000 rows with 24 fields and a date, each made, extended and added up"],
   ["nested", 200, "tasks that each submit a task, and wait for it"],
   ["actors", 10, "actors, made at once"],
   ["crowd", 1000, "actors, made at once and kept"],

@@ -1,4 +1,5 @@
 import { assertEquals } from "@std/assert";
+import { printedWithNatives } from "../../testing/natives.ts";
 
 Deno.test("A list of floats keeps its compact form in V8 when it is sent as an argument", async () => {
   const program = `
@@ -13,9 +14,5 @@ Deno.test("A list of floats keeps its compact form in V8 when it is sent as an a
       if (!isCompact(list)) converted++;
     }
     console.log(String(converted));`;
-  const { stdout } = await new Deno.Command(Deno.execPath(), {
-    args: ["eval", "--v8-flags=--allow-natives-syntax,--no-concurrent-recompilation", program],
-    stderr: "inherit",
-  }).output();
-  assertEquals(new TextDecoder().decode(stdout), "0\n");
+  assertEquals(await printedWithNatives(program), "0\n");
 });

@@ -1,0 +1,17 @@
+/**
+ * Runs programs that ask V8 how it stores a value.
+ *
+ * @module
+ */
+
+import { assertEquals } from "@std/assert";
+
+/** Returns what a program prints. In a `new Function` it can use `%HasFastProperties` and such. */
+export async function printedWithNatives(program: string): Promise<string> {
+  const { code, stdout } = await new Deno.Command(Deno.execPath(), {
+    args: ["eval", "--v8-flags=--allow-natives-syntax,--no-concurrent-recompilation", program],
+    stderr: "inherit",
+  }).output();
+  assertEquals(code, 0);
+  return new TextDecoder().decode(stdout);
+}
