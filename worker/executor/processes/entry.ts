@@ -2,8 +2,8 @@
  * Entry of a process that runs tasks. Started by `task_process.ts`, also from a remote URL, with the
  * permissions of the tasks and no others.
  *
- * Tasks run in the main thread, as nothing else could be stopped by their end. The process speaks over stdin
- * and stdout; what tasks read there is empty, and what they write goes to stderr.
+ * Tasks run in the main thread, or in that of `sandbox_entry.ts`. The process speaks over stdin and stdout;
+ * what tasks read there is empty, and what they write goes to stderr.
  *
  * @module
  */
@@ -14,9 +14,10 @@ import { Slots } from "../inside/slots.ts";
 import { KeptFrames } from "./kept_frames.ts";
 import type { EntryArguments } from "./launch.ts";
 import { commandFrom, reportParcel } from "./messages.ts";
-import { type Parcel, writeParcel } from "./parcel.ts";
+import { writeParcel } from "./parcel.ts";
 import { PipedGarbage } from "./piped_garbage.ts";
 import { startRelay } from "./relay.ts";
+import { giveUp } from "./start_permissions.ts";
 
 const { stdin, stdout, stderr } = Deno;
 const writeSync = stdout.writeSync.bind(stdout);
@@ -38,10 +39,8 @@ if (Deno.build.os !== "windows") {
   Deno.addSignalListener("SIGHUP", () => {});
 }
 
-const { rules, memoryBytes, ownHost } = JSON.parse(Deno.args[0] ?? "") as EntryArguments;
-if (ownHost !== undefined) {
-  Deno.permissions.revokeSync({ name: "import", host: ownHost } as Deno.PermissionDescriptor);
-}
+const { rules, memoryBytes, ...forStart } = JSON.parse(Deno.args[0] ?? "") as EntryArguments;
+giveUp(forStart);
 const slots = new Slots();
 const frames = new KeptFrames();
 const garbage = new PipedGarbage(memoryBytes);
@@ -53,16 +52,13 @@ const post = (report: Parameters<typeof reportParcel>[0]): void => {
 
 const exit = process.exit.bind(process, 0);
 const { handle } = beginTasks({ slots, rules, post, large: (frame) => frame, exit });
-startRelay({ states: slots.states, stops: slots.stops, lock, memoryBytes }).addEventListener(
-  "message",
-  ({ data }: MessageEvent<Parcel | "reading">) => {
-    // Not sooner: the worker would take the start of the relay for the time of a task.
-    if (data === "reading") return post({ op: "ready", timeOrigin: performance.timeOrigin });
-    try {
-      garbage.add(data);
-      handle(commandFrom(data, frames));
-    } catch (error) { // else its tasks would be forgotten
-      post({ op: "unusable", reason: `its own code failed: ${String(error)}`, functionHash: undefined });
-    }
-  },
-);
+startRelay({ states: slots.states, stops: slots.stops, lock, memoryBytes }, (data) => {
+  // Not sooner: the worker would take the start of the relay for the time of a task.
+  if (data === "reading") return post({ op: "ready", timeOrigin: performance.timeOrigin });
+  try {
+    garbage.add(data);
+    handle(commandFrom(data, frames));
+  } catch (error) { // else its tasks would be forgotten
+    post({ op: "unusable", reason: `its own code failed: ${String(error)}`, functionHash: undefined });
+  }
+});

@@ -5,21 +5,22 @@
  */
 
 import { existsSync } from "node:fs";
+import { join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { DistributedError, messageOf } from "../../../internal/errors.ts";
 import { runtime } from "../../../internal/runtime.ts";
 import { PERMISSION_NAMES, type Permissions, permissionsText } from "../../../messages/permissions.ts";
 import type { TaskRules } from "../inside/task_rules.ts";
 import type { ServeLinks } from "../links.ts";
+import type {} from "./sandbox_entry.ts"; // for `deno install`: see `internal/package_files.ts`
+import type { StartPermissions } from "./start_permissions.ts";
 
 /** What a process of tasks is told on its command line, which all users of the machine can see. */
-export interface EntryArguments {
+export interface EntryArguments extends StartPermissions {
   /** How it runs tasks. */
   readonly rules: TaskRules;
   /** Limit of all of its memory; 0 for none. */
   readonly memoryBytes: number;
-  /** Host that only this package may be imported from. */
-  readonly ownHost?: string;
 }
 
 /** What all processes of a worker are started with. */
@@ -71,7 +72,9 @@ export function launch(
   const { protocol, host } = new URL(entry);
   const ownHost = permissions.import === undefined && /^https?:$/.test(protocol) ? host : undefined;
   const rules = { ...common, permissions: { text: permissionsText(permissions), byClient } };
-  const told: EntryArguments = { rules, memoryBytes, ...ownHost !== undefined && { ownHost } };
+  const { read = [] } = permissions;
+  const ownFolder = read === true ? undefined : unreadableFolder(entry, read);
+  const told: EntryArguments = { rules, memoryBytes, ownHost, ownFolder };
   const process = new Deno.Command(command, {
     args: [
       ...["run", "--quiet", "--no-prompt", "--no-lock", configFlag(entry, permissions)],
@@ -79,7 +82,8 @@ export function launch(
       // The name of what Deno stores for a program: threads of tasks would find what others have left there.
       `--location=http://${crypto.randomUUID()}.invalid`,
       ...permissionFlags(permissions, ownHost),
-      entry,
+      ...ownFolder === undefined ? [] : [`--allow-read=${ownFolder.replaceAll(",", ",,")}`],
+      read === true ? entry : sandboxEntry(entry),
       JSON.stringify(told),
     ],
     stdin: "piped",
@@ -91,6 +95,20 @@ export function launch(
   } catch (error) {
     return refused(messageOf(error));
   }
+}
+
+function sandboxEntry(entry: string): string {
+  return new URL("sandbox_entry.ts", entry).href;
+}
+
+/**
+ * Returns the folder of this package, unless it is in one of `readable`. To give up a folder would take those
+ * around it along.
+ */
+function unreadableFolder(entry: string, readable: readonly string[]): string | undefined {
+  if (!entry.startsWith("file:")) return undefined;
+  const folder = fileURLToPath(new URL("../../../", entry));
+  return readable.some((path) => folder.startsWith(join(resolve(path), sep))) ? undefined : folder;
 }
 
 /** Stands for a process that did not start. It ends after a pause, in which the fault may pass. */
@@ -164,7 +182,15 @@ export async function cacheEntry(command: string, entry: string): Promise<void> 
   const { protocol, host } = new URL(entry);
   if (!/^https?:$/.test(protocol)) return;
   const { success, stderr } = await new Deno.Command(command, {
-    args: ["cache", "--quiet", "--no-config", "--no-lock", `--allow-import=${host}`, entry],
+    args: [
+      "cache",
+      "--quiet",
+      "--no-config",
+      "--no-lock",
+      `--allow-import=${host}`,
+      entry,
+      sandboxEntry(entry),
+    ],
     stdout: "null",
   }).output();
   if (!success) throw refusal(`"${entry}" can't be loaded: ${new TextDecoder().decode(stderr).trim()}`);

@@ -3,16 +3,18 @@
  * not return: so tasks can be taken back, and the process ends with its worker, however that ended.
  *
  * The thread must start without any permission, and a thread's modules need some. So it imports nothing: it
- * gets its code as text.
+ * gets its code as text. Where tasks have a thread of their own (`sandbox_entry.ts`), the main thread is the
+ * relay.
  *
  * @module
  */
 
+import { parentPort } from "node:worker_threads";
 import { SlotState } from "../inside/packing.ts";
 import { FIRST_ORDER, PATIENT, type Slots, STOP, StopOrder } from "../inside/slots.ts";
-import { ParcelKind, ParcelReader, writeParcel } from "./parcel.ts";
+import { type Parcel, ParcelKind, ParcelReader, writeParcel } from "./parcel.ts";
 
-/** What the relay gets from the main thread of its process. */
+/** What the relay gets from the thread of tasks. */
 export interface RelayStart extends Pick<Slots, "states" | "stops"> {
   /** See {@linkcode writeParcel}. */
   readonly lock: Int32Array<SharedArrayBuffer>;
@@ -31,20 +33,37 @@ type Parts = typeof PARTS & {
   readonly lookMs: number;
 };
 
-/** Starts the relay of this process. Its messages are `"reading"`, and then parcels for the task loop. */
-export function startRelay(start: RelayStart): Worker {
+/** Starts the relay of this process. `take` gets `"reading"`, and then parcels for the task loop. */
+export function startRelay(start: RelayStart, take: (data: Parcel | "reading") => void): void {
+  const port = parentPort === null ? newThread() : toMainThread();
+  port.onmessage = ({ data }: MessageEvent<Parcel | "reading">) => take(data);
+  port.postMessage(start);
+}
+
+/** Makes this thread the relay, for the port that {@linkcode startRelay} has sent it. */
+export function becomeRelay(port: MessagePort): void {
+  relay({ ...PARTS, Reader: ParcelReader, write: writeParcel, lookMs: LOOK_MS }, port);
+}
+
+/** A channel of its own, as tasks can reach `parentPort`. */
+function toMainThread(): MessagePort {
+  const { port1, port2 } = new MessageChannel();
+  parentPort?.postMessage(port2, [port2 as never]);
+  return port1;
+}
+
+function newThread(): Worker {
   const parts = `{ ...${
     JSON.stringify(PARTS)
   }, Reader: ${ParcelReader}, write: ${writeParcel}, lookMs: ${LOOK_MS} }`;
-  const source = `(${relay})(${parts});`;
-  const thread = new Worker(`data:text/javascript,${encodeURIComponent(source)}`, { type: "module" });
-  thread.postMessage(start);
-  return thread;
+  const source = `(${relay})(${parts}, globalThis);`;
+  return new Worker(`data:text/javascript,${encodeURIComponent(source)}`, { type: "module" });
 }
 
-/** The thread. It can use its argument and globals, and nothing else of this module. */
+/** The thread. It can use its arguments and globals, and nothing else of this module. */
 function relay(
   { ParcelKind, SlotState, StopOrder, PATIENT, FIRST_ORDER, STOP, Reader, write, lookMs }: Parts,
+  tasks: Pick<MessagePort, "postMessage" | "onmessage">,
 ): void {
   const { stdin, stdout, pid, memoryUsage } = Deno;
   // SIGKILL needs no permission for the own process, and no task can be in its way.
@@ -79,8 +98,7 @@ function relay(
       const count = isLarge && ++reads % 64 !== 0 ? stdin.readSync(view) : await stdin.read(view);
       return count === null ? undefined : view.subarray(0, count);
     });
-    const main = globalThis as unknown as Worker;
-    main.postMessage("reading");
+    tasks.postMessage("reading");
     for (;;) {
       const parcel = await reader.next();
       if (parcel === undefined) return end(); // the worker has ended, or wants this process to end
@@ -105,12 +123,13 @@ function relay(
           Atomics.store(states, slot, SlotState.queued);
         }
         const { kind, text } = parcel;
-        main.postMessage({ kind, text, buffers }, [text.buffer, ...buffers]);
+        tasks.postMessage({ kind, text, buffers }, [text.buffer, ...buffers]);
       }
     }
   };
 
-  addEventListener("message", (event) => void run((event as MessageEvent<RelayStart>).data).catch(end), {
-    once: true,
-  });
+  tasks.onmessage = ({ data }: MessageEvent<RelayStart>) => {
+    tasks.onmessage = null;
+    run(data).catch(end);
+  };
 }

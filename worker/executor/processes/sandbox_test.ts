@@ -1,7 +1,9 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
+import { fileURLToPath } from "node:url";
 import { permissionsFrom } from "../../../messages/permissions.ts";
 import { deserializeValue } from "../../../protocol/values.ts";
 import { type AnyFunction, Harness, success } from "../../../testing/executor_harness.ts";
+import { LogWatch } from "../../../testing/logs.ts";
 
 Deno.test("ProcessExecutor gives tasks their permissions and no others", async (t) => {
   const folder = await Deno.makeTempDir();
@@ -132,4 +134,55 @@ Deno.test("ProcessExecutor takes no name of a file for a permission", async () =
     states.push(deserializeValue(success(await harness.outcome(request.key)).result));
   }
   assertEquals(states, ["granted", "prompt"]);
+});
+
+Deno.test("ProcessExecutor lets no task read by a required ES module, which Deno allows to a main thread", async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = await Deno.makeTempDir();
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  const box = `${folder}/box`;
+  await Deno.mkdir(box);
+  for (const place of [folder, box]) await Deno.writeTextFile(`${place}/key.pem`, "some text");
+  await using harness = await Harness.startProcesses({
+    permissions: permissionsFrom({ read: [box], write: [box] }),
+  });
+  const read = (box: string, url: string) => {
+    const path = `${box}/${crypto.randomUUID()}.mjs`;
+    Deno.writeTextFileSync(path, `export { default } from "${url}" with { type: "text" };`);
+    return process.getBuiltinModule("node:module").createRequire(path)(path).default;
+  };
+  assertEquals(await harness.run(read, [box, "./key.pem"]), "some text");
+  const ofPackage = import.meta.resolve("../../../README.md"); // the process could read it while it started
+  for (const url of ["../key.pem", ofPackage]) {
+    assertMatch((await harness.fail(read, [box, url])).exceptionText, /Requires read access/);
+  }
+  const { exceptionText } = await harness.fail((url: string) => Deno.statSync(new URL(url)).size, [
+    ofPackage,
+  ]);
+  assertMatch(exceptionText, /Requires read access/);
+});
+
+Deno.test("ProcessExecutor leaves tasks their permission for a folder around this package, or in it", async () => {
+  const read = (url: string) => Deno.statSync(new URL(url)).isFile;
+  for (const folder of ["../../../..", "../../..", "."]) {
+    const permissions = permissionsFrom({ read: [fileURLToPath(new URL(folder, import.meta.url))] });
+    await using harness = await Harness.startProcesses({ permissions });
+    assertEquals(await harness.run(read, [import.meta.url]), true);
+  }
+});
+
+Deno.test("ProcessExecutor ends a process whose sandboxed task has ended its thread, and says why", async () => {
+  await using harness = await Harness.startProcesses({ permissions: {}, heapBytes: 2 ** 25 });
+  using _log = new LogWatch();
+  const hog = () => {
+    for (const kept = [{}];; kept.push({}));
+  };
+  const exitInModule = (url: string) => import(url).then(() => new Promise(() => {}));
+  assertMatch((await harness.fail(() => Deno.exit(3), [])).exceptionText, /ended \(code 3\)/);
+  assertMatch(
+    (await harness.fail(exitInModule, ["data:text/javascript,Deno.exit(4)"])).exceptionText,
+    /code 4/,
+  );
+  assertMatch((await harness.fail(hog, [])).exceptionText, /ran out of memory/);
+  assertEquals(await harness.run(() => "after", []), "after");
 });
