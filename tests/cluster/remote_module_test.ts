@@ -551,3 +551,25 @@ module.exports = typeof constant + require("./outer.mjs").space;`,
     "function true",
   );
 });
+
+Deno.test("remoteModule: what a callback imports while a file is required has the version of the job", async () => {
+  await using modules = await makeModules('export const version = "v1";');
+  const url = new URL("late.js", modules.url);
+  await Deno.writeTextFile(new URL("calls.cjs", url), "module.exports = globalThis.callback();");
+  await Deno.writeTextFile(
+    url,
+    `import { createRequire } from "node:module";
+const require = createRequire(import.meta.url);
+globalThis.callback = () => import("./helper.ts");
+export const version = async () => (await require("./calls.cjs")).version;
+export const kind = (path) => typeof require(path).constant;`,
+  );
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { version, kind } = remoteModule<{ version(): string; kind(path: string): string }>(url);
+  assertEquals(
+    await cluster.client.submit(kind, fileURLToPath(import.meta.resolve("fast-check"))).result(),
+    "function",
+  );
+  modules.write('export const version = "v2";');
+  await assertRejects(() => cluster.client.submit(version).result(), Error, "has another text here");
+});

@@ -7,19 +7,25 @@
 
 import * as modules from "node:module"; // Bun has no hooks, and loads this module though it runs no tasks
 
-/** Sets the hooks. They are away while a required file is loaded and run. Called once. */
-export function setImportHooks(hooks: modules.RegisterHooksOptions): void {
+/** Sets the hooks. Called once. */
+export function setImportHooks({ resolve, load }: Required<modules.RegisterHooksOptions>): void {
+  setExceptDuring({ resolve }, modules.Module, "_resolveFilename");
+  // The file runs during this call. What it gives to `import()` is resolved at once, and loaded later.
+  setExceptDuring({ load }, modules.Module.prototype, "load");
+}
+
+/** Sets hooks that are away during each call of a method. */
+function setExceptDuring(hooks: modules.RegisterHooksOptions, owner: object, name: string): void {
+  const method = Reflect.get(owner, name) as (...args: unknown[]) => unknown;
   let registered: modules.ModuleHooks | undefined = modules.registerHooks(hooks);
-  const prototype = modules.Module.prototype as unknown as { load(path: string): void };
-  const { load } = prototype;
-  prototype.load = function (path) {
-    if (registered === undefined) return load.call(this, path);
+  Reflect.set(owner, name, function (this: unknown, ...args: unknown[]) {
+    if (registered === undefined) return method.apply(this, args);
     registered.deregister();
     registered = undefined;
     try {
-      load.call(this, path);
+      return method.apply(this, args);
     } finally {
       registered = modules.registerHooks(hooks);
     }
-  };
+  });
 }
