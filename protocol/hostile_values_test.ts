@@ -12,7 +12,7 @@ import { decodeError, type RemoteErrorInfo } from "./remote_error.ts";
 import { SerializationError, Serialized } from "./serialized.ts";
 import { encodeClone } from "./structured_clone.ts";
 import { decodeClone } from "./structured_clone_decode.ts";
-import { deserializeValue, payloadForPython, serializeValue } from "./values.ts";
+import { deserializeValue, payloadForPython, pickledPayload, serializeValue } from "./values.ts";
 
 const MIB = 2 ** 20;
 
@@ -250,4 +250,16 @@ Deno.test("payloadForPython does not write out what a clone says in few bytes", 
     SerializationError,
     '"value.byId" to Python: it has too many holes',
   );
+});
+
+Deno.test("pickledPayload refuses a cycle where it closes, and keys that Python would hash for ever", () => {
+  const loop: unknown[] = [];
+  loop.push(loop);
+  const refusal = (value: unknown) => assertThrows(() => pickledPayload(value), SerializationError);
+  assertEquals([refusal(loop).path, refusal(new Set([loop])).path], ["value[0]", "value[0][0]"]);
+  let key: unknown = 1;
+  for (let i = 0; i < 40; i++) key = [key, key];
+  assert(refusal(new Set([key])).message.includes("too often"));
+  const bytes = new Uint8Array(10_000);
+  assert(pickledPayload(Array.from({ length: 100 }, () => new Set([bytes]))).nbytes < 20_000);
 });

@@ -158,6 +158,8 @@ class Converter {
 
 /** Holes in a value, beyond one for each element. They take no memory here, but would in a pickle. */
 const HOLES_MAX = 2 ** 20;
+/** Python hashes so many items of tuples in less than a second. */
+const REPEATED_ITEMS_MAX = 2 ** 25;
 
 const SET = new PyGlobal("builtins", "set");
 const DATETIME = new PyGlobal("datetime", "datetime.fromisoformat");
@@ -178,10 +180,13 @@ export function valueForPython(value: unknown, path: string): unknown {
 }
 
 class ForPython {
-  /** What was converted, and to what. */
+  /** What was converted, and to what; null while that goes on. */
   readonly #done = new Map<object, unknown>();
   /** The same for arrays that became tuples. */
-  #tuples: Map<object, PyTuple> | undefined = undefined;
+  #tuples: Map<object, { readonly tuple: PyTuple; readonly items: number } | null> | undefined = undefined;
+  /** Items of tuples, each as often as Python will hash it; and those of them that are repetitions. */
+  #items = 0;
+  #repeatedItems = 0;
   #holes = 0;
   readonly #name: string;
   /** Indexes and names that lead to the part at hand. Only an error makes a path of them. */
@@ -193,12 +198,16 @@ class ForPython {
 
   convert(value: unknown): unknown { // hot: per value
     if (this.#steps.length > DEPTH_MAX) {
-      throw this.#refusal(`is nested deeper than ${DEPTH_MAX}, or contains itself`);
+      throw this.#refusal(`is nested deeper than ${DEPTH_MAX}`);
     }
     if (typeof value === "function" || typeof value === "symbol") throw this.#refusal(`is a ${typeof value}`);
     if (typeof value !== "object" || value === null || value instanceof PyObject) return value;
     let converted = this.#done.get(value);
-    if (converted === undefined) this.#done.set(value, converted = this.#object(value));
+    if (converted === null) throw this.#refusal("contains itself");
+    if (converted === undefined) {
+      this.#done.set(value, null);
+      this.#done.set(value, converted = this.#object(value));
+    }
     return converted;
   }
 
@@ -250,7 +259,7 @@ class ForPython {
     let converted: unknown;
     if (Array.isArray(value) && this.#steps.length <= DEPTH_MAX) {
       converted = this.#tuple(value);
-    } else if (value instanceof Date || value instanceof Uint8Array) converted = this.#object(value);
+    } else if (value instanceof Date || value instanceof Uint8Array) converted = this.convert(value);
     else if (typeof value !== "object" || value === null) converted = this.convert(value);
     else throw this.#refusal("is an object in a Set, or the key of a Map, where Python takes none");
     this.#steps.pop();
@@ -258,11 +267,22 @@ class ForPython {
   }
 
   #tuple(array: readonly unknown[]): PyTuple {
-    const known = this.#tuples?.get(array);
-    if (known !== undefined) return known;
+    this.#tuples ??= new Map();
+    const known = this.#tuples.get(array);
+    if (known === null) throw this.#refusal("contains itself");
+    if (known !== undefined) {
+      this.#items += known.items;
+      if ((this.#repeatedItems += known.items) > REPEATED_ITEMS_MAX) {
+        throw this.#refusal("occurs too often in keys");
+      }
+      return known.tuple;
+    }
     this.#countHoles(array);
+    this.#tuples.set(array, null);
+    const before = this.#items;
     const tuple = new PyTuple(Array.from(array, (item, i) => this.#hashable(item, i)));
-    (this.#tuples ??= new Map()).set(array, tuple);
+    this.#items += array.length;
+    this.#tuples.set(array, { tuple, items: this.#items - before });
     return tuple;
   }
 
