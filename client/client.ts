@@ -462,7 +462,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    *
    * @typeParam R Type of the result in TypeScript; it is not checked.
    * @param fn `module:function`, or source whose last statement defines a function or is an expression for
-   * one.
+   * one. Each thread of a worker runs the source once, and keeps its globals.
    * @param keywords Keyword arguments of all calls.
    * @throws {SerializationError} If Python has no equivalent of an argument; the message has its path.
    */

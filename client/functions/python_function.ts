@@ -30,11 +30,25 @@ function defined(name: string, source: string): PyObject {
   return new PyObject(find, [source, new Map()]);
 }
 
-/** Runs source, and returns the function that its last statement defines or names. */
+/** Functions that each thread of Python keeps. The one that was used longest ago goes. */
+const KEPT = 32;
+
+/**
+ * Runs source, and returns the function that its last statement defines or names. A thread runs it once: it
+ * may be long, or load a model. Threads share nothing, so it may also open a connection.
+ */
 const MAKER = defined(
   "make",
   `
 def make(source):
+    import threading
+    kept = vars(threading.current_thread()).setdefault("_dask_sources", {})
+    kept[source] = kept.pop(source) if source in kept else define(source)
+    if len(kept) > ${KEPT}:
+        del kept[next(iter(kept))]
+    return kept[source]
+
+def define(source):
     import ast
     tree = ast.parse(source, "<task>")
     names = {"__name__": "__task__"}

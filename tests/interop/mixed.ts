@@ -73,6 +73,15 @@ Deno.test("Client.python runs functions of Python, with results of both language
     awaited: 5,
     halfOfPair: ["a\ud800x", [97, 0xd800, 120]],
   });
+  const setUp = client.python<[number, string]>(
+    "import threading, uuid\nmark = uuid.uuid4().hex\nlambda _: [threading.get_native_id(), mark]",
+  );
+  const marks = await client.gather([1, 2, 3, 4, 5].map((i) => setUp(i)));
+  assertEquals(
+    new Set(marks.map(([, mark]) => mark)).size,
+    new Map(marks).size,
+    "a thread runs the top level of a source once",
+  );
   await changesArrays(client);
 });
 
