@@ -186,10 +186,10 @@ class Pickler {
       return;
     }
     const names = Object.keys(value);
+    const mayBeShape = names.length <= SHAPE_NAMES_MAX;
     for (const name of names) {
-      if (
-        name.length <= SHORT_NAME || name.length > SHAPE_NAME_LENGTH_MAX || names.length > SHAPE_NAMES_MAX
-      ) this.#out.text(name);
+      const isKept = mayBeShape && name.length > SHORT_NAME && name.length <= SHAPE_NAME_LENGTH_MAX;
+      if (!isKept) this.#out.text(name);
       else (this.#names ??= new Map()).set(name, this.#textOnce(name, this.#names.get(name)));
       this.write((value as Record<string, unknown>)[name], depth);
     }

@@ -48,6 +48,12 @@ export interface Launched extends Pick<Deno.ChildProcess, "pid" | "stdin" | "sta
 /** Milliseconds until another process is tried after the system refused one. */
 const REFUSED_MS = 1000;
 
+/**
+ * Deno asks no permission for a URL in its folder for npm, even if `..%2f` leads out of it. With these flags
+ * that is `/dev/node_modules`, which does not exist, so no path leads through it.
+ */
+const WITHOUT_NPM_CACHE = ["--config=/dev/null", "--node-modules-dir=auto"];
+
 /** Hosts that Deno imports from without a permission, if none is given for imports. */
 const IMPORT_HOSTS = [
   "deno.land:443",
@@ -77,12 +83,13 @@ export function launch(
   const told: EntryArguments = { rules, memoryBytes, ownHost, ownFolder };
   const process = new Deno.Command(command, {
     args: [
-      ...["run", "--quiet", "--no-prompt", "--no-lock", configFlag(entry, permissions)],
+      ...["run", "--quiet", "--no-prompt", "--no-lock"],
+      ...hidesNpmCache(permissions) ? WITHOUT_NPM_CACHE : [configFlag(entry, permissions)],
       `--v8-flags=--max-old-space-size=${heapMib}`,
       // The name of what Deno stores for a program: threads of tasks would find what others have left there.
       `--location=http://${crypto.randomUUID()}.invalid`,
       ...permissionFlags(permissions, ownHost),
-      ...ownFolder === undefined ? [] : [`--allow-read=${ownFolder.replaceAll(",", ",,")}`],
+      ...ownFolder === undefined ? [] : [`--allow-read=${ownFolder}`],
       read === true ? entry : sandboxEntry(entry),
       JSON.stringify(told),
     ],
@@ -97,6 +104,15 @@ export function launch(
   }
 }
 
+function hidesNpmCache(permissions: Permissions): boolean {
+  return permissions.read !== true && permissions.import === undefined && Deno.build.os !== "windows";
+}
+
+/** Whether tasks can read more than these permissions say (`docs/guides/executors.md`). */
+export function leaksFiles(permissions: Permissions): boolean {
+  return permissions.read !== true && !hidesNpmCache(permissions);
+}
+
 function sandboxEntry(entry: string): string {
   return new URL("sandbox_entry.ts", entry).href;
 }
@@ -108,7 +124,8 @@ function sandboxEntry(entry: string): string {
 function unreadableFolder(entry: string, readable: readonly string[]): string | undefined {
   if (!entry.startsWith("file:")) return undefined;
   const folder = fileURLToPath(new URL("../../../", entry));
-  return readable.some((path) => folder.startsWith(join(resolve(path), sep))) ? undefined : folder;
+  if (readable.some((path) => folder.startsWith(join(resolve(path), sep)))) return undefined;
+  return folder.replace(/[^/\\]*,.*/s, ""); // Deno would split it at a comma, so it is a folder above that
 }
 
 /** Stands for a process that did not start. It ends after a pause, in which the fault may pass. */

@@ -26,7 +26,7 @@ import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
 import type {} from "./entry.ts"; // for `deno install`: see `internal/package_files.ts`
 import { keptBytesOf } from "./kept_frames.ts";
-import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions } from "./launch.ts";
+import { cacheEntry, denoCommand, leaksFiles, ownPermissions, type ProcessOptions } from "./launch.ts";
 import { TaskPermissionError } from "./permission_error.ts";
 import { Entry, type ProcessEnd, type ProcessListener, type Sandbox, TaskProcess } from "./task_process.ts";
 
@@ -137,6 +137,12 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     await cacheEntry(command, entry);
     const permissions = options.permissions ?? await ownPermissions(entry);
     if (permissions.import !== undefined) warnOfUnknownRegistries();
+    if (options.permissions !== undefined && leaksFiles(permissions)) {
+      logger.warning(
+        "Tasks that may import, and perhaps all on Windows, can read every file of this user, by a fault of Deno. " +
+          'If they are not trusted, leave "import" out of --task-permissions',
+      );
+    }
     const executor = new ProcessExecutor(options, command, permissions);
     try {
       await executor.#started.promise;

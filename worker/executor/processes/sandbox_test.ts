@@ -186,3 +186,14 @@ Deno.test("ProcessExecutor ends a process whose sandboxed task has ended its thr
   assertMatch((await harness.fail(hog, [])).exceptionText, /ran out of memory/);
   assertEquals(await harness.run(() => "after", []), "after");
 });
+
+Deno.test("ProcessExecutor lets no task without imports read by way of Deno's cache of npm, and warns of others", async () => {
+  const path = new URL("../../../README.md", import.meta.url).pathname;
+  const url = `${new URL(".", import.meta.resolve("acorn"))}${"..%2f".repeat(30)}${path.slice(1)}`;
+  const read = async (url: string) => (await import(url, { with: { type: "text" } })).default;
+  using log = new LogWatch();
+  await using harness = await Harness.startProcesses({ permissions: {} });
+  assertMatch((await harness.fail(read, [url])).exceptionText, /Requires read access/);
+  await using _ = await Harness.startProcesses({ permissions: { import: ["jsr.io"] } });
+  assertEquals(log.lines.filter((line) => line.includes("can read every file")).length, 1);
+});
