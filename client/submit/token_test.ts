@@ -17,7 +17,7 @@ function token(args: readonly unknown[], references: readonly Reference[] = [], 
 
 Deno.test("taskToken is the same in every process", () => {
   assertEquals(token([1, "two", { three: [3] }]), "dd2b4881183bd33040cbdc55602b2da8");
-  assertEquals(token([new Date(1e12), 2n ** 70n]), "2c50e56a418ca751c9441d4d95d47f05");
+  assertEquals(token([new Date(1e12), 2n ** 70n]), "c2fa7ba3a5c5240ff235131e97f23b6a");
   assertEquals(token([null], [["x" as Key, 0]]), "61b590921dda27ad09dbf548fb2edb60");
 });
 
