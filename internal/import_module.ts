@@ -1,5 +1,5 @@
 /**
- * Imports modules that programs and operators name.
+ * Finds and imports modules whose names are known only at run time.
  *
  * @module
  */
@@ -32,6 +32,33 @@ async function importNow(url: string, type: "text" | undefined): Promise<Exports
   if (!isRemote) return await (type === undefined ? import(url) : import(url, { with: { type } }));
   const attributes = type === undefined ? "" : ` with { type: "${type}" }`;
   const text = `export * as exports from ${JSON.stringify(url)}${attributes};`;
-  const relay = await import(`data:text/javascript,${encodeURIComponent(text)}`);
+  const relay = await import(moduleUrl(text));
   return relay.exports;
+}
+
+/** JSR looks for calls of `import.meta.resolve` with a name that it knows, and warns of others. */
+const here = import.meta;
+
+/** Resolves a name by the import map of this program; throws if it is not there. */
+export function resolveHere(name: string): string {
+  return here.resolve(name);
+}
+
+/** As {@linkcode resolveHere}, but undefined if the name is not there. */
+export function resolvedHere(name: string): string | undefined {
+  try {
+    return resolveHere(name);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns a URL of the module with this source. */
+export function moduleUrl(source: string): string {
+  return `data:text/javascript,${encodeURIComponent(source)}`;
+}
+
+/** Returns the URL that starts a thread of `node:worker_threads` with a module: these take no remote one. */
+export function threadUrl(entry: string | URL): URL {
+  return new URL(moduleUrl(`import ${JSON.stringify(entry)};`));
 }

@@ -103,3 +103,30 @@ Deno.test("remoteModule: packages in node_modules reach threads, and processes t
     assertEquals(await runProject({ nodeModulesDir: "auto" }, where), "1.2.0 2s 8 1.2.0\n");
   }
 });
+
+Deno.test("workerClient needs neither npm nor files, on a worker that came from a registry", async () => {
+  await using stack = new AsyncDisposableStack();
+  const folder = await Deno.makeTempDir({ prefix: "dask-sandbox-" });
+  stack.defer(() => Deno.remove(folder, { recursive: true }));
+  const registry = stack.use(await startRegistry(await checkoutPackages()));
+  await Deno.writeTextFile(
+    `${folder}/main.ts`,
+    `import { LocalCluster, workerClient } from "jsr:@dask/distributed";
+const taskPermissions = "net,import=${new URL(registry.url).host}";
+const sizes = { nWorkers: 1, threadsPerWorker: 1 };
+await using cluster = await LocalCluster.start({ ...sizes, processes: true, executor: "processes", taskPermissions });
+await using client = await cluster.connectClient();
+console.log(await client.submit(async (url) => {
+  await using own = await workerClient();
+  await import("jsr:@dask/distributed");
+  const isRead = await import(url, { with: { type: "text" } }).then(() => true, () => false);
+  return [await own.submit((x) => 2 * x, 21).result(), isRead];
+}, "file://${folder}/cache/npm/..%2f..%2fmain.ts").result());`,
+  );
+  const { code, stdout, stderr } = await runToEnd({
+    command: [Deno.execPath(), "run", "-A", "main.ts"],
+    cwd: folder,
+    env: { JSR_URL: registry.url, DENO_DIR: `${folder}/cache`, DENO_NO_UPDATE_CHECK: "1" },
+  });
+  assertEquals([stdout, code], ["[ 42, false ]\n", 0], stderr);
+});

@@ -12,10 +12,10 @@
 import { SourceMap } from "node:module";
 import { isAbsolute } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { resolvedHere } from "../../internal/import_module.ts";
 import { IS_BUNDLED, PACKAGE } from "../../internal/package_files.ts";
 import { type RawFrame, type Stack, withRawStacks } from "../../internal/raw_stacks.ts";
 import { runtime } from "../../internal/runtime.ts";
-import { resolvedHere } from "./import_map.ts";
 import { localTexts } from "./module_graph.ts";
 
 /** Number of functions that are remembered. */

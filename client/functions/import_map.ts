@@ -5,6 +5,7 @@
  * @module
  */
 
+import { resolvedHere } from "../../internal/import_module.ts";
 import { foldersAbove, programUrl, readText } from "../../internal/local_text.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { isRecord } from "../../messages/common.ts";
@@ -29,14 +30,6 @@ interface Scope {
 /** What JSON lacks. Both match texts first, so that these stay as they are. */
 const COMMENT = /("(?:[^"\\]|\\.)*")|\/\/.*|\/\*[^]*?\*\//g;
 const LAST_COMMA = /("(?:[^"\\]|\\.)*")|,(?=\s*[\]}])/g;
-
-/** JSR looks for calls of `import.meta.resolve` with a name that it knows, and warns of others. */
-const here = import.meta;
-
-/** Resolves a name by the import map of this program; throws if it is not there. */
-export function resolveHere(name: string): string {
-  return here.resolve(name);
-}
 
 /** Reads the scopes of this program. */
 export function readScopes(): ScopedNames {
@@ -82,15 +75,6 @@ function cachedPackage(name: string, root: Config, scope: Scope, importer: strin
 export function remapped(url: string): string | undefined {
   const target = runtime.name === "Deno" && /^(?:file|https?):/.test(url) ? resolvedHere(url) : undefined;
   return target === URL.parse(url)?.href ? undefined : target;
-}
-
-/** As {@linkcode resolveHere}, but undefined if the name is not there. */
-export function resolvedHere(name: string): string | undefined {
-  try {
-    return resolveHere(name);
-  } catch {
-    return undefined;
-  }
 }
 
 /** Whether the program has the local names of this configuration. A flag may have named another one. */

@@ -12,12 +12,13 @@ import { createRequire } from "node:module";
 import { pathToFileURL } from "node:url";
 import { getLogger } from "../../config/logging.ts";
 import { messageOf, wrongArgument } from "../../internal/errors.ts";
+import { resolveHere } from "../../internal/import_module.ts";
 import { readBytes, readText, textFrom, type Unread } from "../../internal/local_text.ts";
 import { isRequiredPath } from "../../internal/required_path.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../internal/syntax/node.ts";
 import { adviceFor, exactPackage } from "./exact_packages.ts";
-import { absolute, readScopes, remapped, resolveHere } from "./import_map.ts";
+import { absolute, readScopes, remapped } from "./import_map.ts";
 import { guessRequired, requiredIn } from "./required_names.ts";
 import { isFromWeb, type WebPins, webPins } from "./web_modules.ts";
 

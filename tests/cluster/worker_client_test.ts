@@ -155,8 +155,11 @@ Deno.test("workerClient works in processes that may import this package; others 
   assertEquals(await client.with({ workers: ["free"] }).submit(nested).result(), 42);
   const refused = client.with({ workers: ["locked"], key: "locked" }).submit(nested);
   const message = String(await refused.exception());
-  assertMatch(message, /can't have a client.*--task-permissions import,net,read=\//);
+  assertMatch(message, /can't have a client.*--task-permissions net,read=\//);
   assertEquals(message.split("\n").length, 1);
+  const taskPermissions = message.replace(/.*--task-permissions /, "");
+  await cluster.addWorker({ name: "advised", executor: "processes", taskPermissions });
+  assertEquals(await client.with({ workers: ["advised"], key: "advised" }).submit(nested).result(), 42);
 });
 
 /** With it, no thread or process is replaced for a task that is stopped. */

@@ -276,7 +276,7 @@ const CLIENT = import.meta.resolve("../../../client/worker_client.ts");
 
 /** Permissions with which a process can load it and reach the cluster. */
 const NEEDED = CLIENT.startsWith("file:")
-  ? `import,net,read=${fileURLToPath(new URL("../../..", import.meta.url)).replace(/\/$/, "")}`
+  ? `net,read=${fileURLToPath(new URL("../../..", import.meta.url)).replace(/\/$/, "")}`
   : `import=${new URL(CLIENT).host},net`;
 
 /**

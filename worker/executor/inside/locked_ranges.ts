@@ -6,11 +6,9 @@
  * @module
  */
 
+import { resolveHere } from "../../../internal/import_module.ts";
 import { isAt, rangeFor } from "../../../internal/package_versions.ts";
 import { fetchModule } from "./fetch_module.ts";
-
-/** JSR looks for calls of `import.meta.resolve` with a name that it knows, and warns of others. */
-const here = import.meta;
 
 /** Ranges by exact specifier, as far as Deno was seen to take that version for them. */
 const ranges = new Map<string, string>();
@@ -35,7 +33,7 @@ export async function findLockedName(specifier: string): Promise<string> {
   const range = rangeFor(specifier, ownLock(program)?.specifiers ?? {});
   if (range === undefined) return specifier;
   // A flag may have named another lock file. If it can't be fetched, the exact one tells why.
-  const isSame = await fetchModule(range).then(() => isAt(specifier, here.resolve(range))).catch(() => false);
+  const isSame = await fetchModule(range).then(() => isAt(specifier, resolveHere(range))).catch(() => false);
   if (isSame) ranges.set(specifier, range);
   return lockedName(specifier);
 }

@@ -18,6 +18,10 @@ export interface GivenPermissions {
 
 /** What Deno says of a missing permission. */
 const MISSING = /Requires (\w+) access(?: to "([^"\n]*)")?, run again with the --allow-\w+ flag/g;
+/** What Deno says if it was started without npm. */
+const NO_NPM = "npm specifiers were requested; but --no-npm is specified";
+/** In the permission `import`, the host that stands for all packages of npm, from whichever registry. */
+export const NPM_HOST = "registry.npmjs.org";
 /** Causes of an error that are looked at. */
 const CAUSES_MAX = 10;
 
@@ -32,7 +36,7 @@ const OWN = import.meta.url.startsWith("file:")
  * @param given Permissions of the task; undefined for those of its worker.
  */
 export function nameWorkerFlag(error: unknown, given: GivenPermissions | undefined): void {
-  rewrite(error, (name, value) => {
+  const explain = (name: string, value: string | undefined) => {
     const place = name === "read" && OWN !== undefined && isBelow(value, OWN) ? OWN : value;
     const access = `Requires ${name} access${place === undefined ? "" : ` to "${place}"`}`;
     const wanted = place === undefined
@@ -47,7 +51,11 @@ export function nameWorkerFlag(error: unknown, given: GivenPermissions | undefin
     }
     const all = given.text === "none" ? wanted : `${given.text},${wanted}`;
     return `${access}, which tasks of this worker lack: start it with --task-permissions ${all}`;
-  });
+  };
+  rewrite(error, explain);
+  if (given !== undefined) {
+    rewriteError(error, (text) => text.replace(NO_NPM, () => explain("import", NPM_HOST)));
+  }
 }
 
 /**

@@ -4,10 +4,8 @@
  * @module
  */
 
+import { resolveHere } from "../../../internal/import_module.ts";
 import { fetchModule } from "./fetch_module.ts";
-
-/** JSR looks for calls of `import.meta.resolve` with a name that it knows, and warns of others. */
-const here = import.meta;
 
 /** Packages with exact versions, by the URL of a module and the range that it names. */
 const packages = new Map<string, string>();
@@ -31,7 +29,7 @@ export async function checkPackage(
   exact: string,
 ): Promise<void> {
   await fetchModule(exact); // only then Deno knows its URL
-  if (here.resolve(exact) === found) return;
+  if (resolveHere(exact) === found) return;
   throw new Error(
     `"${importer}" imports "${range}", which is "${found}" here, and "${exact}" in the deno.lock of the client's ` +
       "program: restart the worker, as a module keeps the version that it got first, or write the exact one there",

@@ -10,10 +10,12 @@ import { fileURLToPath } from "node:url";
 import { DistributedError, messageOf } from "../../../internal/errors.ts";
 import { runtime } from "../../../internal/runtime.ts";
 import { PERMISSION_NAMES, type Permissions, permissionsText } from "../../../messages/permissions.ts";
+import { NPM_HOST } from "../inside/missing_permission.ts";
 import type { TaskRules } from "../inside/task_rules.ts";
 import type { ServeLinks } from "../links.ts";
 import type {} from "./sandbox_entry.ts"; // for `deno install`: see `internal/package_files.ts`
 import type { StartPermissions } from "./start_permissions.ts";
+import { flagsWithoutNpm, mayUseNpm } from "./without_npm.ts";
 
 /** What a process of tasks is told on its command line, which all users of the machine can see. */
 export interface EntryArguments extends StartPermissions {
@@ -48,12 +50,6 @@ export interface Launched extends Pick<Deno.ChildProcess, "pid" | "stdin" | "sta
 /** Milliseconds until another process is tried after the system refused one. */
 const REFUSED_MS = 1000;
 
-/**
- * Deno asks no permission for a URL in its folder for npm, even if `..%2f` leads out of it. With these flags
- * that is `/dev/node_modules`, which does not exist, so no path leads through it.
- */
-const WITHOUT_NPM_CACHE = ["--config=/dev/null", "--node-modules-dir=auto"];
-
 /** Hosts that Deno imports from without a permission, if none is given for imports. */
 const IMPORT_HOSTS = [
   "deno.land:443",
@@ -84,7 +80,7 @@ export function launch(
   const process = new Deno.Command(command, {
     args: [
       ...["run", "--quiet", "--no-prompt", "--no-lock"],
-      ...hidesNpmCache(permissions) ? WITHOUT_NPM_CACHE : [configFlag(entry, permissions)],
+      ...mayUseNpm(permissions) ? [configFlag(entry)] : flagsWithoutNpm(permissions),
       `--v8-flags=--max-old-space-size=${heapMib}`,
       // The name of what Deno stores for a program: threads of tasks would find what others have left there.
       `--location=http://${crypto.randomUUID()}.invalid`,
@@ -102,15 +98,6 @@ export function launch(
   } catch (error) {
     return refused(messageOf(error));
   }
-}
-
-function hidesNpmCache(permissions: Permissions): boolean {
-  return permissions.read !== true && permissions.import === undefined && Deno.build.os !== "windows";
-}
-
-/** Whether tasks can read more than these permissions say (`docs/guides/executors.md`). */
-export function leaksFiles(permissions: Permissions): boolean {
-  return permissions.read !== true && !hidesNpmCache(permissions);
 }
 
 function sandboxEntry(entry: string): string {
@@ -144,16 +131,16 @@ function refused(why: string): Launched {
  * In a checkout, names such as `@std/yaml` mean something by its `deno.json` only, and a task that may import
  * can load the client, which uses them. Where a registry has the package, it has put that into the modules.
  */
-function configFlag(entry: string, permissions: Permissions): string {
+function configFlag(entry: string): string {
   const path = new URL("../../../deno.json", entry);
-  const isOfUse = permissions.import !== undefined && path.protocol === "file:" &&
+  const isOfUse = path.protocol === "file:" &&
     runtime.may({ name: "read", path: fileURLToPath(path) }) && existsSync(path);
   return isOfUse ? `--config=${fileURLToPath(path)}` : "--no-config";
 }
 
 /**
- * Flags for permissions. Without the permission to import, nothing is loaded from other machines, packages of
- * npm included. `--deny-import` is not enough for that: Deno 2.9 asks some hosts nevertheless.
+ * Flags for permissions. Without the permission to import, nothing is loaded from other machines.
+ * `--deny-import` is not enough for that: Deno 2.9 asks some hosts nevertheless.
  */
 function permissionFlags(permissions: Permissions, ownHost: string | undefined): string[] {
   const flags = PERMISSION_NAMES.flatMap((name) => {
@@ -163,7 +150,7 @@ function permissionFlags(permissions: Permissions, ownHost: string | undefined):
   });
   if (permissions.import !== undefined) return flags;
   const own = ownHost === undefined ? ["--deny-import", "--no-remote"] : [`--allow-import=${ownHost}`];
-  return [...flags, ...own, "--no-npm", "--cached-only"];
+  return [...flags, ...own, "--cached-only"];
 }
 
 /**
@@ -181,7 +168,7 @@ export async function ownPermissions(entry: string): Promise<Permissions> {
 }
 
 async function importHosts(own: string): Promise<readonly string[]> {
-  const hosts: string[] = [];
+  const hosts = [NPM_HOST]; // Deno asks no permission for npm
   for (const host of own === "" ? IMPORT_HOSTS : [own, ...IMPORT_HOSTS]) {
     const { state } = await Deno.permissions.query({ name: "import", host } as Deno.PermissionDescriptor);
     if (state === "granted") hosts.push(host);

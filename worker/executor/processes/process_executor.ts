@@ -26,9 +26,10 @@ import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
 import type {} from "./entry.ts"; // for `deno install`: see `internal/package_files.ts`
 import { keptBytesOf } from "./kept_frames.ts";
-import { cacheEntry, denoCommand, leaksFiles, ownPermissions, type ProcessOptions } from "./launch.ts";
+import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions } from "./launch.ts";
 import { TaskPermissionError } from "./permission_error.ts";
 import { Entry, type ProcessEnd, type ProcessListener, type Sandbox, TaskProcess } from "./task_process.ts";
+import { fetchParser, leaksFiles, mayUseNpm } from "./without_npm.ts";
 
 const logger = getLogger("distributed.worker.executor");
 
@@ -77,6 +78,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   readonly #default: Sandbox;
   /** What they get if they don't ask for less. */
   #usual: Sandbox;
+  #hasWarnedOfFiles = false;
   readonly #processes: TaskProcess[] = [];
   /** Processes that gave their place to others while all their tasks wait, as for tasks of their own. */
   readonly #aside = new Set<TaskProcess>();
@@ -136,13 +138,8 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     const entry = options.entry ?? ENTRY;
     await cacheEntry(command, entry);
     const permissions = options.permissions ?? await ownPermissions(entry);
-    if (permissions.import !== undefined) warnOfUnknownRegistries();
-    if (options.permissions !== undefined && leaksFiles(permissions)) {
-      logger.warning(
-        "Tasks that may import, and perhaps all on Windows, can read every file of this user, by a fault of Deno. " +
-          'If they are not trusted, leave "import" out of --task-permissions',
-      );
-    }
+    if (mayUseNpm(permissions)) warnOfUnknownRegistries();
+    await fetchParser(permissions);
     const executor = new ProcessExecutor(options, command, permissions);
     try {
       await executor.#started.promise;
@@ -268,6 +265,14 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   }
 
   #startProcess(number: number, sandbox: Sandbox): TaskProcess {
+    if (!this.#hasWarnedOfFiles && leaksFiles(sandbox.permissions)) {
+      this.#hasWarnedOfFiles = true;
+      logger.warning(
+        `Tasks with the permissions "${sandbox.name}" can read every file of this user: a fault of Deno lets ` +
+          "those that may import from npm, and perhaps all on Windows. If they are not trusted, name the " +
+          "hosts that they need, such as import=jsr.io",
+      );
+    }
     return new TaskProcess(number, sandbox, this.#options, this.#listener);
   }
 

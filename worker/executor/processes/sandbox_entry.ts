@@ -8,11 +8,10 @@
 
 import { once } from "node:events";
 import { SHARE_ENV, Worker } from "node:worker_threads";
+import { threadUrl } from "../../../internal/import_module.ts";
 import { giveUp, type StartPermissions } from "./start_permissions.ts";
 
-// worker_threads take no remote URL: a data: module imports it.
-const source = `import ${JSON.stringify(new URL("entry.ts", import.meta.url))};`;
-const thread = new Worker(new URL(`data:text/javascript,${encodeURIComponent(source)}`), { env: SHARE_ENV });
+const thread = new Worker(threadUrl(new URL("entry.ts", import.meta.url)), { env: SHARE_ENV });
 thread.on("exit", Deno.exit);
 
 const [[port], { becomeRelay }] = await Promise.all([once(thread, "message"), import("./relay.ts")]);

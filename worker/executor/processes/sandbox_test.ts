@@ -187,13 +187,29 @@ Deno.test("ProcessExecutor ends a process whose sandboxed task has ended its thr
   assertEquals(await harness.run(() => "after", []), "after");
 });
 
-Deno.test("ProcessExecutor lets no task without imports read by way of Deno's cache of npm, and warns of others", async () => {
+const load = async (url: string) => (await import(url)).version;
+
+Deno.test("ProcessExecutor lets no task without npm read by way of Deno's cache of it", async () => {
   const path = new URL("../../../README.md", import.meta.url).pathname;
   const url = `${new URL(".", import.meta.resolve("acorn"))}${"..%2f".repeat(30)}${path.slice(1)}`;
   const read = async (url: string) => (await import(url, { with: { type: "text" } })).default;
+  for (const permissions of [{}, { import: ["jsr.io"], net: true as const }]) {
+    await using harness = await Harness.startProcesses({ permissions });
+    assertMatch((await harness.fail(read, [url])).exceptionText, /Requires read access/);
+    const { exceptionText } = await harness.fail(load, ["npm:fast-check@4"]);
+    assertMatch(exceptionText, /--task-permissions .*import=registry.npmjs.org/);
+  }
+});
+
+Deno.test("ProcessExecutor gives packages of npm to tasks that may have them, and warns if that voids a limit", async () => {
   using log = new LogWatch();
-  await using harness = await Harness.startProcesses({ permissions: {} });
-  assertMatch((await harness.fail(read, [url])).exceptionText, /Requires read access/);
-  await using _ = await Harness.startProcesses({ permissions: { import: ["jsr.io"] } });
-  assertEquals(log.lines.filter((line) => line.includes("can read every file")).length, 1);
+  const warnings = () => log.lines.filter((line) => line.includes("can read every file")).length;
+  const permissions = { import: ["registry.npmjs.org"] };
+  await using limited = await Harness.startProcesses({ permissions });
+  assertEquals([await limited.run(load, ["npm:acorn@8.19.0"]), warnings()], ["8.19.0", 1]);
+  await using free = await Harness.startProcesses({});
+  assertEquals(warnings(), 1);
+  free.executor.execute(["a", "b"].map((key) => ({ ...free.request(() => 1, [], { key }), permissions })));
+  await free.outcome("b");
+  assertEquals(warnings(), 2);
 });

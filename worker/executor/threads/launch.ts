@@ -6,6 +6,7 @@
  */
 
 import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from "node:worker_threads";
+import { threadUrl } from "../../../internal/import_module.ts";
 import { mayLoadPackage, PACKAGE } from "../../../internal/package_files.ts";
 import { runtime } from "../../../internal/runtime.ts";
 import type {} from "../inside/entry.ts"; // for `deno install`: see `internal/package_files.ts`
@@ -79,9 +80,7 @@ function start(entry: string, heapMib: number, rules: TaskRules | undefined): La
     program: runtime.mainModule,
     ...rules !== undefined && { rules },
   };
-  // worker_threads take no remote URL: a data: module imports it.
-  const url = new URL(`data:text/javascript,import ${encodeURIComponent(JSON.stringify(entry))}`);
-  const worker = new Worker(url, {
+  const worker = new Worker(threadUrl(entry), {
     workerData,
     transferList: [port2],
     env: SHARE_ENV, // a copy would be made now, for which Deno asks on a terminal
