@@ -14,7 +14,7 @@ import { BOOLEAN, either, whole } from "../../internal/kinds.ts";
 import type { Kinds } from "../../internal/options.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import { PLACES } from "../../messages/names.ts";
-import type { UpdateWorkerDataReply } from "../../messages/results.ts";
+import type { Scatter, UpdateWorkerDataReply } from "../../messages/results.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
 import {
@@ -279,15 +279,13 @@ export class Scatterer {
     { workers, broadcast = false }: ScatterOptions,
     signal?: AbortSignal,
   ): Promise<readonly Key[]> {
+    return this.#request({ data, workers: workers ?? null, broadcast, timeout: 0, typescript: true }, signal);
+  }
+
+  /** Asks the scheduler to store values. Returns their keys. */
+  #request(fields: Pick<Scatter, "data"> & Partial<Scatter>, signal?: AbortSignal): Promise<readonly Key[]> {
     const { id: client, schedulerAddress, pool } = this.#host;
-    const request = {
-      data,
-      workers: workers ?? null,
-      client,
-      broadcast,
-      timeout: 0,
-      typescript: true,
-    } as const;
+    const request = { workers: null, client, broadcast: false, timeout: PATIENCE_SECONDS, ...fields };
     return pool.call(schedulerAddress, SCHEDULER_OPERATIONS.scatter, request, signal);
   }
 
@@ -312,10 +310,8 @@ export class Scatterer {
 
   /** Resolves to false if no worker runs, or if any of the values is refused. */
   async #sendToDask(data: Values): Promise<boolean> {
-    const { id: client, schedulerAddress, pool } = this.#host;
-    const request = { data, workers: null, client, broadcast: false, timeout: PATIENCE_SECONDS };
     try {
-      await pool.call(schedulerAddress, SCHEDULER_OPERATIONS.scatter, request);
+      await this.#request({ data });
       return true;
     } catch (error) {
       if (error instanceof RpcError) return false;
@@ -534,16 +530,10 @@ export class Scatterer {
     { broadcast = false, workers: names }: ScatterOptions,
     signal: AbortSignal | undefined,
   ): Promise<Future<unknown>> {
-    const { id: client, schedulerAddress, isPython } = this.#host;
+    // Dask's own scheduler fails if a worker that is named has left since.
+    const workers = this.#host.isPython && names === undefined ? null : candidates;
     try {
-      await this.#host.pool.call(schedulerAddress, SCHEDULER_OPERATIONS.scatter, {
-        data: { [key]: payload },
-        // Dask's own scheduler fails if a worker that is named has left since.
-        workers: isPython && names === undefined ? null : candidates,
-        client,
-        broadcast,
-        timeout: PATIENCE_SECONDS,
-      }, signal);
+      await this.#request({ data: { [key]: payload }, workers, broadcast }, signal);
       return this.#host.future(this.#host.desire(key));
     } catch (error) {
       this.#disown(key);
