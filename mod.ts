@@ -108,7 +108,7 @@ export { type Subscription, type TaskLine, Topic, type TopicEntry } from "./clie
 export type { PlainValue } from "./client/shared/plain.ts";
 export { Queue, Variable } from "./client/shared/values.ts";
 export { RunError } from "./client/run.ts";
-export { workerClient } from "./client/worker_client.ts";
+export { workerClient, type WorkerClientOptions } from "./client/worker_client.ts";
 export type { FutureStatus } from "./client/state/key_state.ts";
 export {
   type Computed,

@@ -433,5 +433,6 @@ function isLoss(error: Error): boolean {
 showAs(RemoteActor.prototype, ({ key }) => ({ key }));
 adviseAgainstSending(
   RemoteActor.prototype,
-  "an actor stays with its client; a task reaches it by workerClient(), and an actor of the same key",
+  "an actor stays with its client; a task reaches it by workerClient({ secede: false }), " +
+    "and an actor of the same key",
 );

@@ -22,6 +22,8 @@ export class ClientUse {
   onWait: () => void = () => {};
   /** Called when a call is refused, as the client has ended. */
   onRefused: () => void = () => {};
+  /** What a call is told after the client was closed. */
+  refusal = "This client is closed";
   #waits = 0;
   /** Ends a wait; there is one for all, as there is one for each request. */
   readonly #wait: Disposable = { [Symbol.dispose]: () => void this.#waits-- };

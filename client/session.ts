@@ -208,7 +208,7 @@ export class Session implements FutureOwner {
   checkOpen(): void {
     if (this.#lost === undefined && !this.#closing) return;
     this.use.onRefused();
-    throw this.#lost ?? new SchedulerClosed(this.schedulerAddress, "This client is closed");
+    throw this.#lost ?? new SchedulerClosed(this.schedulerAddress, this.use.refusal);
   }
 
   /** Whether the scheduler is Dask's own. */
@@ -586,7 +586,7 @@ export class Session implements FutureOwner {
     const isUnheard = this.#performer.handle([]).answered < this.#lastFired;
     if (isUnheard) await handOver(this, this.#parts.registration, () => this.#lost);
     this.#link.stopPulse();
-    this.#closed.abort(new SchedulerClosed(this.schedulerAddress, "This client is closed"));
+    this.#closed.abort(new SchedulerClosed(this.schedulerAddress, this.use.refusal));
     await this.#return;
     tellLastUnseen(this, this.#performer.failures());
     if (this.#lost === undefined) this.#performer.handle([{ op: "flush" }, { op: "disconnect", reason }]);

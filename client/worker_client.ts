@@ -13,7 +13,8 @@ import { greetingOf, openStreamComm } from "../comm/stream_comm.ts";
 import { Config } from "../config/config.ts";
 import { orAborted } from "../internal/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
-import { checkOptions } from "../internal/options.ts";
+import { BOOLEAN } from "../internal/kinds.ts";
+import { checkOptions, type Kinds } from "../internal/options.ts";
 import { findPlace, type TaskPlace } from "../internal/task_place.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
 import type { Address, Key } from "../messages/common.ts";
@@ -25,6 +26,25 @@ import { Session } from "./session.ts";
 /** Why the client of a task fails that is to end. */
 export const STOPPED = "This client is closed, as its task was stopped";
 
+/** Why it fails after its task. */
+const ENDED = "This client was closed at the end of the task or the call that opened it. " +
+  "An actor keeps a client that it asks for when it is made";
+
+/**
+ * Options of {@linkcode workerClient}. `timeout` and `signal` limit the wait for the scheduler. By default it
+ * has no limit, as other tasks may hold the thread.
+ */
+export interface WorkerClientOptions extends WaitOptions {
+  /**
+   * Whether other tasks begin in place of this one. Default: true. With false, as with Dask's `get_client`,
+   * only as many tasks are under way as there are threads. That suits those which only call actors. One that
+   * waits for other tasks may then wait for ever.
+   */
+  readonly secede?: boolean | undefined;
+}
+
+const OPTIONS: Kinds<WorkerClientOptions> = { ...WAIT_OPTIONS, secede: BOOLEAN };
+
 /** What all clients in this thread share; the network has their links. */
 let shared: { readonly platform: Platform; readonly config: Config } | undefined;
 
@@ -34,7 +54,8 @@ let shared: { readonly platform: Platform; readonly config: Config } | undefined
  * https://distributed.dask.org/en/stable/task-launch.html
  *
  * Functions that are sent to workers can call it like a global. The client speaks by way of the worker, with
- * the worker's certificate. It is closed when the task ends, if not before.
+ * the worker's certificate. It is closed when the task ends, if not before. One that is asked for while an
+ * actor is made lasts as long as the actor.
  *
  * ```ts
  * import { Client, workerClient } from "jsr:@dask/distributed";
@@ -48,17 +69,17 @@ let shared: { readonly platform: Platform; readonly config: Config } | undefined
  * console.log(await total.result()); // 30
  * ```
  *
- * @param options Limits the wait for the scheduler. Default: no limit, as other tasks may hold the thread.
  * @throws {DistributedError} With code `"NO_TASK"`, if no task calls it.
  */
-export async function workerClient(options: WaitOptions = {}): Promise<Client> {
-  checkOptions("workerClient", options, WAIT_OPTIONS);
+export async function workerClient(options: WorkerClientOptions = {}): Promise<Client> {
+  checkOptions("workerClient", options, OPTIONS);
+  const { secede = true, ...wait } = options;
   const place = findPlace();
   if (place === undefined) {
     throw new DistributedError("NO_TASK", "workerClient is for tasks: a program calls Client.connect");
   }
-  if (place.client !== undefined) return await place.client(options) as Client;
-  const { stopped, ended, spare = () => {} } = place.secede();
+  if (place.client !== undefined) return await place.client(wait, secede) as Client;
+  const { stopped, ended, spare = () => {} } = place.noteClient(secede);
   const { platform, config } = shared ??= {
     platform: { ...systemPlatform, network: new WorkerNetwork(place) },
     config: new Config(), // the worker's own would name its keys
@@ -68,7 +89,7 @@ export async function workerClient(options: WaitOptions = {}): Promise<Client> {
     over.abort(new SchedulerClosed(place.scheduler as Address, STOPPED))
   );
   const session = await Session.open(place.scheduler, {
-    ...options,
+    ...wait,
     timeout: options.timeout ?? Infinity,
     signal: options.signal === undefined ? over.signal : AbortSignal.any([over.signal, options.signal]),
     config,
@@ -84,8 +105,14 @@ export async function workerClient(options: WaitOptions = {}): Promise<Client> {
     session.halt(STOPPED);
     session.use.onRefused = spare;
   });
-  void ended.then(() => client.close());
+  void ended.then(() => closeAfterTask(client, session));
   return client;
+}
+
+/** Closes the client of a task that has ended. Later calls are told why. */
+export function closeAfterTask(client: Client, session: Session): Promise<void> {
+  if (session.status !== "closed") session.use.refusal = ENDED;
+  return client.close();
 }
 
 /** Links by way of the worker. */

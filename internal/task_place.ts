@@ -39,20 +39,21 @@ export interface TaskPlace {
   /** Has the worker open a link, and send `first` on it at once. */
   open(address: string, expect: ExpectedPeer, first?: readonly Uint8Array[]): Promise<ByteLink>;
   /** Makes the task's client, where links of bytes are not the way: in a simulated cluster. */
-  client?(options: object): Promise<object>;
+  client?(options: object, secedes: boolean): Promise<object>;
   /**
-   * Gives the thread's slot to other tasks, as this one waits for them.
+   * Notes that the calling task has a client.
    *
+   * @param secedes Whether it gives the thread's slot to other tasks, as it waits for them.
    * @throws {DistributedError} With code `"NO_TASK"`, if the task has ended.
    */
-  secede(): TaskEnd;
+  noteClient(secedes: boolean): TaskEnd;
 }
 
-/** How a task that has seceded comes to its end. */
+/** How a task with a client comes to its end. */
 export interface TaskEnd {
   /** Resolves if it is to end at once, as it was cancelled or its time is over. It may still be at work. */
   readonly stopped: Promise<void>;
-  /** Resolves when it has ended. */
+  /** Resolves when it has ended; if it makes an actor, when that has ended. */
   readonly ended: Promise<void>;
   /** Says that it gets an error for being stopped. From then on no check stops it, so it can clean up. */
   readonly spare?: () => void;

@@ -6,7 +6,7 @@
 
 import { type Client, clientOf } from "../client/client.ts";
 import { Session } from "../client/session.ts";
-import { STOPPED } from "../client/worker_client.ts";
+import { closeAfterTask, STOPPED } from "../client/worker_client.ts";
 import { Config } from "../config/config.ts";
 import { DistributedError } from "../internal/errors.ts";
 import type { Random } from "../internal/random.ts";
@@ -14,6 +14,7 @@ import { announcePlace, findPlace } from "../internal/task_place.ts";
 import type { Address, Key } from "../messages/common.ts";
 import { announceTasks, type CurrentTask } from "../worker/executor/current_task.ts";
 import type { ExecutionRequest, StopReason } from "../worker/executor/executor.ts";
+import type { ActorPlace } from "../worker/executor/inside/actor.ts";
 import type { Outside, Waiting } from "./outside.ts";
 import { type Surroundings, surroundings, Timers } from "./program_time.ts";
 import type { Role } from "./world/role.ts";
@@ -36,6 +37,10 @@ export interface RunPlace {
   readonly worker: Address | undefined;
   /** Its scheduler. */
   readonly scheduler: Address | undefined;
+  /** The actors of its thread. */
+  readonly actors: ActorPlace;
+  /** For each client that these keep: whether somebody waits for it. */
+  readonly keptClients: Set<() => boolean>;
   /** Called when it gives its place to others, after that many seconds. */
   readonly onSecede: (seconds: number) => void;
 }
@@ -98,8 +103,8 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
 
   /** Whether it waits for time, or for its own tasks; or for nothing, as its worker is lost. */
   get isInside(): boolean {
-    return this.#role.isDead || this.timers.areRunning || this.#connecting > 0 ||
-      this.#clients.some(({ session }) => session.use.isAwaited);
+    return this.#role.isDead || this.timers.areRunning || this.#waitsForClient() ||
+      this.#place.keptClients.values().some((isAwaited) => isAwaited());
   }
 
   random(): number {
@@ -127,17 +132,27 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   /** Nothing more happens for it. */
   end(): void {
     this.timers.stop();
-    for (const { client } of this.#clients) void client.close();
+    if (this.#place.actors.endOfActorMadeBy(this) === undefined) this.#closeClients();
+  }
+
+  readonly #waitsForClient = () =>
+    this.#connecting > 0 || this.#clients.some(({ session }) => session.use.isAwaited);
+
+  #closeClients(): void {
+    this.#place.keptClients.delete(this.#waitsForClient);
+    for (const { client, session } of this.#clients) void closeAfterTask(client, session);
   }
 
   /** Opens a client for it. */
-  async connect(options: object): Promise<Client> {
+  async connect(options: object, secedes: boolean): Promise<Client> {
     const { scheduler } = this.#place;
-    if (!this.hasSeceded) {
+    if (secedes && !this.hasSeceded) {
       this.hasSeceded = true;
       this.#place.onSecede(this.seconds);
     }
     const own = { ...options, config: new Config(), task: this.key, hasPulse: false, reconnect: 0 };
+    const endOfActor = this.#place.actors.endOfActorMadeBy(this);
+    if (endOfActor !== undefined) this.#place.keptClients.add(this.#waitsForClient);
     this.#connecting++;
     try {
       const session = await Session.open(scheduler, own, this.#role.platform);
@@ -146,6 +161,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
       return client;
     } finally {
       this.#connecting--;
+      void endOfActor?.then(() => this.#closeClients());
     }
   }
 }
@@ -167,13 +183,13 @@ export function announceRuns(): void {
     scheduler: "",
     task: currentRun,
     open: () => Promise.reject(noTask()),
-    secede: () => {
+    noteClient: () => {
       throw noTask();
     },
-    client: async (options) => {
+    client: async (options, secedes) => {
       const run = currentRun();
       if (run === undefined) throw noTask();
-      return await run.connect(options);
+      return await run.connect(options, secedes);
     },
   });
 }

@@ -40,6 +40,7 @@ export class TaskRunner implements Executor {
   readonly #setting: RunSetting;
   readonly #onClosed: () => void;
   readonly #actor = new ActorPlace();
+  readonly #keptClients = new Set<() => boolean>();
   readonly #functions = new Map<FunctionHash, Loaded>();
   #queue: ExecutionRequest[] = [];
   readonly #running = new Map<Key, TaskRun>();
@@ -112,6 +113,7 @@ export class TaskRunner implements Executor {
     this.#queue = [];
     for (const run of this.#running.values()) run.end();
     this.#running.clear();
+    this.#actor.dropAll();
     this.#onClosed();
     return Promise.resolve();
   }
@@ -143,6 +145,8 @@ export class TaskRunner implements Executor {
       const run = new TaskRun(request, this.#role, this.#setting, {
         worker: this.#options.address,
         scheduler: this.#options.scheduler,
+        actors: this.#actor,
+        keptClients: this.#keptClients,
         onSecede: (seconds) => {
           this.#options.onSecede?.(request.key, seconds);
           this.#begin();

@@ -208,7 +208,7 @@ export const NOTES: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
     default_client: ["same", "`Client.current`"],
     fire_and_forget: ["same", "`fireAndForget(future)`"],
     futures_of: ["needless", "collections are Python's own"],
-    get_client: ["same", "`Client.current`; in a task `workerClient()`"],
+    get_client: ["same", "`Client.current`; in a task `workerClient({ secede: false })`"],
     get_task_metadata: ["different", "`getTaskStream()` tells how tasks ended"],
     get_task_stream: ["same", "`getTaskStream()`"],
     get_worker: ["different", "`currentTask()` has the worker's address"],

@@ -11,7 +11,7 @@ import { SLOTS } from "./inside/packing.ts";
 
 /** Secedes, writes a file, and computes until that is removed. */
 const computes = async (path: string) => {
-  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).secede();
+  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).noteClient(true);
   await new Promise((resolve) => setTimeout(resolve, 0));
   Deno.writeTextFileSync(path, "begun");
   for (;;) {
@@ -84,7 +84,7 @@ for (const [name, start] of [["Thread", Harness.start], ["Process", Harness.star
 /** Secedes, and runs out of memory as soon as {@linkcode disturbs} begins beside it. */
 const fillsHeap = async () => {
   const disturbed = (globalThis as Disturbable).disturbed ??= Promise.withResolvers();
-  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).secede();
+  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).noteClient(true);
   await disturbed.promise;
   const kept: unknown[] = [];
   for (let i = 0; i < 1e9; i++) kept.push({ i, text: `text ${i}` });
@@ -134,7 +134,9 @@ Deno.test("ProcessExecutor gives a process no more tasks than it has room for be
     const go = shared.go ??= Promise.withResolvers();
     if (part === "late") go.resolve();
     else if (part === "busy") Deno.writeTextFileSync(path, "begun");
-    else void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).secede();
+    else {void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).noteClient(
+        true,
+      );}
     await go.promise;
   };
   const run = (keys: readonly string[], part: string) =>

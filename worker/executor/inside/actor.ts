@@ -5,6 +5,7 @@
  */
 
 import { isPromiseLike } from "../../../internal/promise_like.ts";
+import { findPlace } from "../../../internal/task_place.ts";
 import type { TaskFunction } from "./load_function.ts";
 
 /** An actor from the begin of its making. */
@@ -15,17 +16,28 @@ interface Kept {
   last: Promise<unknown> | undefined;
   /** Ends the call that is awaited, whatever its method does. */
   giveUp: ((reason: unknown) => void) | undefined;
+  /** Resolved when it is dropped. */
+  readonly end: PromiseWithResolvers<void>;
 }
 
 /** Has the objects of one thread, by the names of the functions that call them. */
 export class ActorPlace {
   readonly #actors = new Map<string, Kept>();
+  /** The ends of actors, by the tasks that make them. */
+  readonly #ends = new WeakMap<object, Promise<void>>();
 
   /** Returns a function that makes an actor by `make`, and keeps it. */
   makerOf(id: string, make: TaskFunction): TaskFunction {
     return async (...args) => {
-      const kept: Kept = { object: undefined, last: undefined, giveUp: undefined };
+      const kept: Kept = {
+        object: undefined,
+        last: undefined,
+        giveUp: undefined,
+        end: Promise.withResolvers(),
+      };
       this.#actors.set(id, kept);
+      const task = findPlace()?.task();
+      if (task !== undefined) this.#ends.set(task, kept.end.promise);
       const made = await make(...args);
       if ((typeof made !== "object" && typeof made !== "function") || made === null) {
         throw new TypeError(
@@ -68,6 +80,17 @@ export class ActorPlace {
     if (kept === undefined) return;
     this.#actors.delete(id);
     kept.object = undefined;
+    kept.end.resolve();
+  }
+
+  /** Forgets all actors. */
+  dropAll(): void {
+    for (const id of this.#actors.keys()) this.drop(id);
+  }
+
+  /** Resolves when the actor is dropped that `task` makes; undefined if it makes none. */
+  endOfActorMadeBy(task: object | undefined): Promise<void> | undefined {
+    return task && this.#ends.get(task);
   }
 }
 

@@ -16,7 +16,7 @@ import { cancelledError, timeoutError } from "../stop_errors.ts";
 import { FRACTION, keepSpecimen } from "../../../internal/specimens.ts";
 
 /** What tells the clients of a task of its end. */
-interface Secession extends Readonly<Record<"stopped" | "ended", PromiseWithResolvers<void>>> {
+interface ClientEnd extends Readonly<Record<"stopped" | "ended", PromiseWithResolvers<void>>> {
   /** Whether it has got an error for being stopped. */
   isSpared: boolean;
 }
@@ -76,8 +76,10 @@ export class Job {
   places: ReadonlyMap<unknown, readonly PackedReference[]> | undefined = undefined;
   /** Whether a check has thrown in it. */
   wasHit = false;
-  /** Set if it gave its place to others. */
-  seceded: Secession | undefined = undefined;
+  /** Set if it has a client. */
+  clientEnd: ClientEnd | undefined = undefined;
+  /** Whether it gave its place to others. */
+  hasSeceded = false;
   /** What it was told about itself, if it asked. */
   facts: JobFacts | undefined = undefined;
   #stopError: Error | undefined = undefined;
@@ -97,15 +99,15 @@ export class Job {
     this.isEnded = true;
     this.batch = NO_BATCH;
     this.lent = undefined;
-    this.seceded?.ended.resolve();
+    this.clientEnd?.ended.resolve();
   }
 
   /**
-   * Whether checks may stop it. A task that has seceded gets one error, from a wait or a check. Then it may
+   * Whether checks may stop it. A task with a client gets one error, from a wait or a check. Then it may
    * clean up.
    */
   get isStoppable(): boolean { // hot: per task
-    return !this.isEnded && this.seceded?.isSpared !== true;
+    return !this.isEnded && this.clientEnd?.isSpared !== true;
   }
 
   /** Whether no other task may run beside it. */

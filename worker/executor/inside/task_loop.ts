@@ -196,13 +196,13 @@ export class TaskLoop<Large> {
   }
 
   #tellIfDue(job: Job): void {
-    if (this.#slots.isDue(job.slot)) job.seceded?.stopped.resolve();
+    if (this.#slots.isDue(job.slot)) job.clientEnd?.stopped.resolve();
   }
 
   /** See {@linkcode Job.isStoppable}. */
   #spare(job: Job): void {
-    if (job.seceded === undefined || job.isEnded || this.#rules.isIrreplaceable) return;
-    job.seceded.isSpared = true;
+    if (job.clientEnd === undefined || job.isEnded || this.#rules.isIrreplaceable) return;
+    job.clientEnd.isSpared = true;
     this.#noteRunner();
   }
 
@@ -215,19 +215,20 @@ export class TaskLoop<Large> {
     this.#slots.setRunner(job?.isStoppable === true ? job.slot : NOBODY);
   }
 
-  /** The calling task gives its place to others, as it waits for them. See `TaskPlace.secede`. */
-  secede(): TaskEnd {
+  /** See `TaskPlace.noteClient`. */
+  noteClient(secedes: boolean): TaskEnd {
     const job = this.caller();
     if (job === undefined) throw new DistributedError("NO_TASK", "The task that asks for a client has ended");
-    if (job.seceded === undefined) {
-      job.seceded = { isSpared: false, stopped: Promise.withResolvers(), ended: Promise.withResolvers() };
+    job.clientEnd ??= { isSpared: false, stopped: Promise.withResolvers(), ended: Promise.withResolvers() };
+    if (secedes && !job.hasSeceded) {
+      job.hasSeceded = true;
       if (this.#awaited.delete(job)) this.#seceded.add(job);
       if (job.isAlone) this.#isAlone = false;
       this.#parts.post({ op: "secede", slot: job.slot });
       this.#context.exit(() => this.#runSoon()); // what runs next is not this task's
     }
     this.#tellIfDue(job);
-    const { stopped, ended } = job.seceded;
+    const { stopped, ended } = job.clientEnd;
     return { stopped: stopped.promise, ended: ended.promise, spare: () => this.#spare(job) };
   }
 
@@ -459,10 +460,9 @@ export class TaskLoop<Large> {
 
   async #await(job: Job, promise: PromiseLike<unknown>): Promise<void> {
     const { onAwait } = this.#parts;
-    if (job.seceded === undefined) this.#awaited.add(job);
-    else this.#seceded.add(job);
+    (job.hasSeceded ? this.#seceded : this.#awaited).add(job);
     this.#noteRunner();
-    this.#isAlone = job.isAlone && job.seceded === undefined;
+    this.#isAlone = job.isAlone && !job.hasSeceded;
     if (this.#awaited.size + this.#seceded.size === 1) onAwait(true);
     const since = now();
     try {

@@ -1,0 +1,76 @@
+/** Tasks and actors that call actors, on real threads and in a `TestCluster`. */
+
+import { assertEquals, assertRejects } from "@std/assert";
+import { type Client, Config, TaskTimeoutError, workerClient } from "../../mod.ts";
+import { TestCluster } from "../../testing.ts";
+import { startCluster } from "../../testing/clusters/cluster.ts";
+
+const SHARING = new Config().with({ "distributed.worker.actor-threads": 0 }, "a test");
+
+/** Each has one worker with one thread. */
+const CLUSTERS: Readonly<Record<string, () => Promise<AsyncDisposable & { readonly client: Client }>>> = {
+  "threads": () => startCluster({ nWorkers: 1 }),
+  "shared threads": async () => {
+    const cluster = await startCluster({ nWorkers: 0 });
+    await cluster.addWorker({ config: SHARING });
+    return cluster;
+  },
+  "TestCluster": () => TestCluster.start({ nWorkers: 1, threadsPerWorker: 1 }),
+};
+
+for (const [name, start] of Object.entries(CLUSTERS)) {
+  Deno.test(`workerClient keeps the place of a task that does not secede, until it does (${name})`, async () => {
+    await using cluster = await start();
+    const { client } = cluster;
+    using _room = await client.with({ key: "room" }).actor(
+      (n: number) => ({ add: (by: number) => n += by }),
+      0,
+    );
+    const visit = async (_: number) => {
+      await using own = await workerClient({ secede: false });
+      using room = await own.with({ key: "room" }).actor(
+        (n: number) => ({ add: (by: number) => n += by }),
+        0,
+      );
+      const present = await room.add(1);
+      await room.add(-1);
+      return present;
+    };
+    assertEquals(await client.gather(client.map(visit, Array(8).keys())), Array(8).fill(1));
+    const late = client.submit(async () => {
+      await using first = await workerClient({ secede: false });
+      await using _second = await workerClient();
+      return await first.submit(() => 7).result();
+    });
+    assertEquals(await late.result(), 7);
+    const stuck = client.with({ timeout: "100ms" }).submit(async () => {
+      await (await workerClient({ secede: false })).event("never").wait();
+    });
+    await assertRejects(() => stuck.result(), TaskTimeoutError);
+  });
+
+  Deno.test(`An actor keeps the client that it was made with, and no other (${name})`, async () => {
+    await using cluster = await start();
+    const { client } = cluster;
+    using _neighbour = await client.actor(class {}); // so a shared thread stays
+    const outer = await client.actor(
+      class {
+        #inner = workerClient().then((own) =>
+          own.with({ key: "inner" }).actor((n: number) => ({ next: () => ++n }), 0)
+        );
+        #late: Client | undefined;
+        async next() {
+          return await (await this.#inner).next();
+        }
+        async useLate() {
+          await (this.#late ??= await workerClient()).nthreads();
+        }
+      },
+    );
+    assertEquals([await outer.next(), await outer.next()], [1, 2]);
+    await outer.useLate();
+    await assertRejects(() => outer.useLate(), Error, "when it is made");
+    outer[Symbol.dispose]();
+    while (Object.values(await client.hasWhat()).flat().some((key) => key === "inner"));
+  });
+}
