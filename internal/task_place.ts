@@ -14,7 +14,7 @@ export interface ByteLink {
   readonly remoteAddr: SocketPlace;
   /** Bytes that the worker has taken. */
   readonly sentBytes: number;
-  /** Next bytes; `null` at the end. */
+  /** Next bytes, valid until the next call; `null` at the end. */
   read(): Promise<Uint8Array | null>;
   /** Sends bytes. */
   write(chunks: readonly Uint8Array[]): Promise<void>;

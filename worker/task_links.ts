@@ -21,7 +21,8 @@ import { SecurityError } from "../security/material/errors.ts";
 import type { Security } from "../security/security.ts";
 import { certificateName } from "../security/x509/certificate.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
-import type { LinkMessage, LinkServer } from "./executor/links.ts";
+import { freePiece, type LinkMessage, type LinkServer } from "./executor/links.ts";
+import { LinkRelay } from "./link_relay.ts";
 
 /** Milliseconds within which a peer has to take a link. */
 const DIAL_MS = 10_000;
@@ -33,8 +34,7 @@ interface Passage {
   stream?: ByteStream;
   /** Resolved when the link is up. */
   readonly dialled: PromiseWithResolvers<void>;
-  /** Resolved when the task has taken the last bytes. */
-  taken: PromiseWithResolvers<void>;
+  readonly relay: LinkRelay;
 }
 
 /** The links of the tasks in one thread or process. */
@@ -69,7 +69,7 @@ export class TaskLinkServer implements LinkServer {
       const passage: Passage = {
         gone: new AbortController(),
         dialled: Promise.withResolvers(),
-        taken: Promise.withResolvers(),
+        relay: new LinkRelay((bytes) => this.#answer({ kind: "bytes", id, bytes })),
       };
       this.#passages.set(id, passage);
       void this.#open(message, passage);
@@ -77,8 +77,8 @@ export class TaskLinkServer implements LinkServer {
     }
     const passage = this.#passages.get(id);
     if (passage === undefined) return; // it ended meanwhile
-    if (message.kind === "bytes") void this.#write(id, passage, new Uint8Array(message.bytes));
-    else if (message.kind === "taken") passage.taken.resolve();
+    if (message.kind === "bytes") void this.#write(id, passage, message.bytes);
+    else if (message.kind === "taken") passage.relay.onTaken();
     else if (message.kind === "end") this.#end(id, passage, message.error === null);
   }
 
@@ -101,7 +101,7 @@ export class TaskLinkServer implements LinkServer {
       if (passage.gone.signal.aborted) return stream.abort();
       passage.dialled.resolve();
       this.#answer({ kind: "opened", id, local: stream.localAddr, remote: stream.remoteAddr });
-      await this.#read(id, passage, stream);
+      await passage.relay.run(stream);
       this.#answer({ kind: "end", id, error: null });
     } catch (error) {
       passage.stream?.abort();
@@ -121,22 +121,11 @@ export class TaskLinkServer implements LinkServer {
     );
   }
 
-  /** Passes on what the peer sends, one piece at a time. */
-  async #read(id: number, passage: Passage, stream: ByteStream): Promise<void> {
-    for (let chunk = await stream.read(); chunk !== null; chunk = await stream.read()) {
-      passage.taken = Promise.withResolvers();
-      const bytes = new Uint8Array(chunk.byteLength); // the chunk belongs to the stream
-      bytes.set(chunk);
-      this.#answer({ kind: "bytes", id, bytes: bytes.buffer });
-      await passage.taken.promise;
-      if (passage.gone.signal.aborted) return;
-    }
-  }
-
-  async #write(id: number, passage: Passage, bytes: Uint8Array): Promise<void> {
+  async #write(id: number, passage: Passage, bytes: ArrayBuffer): Promise<void> {
     try {
       await passage.dialled.promise;
-      await passage.stream?.write([bytes]);
+      await passage.stream?.write([new Uint8Array(bytes)]);
+      freePiece(bytes);
       this.#answer({ kind: "taken", id });
     } catch {
       // The reading half tells why.
@@ -146,7 +135,7 @@ export class TaskLinkServer implements LinkServer {
   #end(id: number, passage: Passage, isOrderly: boolean): void {
     this.#passages.delete(id);
     passage.gone.abort();
-    passage.taken.resolve();
+    passage.relay.stop();
     if (isOrderly) passage.stream?.close().catch(() => {}); // nobody is left to tell
     else passage.stream?.abort();
   }

@@ -70,3 +70,8 @@ export type ServeLinks = (answer: (message: LinkMessage) => void, permissions?: 
 
 /** Why a function without a worker around it has no links. */
 export const NO_LINKS = "there are no links for functions that are no tasks";
+
+/** Frees the bytes of a message at once. As garbage, those of large values would cause full collections. */
+export function freePiece(bytes: ArrayBuffer): void {
+  if (bytes.byteLength >= 16 * 1024) bytes.transfer(0);
+}

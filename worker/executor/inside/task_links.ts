@@ -6,7 +6,7 @@
 
 import type { SocketPlace } from "../../../internal/node_conn.ts";
 import type { ByteLink, ExpectedPeer } from "../../../internal/task_place.ts";
-import type { LinkMessage } from "../links.ts";
+import { freePiece, type LinkMessage } from "../links.ts";
 
 type Post = (message: LinkMessage) => void;
 
@@ -56,7 +56,9 @@ class TaskLink implements ByteLink {
   readonly #forget: () => void;
   readonly #opened = Promise.withResolvers<void>();
   /** Came, and not read yet: one piece, as the worker waits for `taken`. */
-  #piece: Uint8Array | undefined = undefined;
+  #piece: ArrayBuffer | undefined = undefined;
+  /** The piece that was read last. It is valid until the next read. */
+  #lent: ArrayBuffer | undefined = undefined;
   #reader: PromiseWithResolvers<Uint8Array | null> | undefined = undefined;
   /** Writes that the worker has not taken yet, in order. */
   readonly #writes: { readonly size: number; readonly done: PromiseWithResolvers<void> }[] = [];
@@ -81,7 +83,7 @@ class TaskLink implements ByteLink {
         this.remoteAddr = message.remote;
         return this.#opened.resolve();
       case "bytes":
-        return this.#receive(new Uint8Array(message.bytes));
+        return this.#receive(message.bytes);
       case "taken": {
         const write = this.#writes.shift();
         this.sentBytes += write?.size ?? 0;
@@ -98,24 +100,29 @@ class TaskLink implements ByteLink {
     }
   }
 
-  #receive(bytes: Uint8Array): void {
+  #receive(bytes: ArrayBuffer): void {
     const reader = this.#reader;
     if (reader === undefined) {
       this.#piece = bytes;
       return;
     }
     this.#reader = undefined;
+    reader.resolve(this.#handOut(bytes));
+  }
+
+  #handOut(piece: ArrayBuffer): Uint8Array {
     this.#post({ kind: "taken", id: this.id });
-    reader.resolve(bytes);
+    return new Uint8Array(this.#lent = piece);
   }
 
   read(): Promise<Uint8Array | null> {
     if (this.#ended !== undefined) return Promise.reject(this.#ended);
+    if (this.#lent !== undefined) freePiece(this.#lent);
+    this.#lent = undefined;
     const piece = this.#piece;
     if (piece !== undefined) {
       this.#piece = undefined;
-      this.#post({ kind: "taken", id: this.id });
-      return Promise.resolve(piece);
+      return Promise.resolve(this.#handOut(piece));
     }
     if (this.#isPeerDone) return Promise.resolve(null);
     this.#reader = Promise.withResolvers();
