@@ -235,6 +235,11 @@ export class ActorThreads {
     this.#ending.add(() => thread.starting.then((executor) => executor.close(), () => {}));
   }
 
+  /** Has them free what calls have left. */
+  collectGarbage(): void {
+    for (const { executor } of [...this.#own, ...this.#shared]) executor?.collectGarbage();
+  }
+
   /** Ends all threads. Idempotent. */
   async close(): Promise<void> {
     for (const thread of [...this.#own, ...this.#shared]) this.#end(thread);

@@ -6,6 +6,7 @@
  */
 
 import { orAborted } from "../internal/deadline.ts";
+import { noteDropped } from "../internal/shared_memory.ts";
 import { TextMap } from "../internal/text_map.ts";
 import type { FunctionHash, Key } from "../messages/common.ts";
 import { type ActorReplies, type ActorReply, sizeOf } from "../messages/actors.ts";
@@ -172,6 +173,7 @@ export class Actors implements AsyncDisposable {
     for (const { outcome } of series) { // hot: per call
       if (outcome?.kind !== "success") break;
       replies.push({ status: "OK", result: toInline(outcome.result) ?? outcome.result });
+      noteDropped(outcome.result.nbytes); // it is only sent
     }
     series.splice(0, replies.length);
     return replies.length > 0 ? replies : await this.#endSeries(key, actor, series.splice(0));
@@ -198,6 +200,11 @@ export class Actors implements AsyncDisposable {
     if (actor === undefined) return;
     actor.close();
     this.#threads.leave(actor.thread);
+  }
+
+  /** Frees what calls have left, as memory is scarce. */
+  collectGarbage(): void {
+    this.#threads.collectGarbage();
   }
 
   /** Ends all actors. Idempotent. */

@@ -14,12 +14,15 @@ import { ThreadExecutor } from "./executor/threads/thread_executor.ts";
 const KEY = "counter" as Key;
 
 function counter() {
+  let left: WeakRef<object> | undefined;
   let count = 0;
   return {
     add: () => ++count,
     later: () => Promise.resolve(count).then((before) => count = before + 1),
     slow: () => (Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5), ++count),
     large: () => (count++, new Uint8Array(2 ** 20)),
+    leaveGarbage: () => void (left = new WeakRef({})),
+    hasGarbage: () => left?.deref() !== undefined,
     fail: () => JSON.parse(""),
     exit: () => Deno.exit(1),
     hang: () => new Promise(() => {}),
@@ -87,6 +90,16 @@ Deno.test("Actors hands short calls to a thread together", async () => {
   const results = await read(actor.call(Array(1000).fill("add")));
   assertEquals(results, Array.from({ length: 1000 }, (_, i) => i + 1));
   assert(actor.counts.handovers < 500, `${actor.counts.handovers} handovers`);
+});
+
+Deno.test("Actors has their threads collect garbage", async () => {
+  await using actor = await startActor();
+  await read(actor.call(["leaveGarbage"]));
+  let tries = 0;
+  do {
+    assert(tries++ < 20);
+    actor.actors.collectGarbage();
+  } while ((await read(actor.call(["hasGarbage"])))[0]);
 });
 
 Deno.test("Actors answers with small results in the body of the message", async () => {

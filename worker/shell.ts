@@ -434,7 +434,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       hasNanny: this.#nanny !== null,
       used: () => processUsage().memory,
       isBusy: () => Object.keys(this.#performer.executing()).length > 0,
-      onScarce: () => this.#executor.collectGarbage(),
+      onScarce: () => [this.#executor, this.#actors].forEach((threads) => threads.collectGarbage()),
       onPause: (isPaused) => this.#status.setShort(isPaused),
     });
   }
