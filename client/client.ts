@@ -347,7 +347,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
 
   /**
    * Submits the delayed tasks in `value`, and returns `value` with tasks in their place that are computed
-   * once: the cluster keeps the results as long as the program keeps these tasks. Use them in further graphs.
+   * once: the cluster keeps the results until these tasks are released or dropped. Use them in graphs.
    * {@linkcode Client.compute} gives their Futures, for `wait`, `gather` and datasets.
    *
    * @throws {TypeError} If a task can't be sent. Then none is kept.

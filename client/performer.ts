@@ -13,6 +13,7 @@ import type { ClientStreamMessage } from "../messages/client_scheduler.ts";
 import { parseClientReport } from "../messages/scheduler_client.ts";
 import type { Key, RawMessage } from "../messages/common.ts";
 import { TopicListeners } from "./notices.ts";
+import { ForgottenResults } from "./futures/forgotten_results.ts";
 import { Watchers } from "./futures/watchers.ts";
 import type { ClientState } from "./state/client_state.ts";
 import type { ClientEffects } from "./state/effects.ts";
@@ -30,6 +31,8 @@ export interface PerformerParts {
   readonly clock: Clock;
   /** The first link to the scheduler. */
   readonly link: Outlet;
+  /** Whether time is virtual. Then the garbage collector releases no Future. */
+  readonly isSimulated?: boolean | undefined;
 }
 
 /** Takes messages for the scheduler. */
@@ -49,6 +52,7 @@ export class Performer {
   link: Outlet;
   readonly #state: ClientState;
   readonly #clock: Clock;
+  readonly #forgotten: ForgottenResults | undefined;
   /** Calls that wait until the scheduler has handled the message with this number, in order. */
   readonly #unheard = new Fifo<PromiseWithResolvers<void> & { readonly number: number }>();
   #confirmation: Promise<void> | undefined;
@@ -59,7 +63,10 @@ export class Performer {
   #deadline = Infinity;
   #cancelTimer: (() => void) | undefined;
 
-  constructor({ state, clock, link }: PerformerParts) {
+  constructor({ state, clock, link, isSimulated }: PerformerParts) {
+    this.#forgotten = isSimulated
+      ? undefined
+      : new ForgottenResults((key) => state.get(key)?.status === "finished");
     this.#state = state;
     this.#clock = clock;
     this.link = link;
@@ -114,7 +121,7 @@ export class Performer {
       if (report?.op === "event") this.listeners.tell(report);
       else if (report !== undefined) reports.push(report);
     }
-    this.handle(reports);
+    for (const { key, nbytes } of this.handle(reports).ended) this.#forgotten?.add(key, nbytes);
   };
 
   /** Resolves when the scheduler has handled all messages of these effects, or is gone. */

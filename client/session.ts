@@ -145,6 +145,7 @@ export class Session implements FutureOwner {
       state: parts.makeState({ client, heartbeat, now: clock.now(), tellsNumbers, mayResume }),
       clock,
       link: this.#link,
+      isSimulated: platform.isSimulated,
     });
     const fetcher = new ResultFetcher(pool, scheduler, platform, this.routes);
     this.#values = new TaskValues(this, this.#performer, fetcher);

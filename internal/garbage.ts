@@ -63,13 +63,19 @@ export function restAfter(took: number, times: number, haste: number): number {
 }
 
 /**
- * Frees what nothing in this thread refers to, now or soon. It rests if that took long just before.
+ * Frees what nothing in this thread refers to, now or soon. If that took long just before, it rests, and
+ * returns false.
  *
  * @param haste What the rest is divided by.
  */
-export function collectGarbage(haste = 1): void {
+export function collectGarbage(haste = 1): boolean {
   const now = systemClock.now();
-  if (now < (look?.until ?? last.ended + restAfter(last.took, last.times, haste))) return;
+  if (now < (look?.until ?? last.ended + restAfter(last.took, last.times, haste))) return false;
+  beginLook(now);
+  return true;
+}
+
+function beginLook(now: number): void {
   const heap = getHeapStatistics();
   const until = now + PATIENCE_MS;
   if (look === undefined) {

@@ -12,7 +12,7 @@ import type { WaitOptions } from "../../internal/wait_options.ts";
 import { keepSpecimen } from "../../internal/specimens.ts";
 import { adviseAgainstSending } from "../../protocol/unsendable.ts";
 import { functionBody, refuseAsTask } from "../functions/function_source.ts";
-import type { Future } from "../futures/future.ts";
+import { type Future, isFuture } from "../futures/future.ts";
 import { currentClient } from "./current.ts";
 import { checkTaskOptions, mergeOptions, type TaskOptions } from "./task_options.ts";
 import type { IsTuple, WholeValue } from "./types.ts";
@@ -85,7 +85,7 @@ export let isDelayed: (value: unknown) => value is Delayed<unknown>;
  * console.log(await add(double(10), double(11)).compute()); // 42
  * ```
  */
-export class Delayed<out T> {
+export class Delayed<out T> implements Disposable {
   readonly #plan: DelayedCall | Future<T>;
   readonly #name: string;
 
@@ -117,6 +117,19 @@ export class Delayed<out T> {
     const client = currentClient("Delayed.compute");
     using future = client.compute(this) as Future<T>;
     return await future.result(options);
+  }
+
+  /**
+   * Gives up the result of a task from {@linkcode Client.persist}, as {@linkcode Future.release} does. Tasks
+   * that were submitted with it still get it. Other delayed tasks hold nothing, and stay as they are.
+   */
+  release(): void {
+    if (isFuture(this.#plan)) this.#plan.release();
+  }
+
+  /** Same as {@linkcode Delayed.release}, for `using`. */
+  [Symbol.dispose](): void {
+    this.release();
   }
 }
 

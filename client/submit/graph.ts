@@ -8,7 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import { wrongArgument } from "../../internal/errors.ts";
 import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Reference } from "../../messages/run_spec.ts";
-import { type Future, isFuture, noteRun, stateOf } from "../futures/future.ts";
+import { type Future, isFuture, isReleased, noteRun, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { IN_ARGUMENTS, isFlat, referenceAt, referenceTo } from "./arguments.ts";
 import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
@@ -129,6 +129,9 @@ export class GraphSubmission {
   /** Depth first, so that results are used before more are computed. Chains are too long to recurse. */
   #submitWithInputs(first: Delayed<unknown>): void { // hot: per task
     const plan = planOf(first);
+    if (isFuture(plan) && isReleased(plan)) {
+      throw wrongArgument(`Cannot submit "${first.name}": it was persisted, and then released`);
+    }
     if (isFuture(plan) || this.#states.has(first)) return;
     const stack: OpenTask[] = [];
     this.#begin(first, plan, stack);

@@ -181,6 +181,21 @@ Deno.test("Dataset.publish says what to do with a task that was persisted", asyn
   await assertRejects(() => cluster.client.dataset("d").publish(task), SerializationError, "client.compute");
 });
 
+Deno.test("Delayed.release frees what was persisted, once the tasks that take it have run", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const { client } = cluster;
+  const step = delayed((x: number) => 2 * x);
+  let state = step(1);
+  for (let round = 0; round < 5; round++) {
+    using last = state;
+    state = client.persist(step(last));
+  }
+  assertEquals(await client.compute(state).result(), 64);
+  assertEquals(Object.values(await client.hasWhat()).flat().length, 1);
+  state.release();
+  for (const task of [state, step(state)]) await assertRejects(() => task.compute(), Error, "released");
+});
+
 Deno.test("A multi-lock that a client got too late is given back also after a long outage", async () => {
   await using cluster = await TestCluster.start({ nWorkers: 0 });
   const other = await cluster.connectClient();

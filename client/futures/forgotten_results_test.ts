@@ -1,0 +1,56 @@
+import { assertEquals } from "@std/assert";
+import type { Key } from "../../messages/common.ts";
+import { runToEnd } from "../../testing/processes.ts";
+import { ForgottenResults } from "./forgotten_results.ts";
+
+/** Returns the rounds with a collection, of 40 that each make a result. */
+function collections(program: "keeps" | "drops" | "releases", mib: number, restsUntil = 0): number[] {
+  const rounds: number[] = [];
+  let [round, oldest] = [0, 0];
+  const results = new ForgottenResults((key) => Number(key) >= oldest, () => {
+    if (round < restsUntil) return false;
+    if (program === "drops") oldest = round;
+    rounds.push(round);
+    return true;
+  });
+  while (++round <= 40) {
+    if (program === "releases") oldest = round;
+    results.add(String(round) as Key, mib * 2 ** 20);
+  }
+  return rounds;
+}
+
+Deno.test("ForgottenResults collects when results have doubled, and never for a program that releases them", () => {
+  assertEquals(collections("keeps", 1000), [4, 8, 17, 34]);
+  assertEquals(collections("keeps", 1000, 6), [6, 13, 26]);
+  assertEquals(collections("drops", 16), [8, 18, 28, 38]);
+  assertEquals(collections("drops", 1), []);
+  assertEquals(collections("releases", 1000), []);
+});
+
+Deno.test("ForgottenResults frees the earlier steps of a loop, though its program makes little garbage", async () => {
+  const program = `import { LocalCluster } from "${import.meta.resolve("../../mod.ts")}";
+    await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, processes: true });
+    await using client = await cluster.connectClient();
+    const futures = [];
+    const add = async (i) => {
+      futures.push(client.submit((i) => new Uint8Array(2 ** 25 + i), i));
+      await futures.at(-1).exception();
+    };
+    for (let i = 0; i < 3; i++) await add(i);
+    gc(); // so V8 has no reason of its own
+    futures.length = 0;
+    await add(3);
+    const held = async () => Object.values(await client.hasWhat()).flat().length;
+    for (let i = 0; i < 100 && await held() === 4; i++) await new Promise((go) => setTimeout(go, i * 5));
+    console.log(String(await held() < 4));`;
+  const { stdout, stderr } = await runToEnd({
+    command: [
+      Deno.execPath(),
+      "eval",
+      "--v8-flags=--no-memory-reducer,--expose-gc",
+      program,
+    ],
+  });
+  assertEquals(stdout, "true\n", stderr);
+});
