@@ -7,13 +7,16 @@
  * @module
  */
 
+import { SIMILAR_PICKLES } from "./similar_pickles_source.ts";
+
 /**
  * Defines `TaskPickler`. Its `dumps` returns the pickle of a task, and the indexes of its out-of-band buffers
  * in `buffers`. A large function or argument that tasks share becomes such a buffer, which holds its pickle.
  * A task stays whole if such a part has an object in common with the rest of it. Nothing is looked for until
- * a task of the graph is large.
+ * a task of the graph is large. A pickle that is still large may be written as its differences from another.
  */
 export const TASK_PICKLER = `
+${SIMILAR_PICKLES}
 import copy
 import dis
 import enum
@@ -83,6 +86,7 @@ class TaskPickler:
         self.fused = _execute_subgraph
         self.has_large = False
         self.buffers, self.indexes = [], {}
+        self.similar = SimilarPickles()
         # By id. The graph keeps all of these alive, so no id is used twice.
         self.seen, self.stand_ins = set(), {}
         # The shared parts of the task at hand.
@@ -107,6 +111,10 @@ class TaskPickler:
         if self.used and (len(pickled) > shared or self.is_entangled(opened)):
             found = []
             pickled = self.pickle(task, buffer_callback=found.append)
+        shorter = self.similar.shorten(pickled, found)
+        if shorter is not None:
+            found = []
+            pickled = plain_pickle.dumps(shorter, protocol=5, buffer_callback=found.append)
         return pickled, [self.index_of(buffer) for buffer in found]
 
     def is_entangled(self, opened):
@@ -122,8 +130,14 @@ class TaskPickler:
 
     def index_of(self, buffer):
         view = buffer.raw()
-        index = self.indexes.setdefault((id(view.obj), view.nbytes), len(self.buffers))
-        if index == len(self.buffers):
+        identity = id(view.obj), view.nbytes
+        if identity in self.indexes:
+            return self.indexes[identity]
+        # Some objects make new arrays each time that they are pickled, as the trees of scikit-learn do.
+        sample = view.nbytes, bytes(view[:: view.nbytes // 256 | 1])
+        index = self.indexes.get(sample)
+        if index is None or self.buffers[index] != view:
+            index = self.indexes[identity] = self.indexes[sample] = len(self.buffers)
             self.buffers.append(view)
         return index
 

@@ -122,11 +122,43 @@ def large(client):
     return {"large": found, "not_sent_back": sent < 100_000}
 
 
+class Model:
+    """Has a long pickle, and makes a new array for each."""
+
+    def __init__(self):
+        self.words = [f"word {i}" for i in range(20_000)]
+        self.weights = np.arange(7000.0)
+
+    def __getstate__(self):
+        return {**vars(self), "weights": self.weights.copy()}
+
+    def predict(self, text, words=None):
+        assert words is None or words is self.words
+        self.weights[0] += len(text)
+        return self.words[int(self.weights[0])]
+
+
+def hidden(client):
+    """A model inside of functions and arguments comes back a few times from the worker that makes the tasks."""
+    model, sizes = Model(), range(0, 400, 10)
+    found = []
+    for make in (
+        lambda text: dask.delayed(model.predict)(text),
+        lambda text: dask.delayed(lambda: model.predict(text, model.words))(),
+    ):
+        client.run(lambda: sys.answers.clear())
+        words = dask.compute(*(make("x" * size) for size in sizes))
+        sent = sum(client.run(lambda: sum(sys.answers)).values())
+        found += [list(words) == [f"word {size}" for size in sizes], sent < 2_000_000]
+    return found
+
+
 def main(address, folder):
     ca, cert, key = (f"{folder}/{name}.pem" for name in ("ca", "cert", "key"))
     security = Security(require_encryption=True, tls_ca_file=ca, tls_client_cert=cert, tls_client_key=key)
     with Client(address, security=security) as client:
         results = {"array": array(), **bags(), **dataframe(), **shared(client), **large(client)}
+        results["hidden"] = hidden(client)
         with joblib.parallel_config(backend="dask"):
             results["joblib"] = sum(joblib.Parallel()(joblib.delayed(pow)(i, 2) for i in range(50)))
             results["search"] = search()

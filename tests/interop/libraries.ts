@@ -33,6 +33,7 @@ Deno.test("dask.array, dask.bag, dask.dataframe, joblib and scikit-learn run on 
     few_copies: true,
     large: Array(5).fill(true),
     not_sent_back: true,
+    hidden: Array(4).fill(true),
     joblib: 40425,
     search: { C: 1, kernel: "linear" },
   });

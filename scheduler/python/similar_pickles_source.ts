@@ -1,0 +1,75 @@
+/**
+ * Python code that writes a large pickle as its differences from an earlier one.
+ *
+ * `shared_parts_source.ts` finds only whole functions and arguments. But a model can be anywhere in a task:
+ * behind a bound method, in a closure, in a dict. The worker joins the same bytes again, so this changes
+ * nothing about the objects.
+ *
+ * @module
+ */
+
+/**
+ * Defines `SimilarPickles`. Its `shorten` takes a pickle and its out-of-band buffers. It returns an object
+ * whose pickle is read as the same value, or None.
+ */
+export const SIMILAR_PICKLES = `
+import collections
+import pickle as plain_pickle
+
+# Pickles are compared in blocks. Even of equal objects, one block in each frame of 64 KiB can differ.
+BLOCK = 512
+JOIN = """lambda base, pieces, buffers: __import__("pickle").loads(
+    b"".join([memoryview(base)[one] if type(one) is slice else one for one in pieces]), buffers=buffers)"""
+
+class Call:
+    def __init__(self, function, *args):
+        self.reduced = function, args
+
+    def __call__(self):  # only what can be called is pickled as the function of a call
+        raise NotImplementedError
+
+    def __reduce__(self):
+        return self.reduced
+
+def pieces_of(pickled, base):
+    """A pickle as slices of another and bytes of its own. None unless three quarters are the same."""
+    longer, slack = max(len(pickled), len(base)), abs(len(pickled) - len(base))
+    allowed = longer // 4 - (longer - len(pickled))
+    if allowed < 0:
+        return None
+    # What stands before the common part moves it. Texts that repeat can fit at a wrong place.
+    middle = len(pickled) // 2
+    probe = pickled[middle : middle + BLOCK]
+    found = base.find(probe, max(middle - slack - BLOCK, 0), middle + slack + 2 * BLOCK)
+    if found < 0:
+        return None
+    for shift in dict.fromkeys((found - middle, 0, len(base) - len(pickled))):
+        pieces = pieces_at(pickled, base, shift, allowed)
+        if pieces is not None:
+            return pieces
+
+def pieces_at(pickled, base, shift, allowed):
+    pieces, begin = [], 0
+    for at in range(0, len(pickled), BLOCK):
+        block = pickled[at : at + BLOCK]
+        if at + shift < 0 or not base.startswith(block, at + shift):
+            allowed -= len(block)
+            if allowed < 0:
+                return None
+            pieces += [slice(begin + shift, at + shift), block] if begin < at else [block]
+            begin = at + len(block)
+    return [*pieces, slice(begin + shift, len(pickled) + shift)]
+
+class SimilarPickles:
+    def __init__(self):
+        self.bases = collections.deque(maxlen=16)
+
+    def shorten(self, pickled, buffers):
+        if len(pickled) < 32 * BLOCK:
+            return None
+        for base in self.bases:
+            pieces = pieces_of(pickled, base)
+            if pieces is not None:
+                return Call(Call(eval, JOIN, {}), plain_pickle.PickleBuffer(base), pieces, buffers)
+        self.bases.appendleft(pickled)
+`;
