@@ -133,9 +133,15 @@ function pythonTasksPerThread(m: SchedulerMachine, ws: WorkerState, next: TaskSt
   const { group: { largestBytes, counts }, dependents } = next;
   if (counts[State.MEMORY] === 0 || largestBytes >= LARGE_BYTES || dependents.size > FEW_DEPENDENTS) return 0;
   // As in Dask, chains end before further ones begin.
-  if (dependents.list.some(({ dependencies }) => dependencies.size === 1)) return 0;
+  if (dependents.list.some((dependent) => isNextInChain(dependent, next))) return 0;
   // One that was full gets many tasks at once later. They are neighbours, whose results are used together.
   return ws.pool.notFull.has(ws) ? MAX_PYTHON_TASKS_PER_THREAD : MAX_PYTHON_TASKS_PER_THREAD / 2;
+}
+
+/** Whether a task needs only `input`, and perhaps a few results that many tasks share, such as settings. */
+function isNextInChain({ dependencies }: TaskState, input: TaskState): boolean { // hot: per task
+  return dependencies.size <= FEW_DEPENDENTS &&
+    dependencies.list.every((other) => other === input || other.dependents.size > FEW_DEPENDENTS);
 }
 
 /** Updates whether a worker is idle, saturated, full or crowded. Called after its load changed. */

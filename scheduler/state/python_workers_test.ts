@@ -219,16 +219,18 @@ Deno.test("Small results of one group say nothing about another group of the sam
 });
 
 Deno.test("A Python worker gets the first tasks of chains by Dask's rule, however short and small", () => {
-  const fixture = new Fixture([A]);
-  const roots = Array.from({ length: 200 }, (_, i) => `root-${i}`);
-  const ends = roots.map((root) => [`end-${root}`, [root]] as const);
-  const rows = [...roots.map((root) => [root] as const), ...ends];
-  const given = tasksIn(fixture.submit(rows, ends.map(([key]) => key)));
-  for (const key of given) { // grows
-    given.push(...tasksIn(fixture.finish(key)));
-    assert((fixture.state.workers.get(A)?.processing.size ?? 0) <= 3);
+  for (const common of [[], ["settings"]]) {
+    const fixture = new Fixture([A]);
+    const roots = Array.from({ length: 200 }, (_, i) => `root-${i}`);
+    const ends = roots.map((root) => [`end-${root}`, [root, ...common]] as const);
+    const rows = [...[...common, ...roots].map((root) => [root] as const), ...ends];
+    const given = tasksIn(fixture.submit(rows, ends.map(([key]) => key)));
+    for (const key of given) { // grows
+      given.push(...tasksIn(fixture.finish(key)));
+      assert((fixture.state.workers.get(A)?.processing.size ?? 0) <= 3);
+    }
+    assertEquals(given.length, rows.length);
   }
-  assertEquals(given.length, 400);
 });
 
 Deno.test("A Python worker that has room for small results has none for tasks of which nothing is known", () => {

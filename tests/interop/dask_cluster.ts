@@ -35,7 +35,7 @@ import {
   startDaskScheduler,
   startDaskWorker,
 } from "../../testing/python.ts";
-import { keepsLanguages } from "./placement_cases.ts";
+import { keepsLanguages, spreadsRoots } from "./placement_cases.ts";
 import { keepsItems, keepsNoLock, readsReplacedDataset, subscribes } from "./shared_cases.ts";
 import { failsOnUnreadable } from "./value_cases.ts";
 import { OF_JAVASCRIPT } from "./mixed_cases.ts";
@@ -118,6 +118,7 @@ Deno.test("with Dask 2025.4, programs of both languages call functions of TypeSc
   assertEquals(await client.python("lambda x: x + 1")(doubled).result(LONG), 9);
   await subscribes(client);
   await keepsLanguages(client);
+  await spreadsRoots(client, address);
 });
 
 Deno.test("client explain says that Dask's own scheduler can't, and what can", async () => {
@@ -290,6 +291,7 @@ Deno.test("Client cancels, retries and places tasks, and ends waits, on Dask's o
   await keepsItems(client, address);
   await keepsNoLock(client);
   await keepsLanguages(client);
+  await spreadsRoots(client, address);
 });
 
 Deno.test("Client.cancel on Dask's own scheduler reaches dependents, and no task that is submitted later", async () => {

@@ -62,6 +62,17 @@ def packed(ts):
     except Exception as error:  # told by the worker: here it would fail the whole graph
         return msgpack.dumps({"error": str(error), "references": []})
 
+def is_rootish(scheduler, ts):
+    # For Dask no task with a resource is, so many that share an input would all go to its worker.
+    needed = ts.resource_restrictions
+    if needed != {RESOURCE: 1} or not ts.dependencies or ts.actor:
+        return False
+    ts.resource_restrictions = None
+    try:
+        return scheduler.is_rootish(ts)
+    finally:
+        ts.resource_restrictions = needed
+
 def limit_thieves(stealing):
     get_thief = stealing._get_thief
 
@@ -114,6 +125,8 @@ class DenoWorkers(SchedulerPlugin):
 
         @functools.wraps(decide_other)
         def own_decide_other(ts):
+            if is_rootish(scheduler, ts):
+                return min(own_valid_workers(ts), key=lambda ws: len(ws.processing) / ws.nthreads, default=None)
             ws = decide_other(ts)
             return None if ws is not None and ts.loose_restrictions and not can_run(ws, ts) else ws
 
