@@ -27,8 +27,8 @@ import { Session } from "./session.ts";
 export const STOPPED = "This client is closed, as its task was stopped";
 
 /** Why it fails after its task. */
-const ENDED = "This client was closed at the end of the task or the call that opened it. " +
-  "An actor keeps a client that it asks for when it is made";
+const ENDED = "This client was closed at the end of the task, call or actor that opened it. " +
+  "An actor keeps only a client that it asks for when it is made";
 
 /**
  * Options of {@linkcode workerClient}. `timeout` and `signal` limit the wait for the scheduler. By default it

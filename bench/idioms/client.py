@@ -170,6 +170,26 @@ async def actor(client, count, start):
     return [await counter.add() for _ in range(count)][-1] == count
 
 
+class Weights:
+    def __init__(self):
+        self.all = numpy.zeros(125_000)
+
+    def pull(self):
+        return self.all
+
+    def push(self, step):
+        return len(step)
+
+
+async def weights(client, count, start):
+    def train(server):
+        return server.push(server.pull().result()).result()
+
+    server = await client.submit(Weights, actor=True, pure=False)
+    start()
+    return set(await client.gather(client.map(train, [server] * count, pure=False))) == {125_000}
+
+
 async def run(client, count, start):
     return sum([len(await client.run(lambda: 1)) for _ in range(count)]) == 2 * count
 

@@ -157,6 +157,32 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     for (let i = 1; i < count; i++) await counter.add();
     return await counter.add() === count;
   },
+  async weights(client, count, start) {
+    const key = crypto.randomUUID();
+    using _server = await client.with({ key }).actor(
+      (length: number, all: Float64Array = new Float64Array(length)) => ({
+        pull: () => all,
+        push: (step: Float64Array) => step.length,
+      }),
+      125_000,
+    );
+    const train = async (key: string) => {
+      await using own = await workerClient({ secede: false });
+      using server = await own.with({ key }).actor(
+        (length: number, all: Float64Array = new Float64Array(length)) => ({
+          pull: () => all,
+          push: (step: Float64Array) => step.length,
+        }),
+        125_000,
+      );
+      return await server.push(await server.pull());
+    };
+    start();
+    const lengths = await client.gather(
+      client.with({ pure: false }).map(train, Array<string>(count).fill(key)),
+    );
+    return lengths.every((length) => length === 125_000);
+  },
   async run(client, count) {
     let answers = 0;
     for (let i = 0; i < count; i++) answers += Object.keys(await client.run(() => 1)).length;

@@ -33,6 +33,7 @@ const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] 
   ["actors", 10, "actors, made at once"],
   ["crowd", 1000, "actors, made at once and kept"],
   ["actor", 500, "calls of an actor, one after the other"],
+  ["weights", 100, "tasks that each fetch 1 MB from an actor, and send it as much"],
   ["run", 100, "calls of `client.run`, one after the other, after the first"],
   ["spill", 1200, "results of 1 MiB, most of them written to disk and read again"],
 ];

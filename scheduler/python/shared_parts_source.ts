@@ -24,6 +24,7 @@ import functools
 import io
 import re
 import types
+import weakref
 import pickle as plain_pickle
 
 LARGE = 4096
@@ -40,6 +41,10 @@ def may_set_globals(code):
         or any(step.opname in ("STORE_GLOBAL", "DELETE_GLOBAL") for step in dis.get_instructions(code))
         or any(may_set_globals(inner) for inner in code.co_consts if isinstance(inner, types.CodeType))
     )
+
+def are_equal(a, b):
+    # Views are compared item by item, twenty times as slowly as bytes.
+    return all(bytes(a[at : at + 2**16]) == bytes(b[at : at + 2**16]) for at in range(0, len(a), 2**16))
 
 def have_in_common(a, b):
     (held_a, read_a, written_a), (held_b, read_b, written_b) = a, b
@@ -85,7 +90,7 @@ class TaskPickler:
         self.pickle, self.Task, self.DataNode, self.Container = dumps, Task, DataNode, NestedContainer
         self.fused = _execute_subgraph
         self.has_large = False
-        self.buffers, self.indexes = [], {}
+        self.buffers, self.indexes, self.watched = [], {}, []
         self.similar = SimilarPickles()
         # By id. The graph keeps all of these alive, so no id is used twice.
         self.seen, self.stand_ins = set(), {}
@@ -136,9 +141,13 @@ class TaskPickler:
         # Some objects make new arrays each time that they are pickled, as the trees of scikit-learn do.
         sample = view.nbytes, bytes(view[:: view.nbytes // 256 | 1])
         index = self.indexes.get(sample)
-        if index is None or self.buffers[index] != view:
+        if index is None or not are_equal(self.buffers[index], view):
             index = self.indexes[identity] = self.indexes[sample] = len(self.buffers)
             self.buffers.append(view)
+        elif type(view.obj).__weakrefoffset__:  # it is not kept, so its id counts only while it lives
+            indexes = self.indexes
+            indexes[identity] = index
+            self.watched.append(weakref.ref(view.obj, lambda _: indexes.pop(identity, None)))
         return index
 
     def part(self, value):

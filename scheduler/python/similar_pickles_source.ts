@@ -14,10 +14,13 @@
  */
 export const SIMILAR_PICKLES = `
 import collections
+import itertools
 import pickle as plain_pickle
 
 # Pickles are compared in blocks. Even of equal objects, one block in each frame of 64 KiB can differ.
 BLOCK = 512
+# Comparisons for one pickle. Each can take as long as to write it.
+SCANS = 3
 JOIN = """lambda base, pieces, buffers: __import__("pickle").loads(
     b"".join([memoryview(base)[one] if type(one) is slice else one for one in pieces]), buffers=buffers)"""
 
@@ -31,25 +34,19 @@ class Call:
     def __reduce__(self):
         return self.reduced
 
-def pieces_of(pickled, base):
-    """A pickle as slices of another and bytes of its own. None unless three quarters are the same."""
-    longer, slack = max(len(pickled), len(base)), abs(len(pickled) - len(base))
-    allowed = longer // 4 - (longer - len(pickled))
-    if allowed < 0:
-        return None
-    # What stands before the common part moves it. Texts that repeat can fit at a wrong place.
-    middle = len(pickled) // 2
+def shifts_to(base, pickled):
+    """By how many bytes the common part of two pickles may have moved, if they have one in the middle."""
+    middle, slack = len(pickled) // 2, abs(len(pickled) - len(base))
+    if slack > len(base) // 4:
+        return ()
     probe = pickled[middle : middle + BLOCK]
     found = base.find(probe, max(middle - slack - BLOCK, 0), middle + slack + 2 * BLOCK)
-    if found < 0:
-        return None
-    for shift in dict.fromkeys((found - middle, 0, len(base) - len(pickled))):
-        pieces = pieces_at(pickled, base, shift, allowed)
-        if pieces is not None:
-            return pieces
+    # Bytes that repeat can fit at a wrong place.
+    return () if found < 0 else dict.fromkeys((found - middle, 0, len(base) - len(pickled)))
 
-def pieces_at(pickled, base, shift, allowed):
-    pieces, begin = [], 0
+def pieces_at(pickled, base, shift):
+    """A pickle as slices of another and bytes of its own. None unless three quarters are the same."""
+    pieces, begin, allowed = [], 0, len(pickled) // 4
     for at in range(0, len(pickled), BLOCK):
         block = pickled[at : at + BLOCK]
         if at + shift < 0 or not base.startswith(block, at + shift):
@@ -67,8 +64,9 @@ class SimilarPickles:
     def shorten(self, pickled, buffers):
         if len(pickled) < 32 * BLOCK:
             return None
-        for base in self.bases:
-            pieces = pieces_of(pickled, base)
+        candidates = ((base, shift) for base in self.bases for shift in shifts_to(base, pickled))
+        for base, shift in itertools.islice(candidates, SCANS):
+            pieces = pieces_at(pickled, base, shift)
             if pieces is not None:
                 return Call(Call(eval, JOIN, {}), plain_pickle.PickleBuffer(base), pieces, buffers)
         self.bases.appendleft(pickled)
