@@ -28,6 +28,9 @@ const LOST_LINK_SECONDS = 1;
 /** Seconds without an answer after which a second worker is asked for a few calls. */
 const SLOW_SECONDS = 1;
 
+/** Bytes of graphs that a worker gets together. It needs several times as much memory for them. */
+const BATCH_BYTES = 16 * 2 ** 20;
+
 /** Maximum size of graphs that may be made twice. */
 const FEW = { calls: 1000, bytes: 2 ** 20 };
 
@@ -161,8 +164,8 @@ export class GraphQueue {
   async #empty(client: ClientId, mailbox: Mailbox): Promise<void> {
     const { gone: { signal } } = mailbox;
     while (mailbox.messages.length > 0) {
-      const pickled = (mailbox.taken = mailbox.messages).filter(isPickled);
-      mailbox.messages = [];
+      mailbox.taken = mailbox.messages.splice(0, batchLength(mailbox.messages));
+      const pickled = mailbox.taken.filter(isPickled);
       const graphs = await this.#materialise(client, pickled, signal);
       const made = new Map(pickled.map((graph, i) => [graph, graphs[i] as PythonGraph | FailedGraph]));
       while (mailbox.taken.length > 0 && !signal.aborted) {
@@ -330,4 +333,11 @@ function areFewCalls(graphs: readonly PickledGraph[]): boolean {
   return graphs.every(({ order }) => order !== null) &&
     sum(graphs, ({ keys }) => keys.length) <= FEW.calls &&
     sum(graphs, ({ expression }) => expression.nbytes) <= FEW.bytes;
+}
+
+/** Returns how many of the first messages are taken together: at least one. */
+function batchLength(messages: readonly ClientStreamMessage[]): number {
+  let bytes = 0;
+  const over = messages.findIndex((one) => isPickled(one) && (bytes += one.expression.nbytes) > BATCH_BYTES);
+  return over < 0 ? messages.length : Math.max(over, 1);
 }

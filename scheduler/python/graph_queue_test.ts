@@ -363,3 +363,17 @@ Deno.test("GraphQueue keeps more messages behind a graph than a call takes argum
   assert(queue.whenFiredAreDelivered(ALICE) !== undefined);
   queue.close();
 });
+
+Deno.test("GraphQueue gives a worker a limited number of bytes at a time, and keeps the order", async () => {
+  const host = new HeldHost();
+  const sized = (mib: number, i: number) =>
+    graphOf(`${i}`, { expression: new Serialized({}, [new Uint8Array(mib * 2 ** 20)]) });
+  host.queue.receive(ALICE, [40, 6, 6, 6, 0].map(sized));
+  for (const [i, keys] of ["0", "012", "01234"].entries()) {
+    await host.until(() => host.requests.length > i);
+    const before = host.keys.length;
+    host.requests[i]?.answer();
+    await host.until(() => host.keys.length > before);
+    assertEquals(host.keys.join(""), keys);
+  }
+});
