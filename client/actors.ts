@@ -251,22 +251,22 @@ export class RemoteActor {
   }
 
   /** Sends calls, and settles them as they are answered. Never rejects. */
-  async #send(worker: Address, calls: readonly Call[]): Promise<void> {
-    let answered = 0;
+  async #send(worker: Address, calls: Call[]): Promise<void> {
     const settle = ({ replies }: ActorReplies) => {
-      for (const reply of replies) this.#settle(worker, calls[answered++], reply);
+      const answered = calls.splice(0, replies.length); // or they would keep their results
+      replies.forEach((reply, i) => this.#settle(worker, answered[i], reply));
     };
     try {
       settle(await this.#ask(worker, calls.map(({ args }) => args), LAST_ANSWERS_MS, settle));
     } catch (cause) {
-      for (const { method, reject } of calls.slice(answered)) {
+      for (const { method, reject } of calls) {
         reject(isLinkFailure(cause) ? this.#lost(worker, method, cause) : cause);
       }
       return;
     }
     // The others did not begin, as the actor was lost before.
-    if (answered >= calls.length) return;
-    const all = [...calls.slice(answered), ...this.#waiting];
+    if (calls.length === 0) return;
+    const all = [...calls, ...this.#waiting];
     this.#waiting.drop(Infinity);
     for (const call of all) this.#waiting.push(call);
   }

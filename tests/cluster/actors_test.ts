@@ -1,4 +1,5 @@
 import { assert, assertEquals, assertInstanceOf, assertRejects, assertThrows } from "@std/assert";
+import { collectAtOnce } from "../../internal/garbage.ts";
 import {
   ActorLostError,
   CancelledError,
@@ -162,6 +163,17 @@ Deno.test("An actor can wait for tasks while it is made, on a worker with one th
     return { get: () => seven };
   });
   assertEquals(await actor.get(), 7);
+});
+
+Deno.test("An actor's answer is not kept while later calls of its batch are open", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  using actor = await cluster.client.actor(() => ({ get: () => ({}), hang: () => new Promise(() => {}) }));
+  const first = actor.get().then((value) => new WeakRef(value));
+  actor.hang().catch(() => {});
+  const answer = await first;
+  await cluster.client.nthreads(); // a `WeakRef` holds its value until the turn ends
+  collectAtOnce();
+  assertEquals(answer.deref(), undefined);
 });
 
 Deno.test("An actor that was released takes no calls", async () => {
