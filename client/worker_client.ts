@@ -73,13 +73,13 @@ let shared: { readonly platform: Platform; readonly config: Config } | undefined
  */
 export async function workerClient(options: WorkerClientOptions = {}): Promise<Client> {
   checkOptions("workerClient", options, OPTIONS);
-  const { secede = true, ...wait } = options;
+  const { secede: secedes = true, ...wait } = options;
   const place = findPlace();
   if (place === undefined) {
     throw new DistributedError("NO_TASK", "workerClient is for tasks: a program calls Client.connect");
   }
-  if (place.client !== undefined) return await place.client(wait, secede) as Client;
-  const { stopped, ended, spare = () => {} } = place.noteClient(secede);
+  if (place.client !== undefined) return await place.client(wait, secedes) as Client;
+  const { stopped, ended, spare, secede } = place.noteClient();
   const { platform, config } = shared ??= {
     platform: { ...systemPlatform, network: new WorkerNetwork(place) },
     config: new Config(), // the worker's own would name its keys
@@ -106,6 +106,8 @@ export async function workerClient(options: WorkerClientOptions = {}): Promise<C
     session.use.onRefused = spare;
   });
   void ended.then(() => closeAfterTask(client, session));
+  // Not sooner: all its siblings would begin meanwhile, before there is a subtask to go ahead of them.
+  if (secedes) secede();
   return client;
 }
 

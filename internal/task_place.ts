@@ -43,20 +43,21 @@ export interface TaskPlace {
   /**
    * Notes that the calling task has a client.
    *
-   * @param secedes Whether it gives the thread's slot to other tasks, as it waits for them.
    * @throws {DistributedError} With code `"NO_TASK"`, if the task has ended.
    */
-  noteClient(secedes: boolean): TaskEnd;
+  noteClient(): ClientTask;
 }
 
-/** How a task with a client comes to its end. */
-export interface TaskEnd {
+/** A task, as its client sees it. */
+export interface ClientTask {
+  /** Gives its slot to other tasks, as it waits for them. Does nothing if it has ended. */
+  readonly secede: () => void;
   /** Resolves if it is to end at once, as it was cancelled or its time is over. It may still be at work. */
   readonly stopped: Promise<void>;
   /** Resolves when it has ended; if it makes an actor, when that has ended. */
   readonly ended: Promise<void>;
   /** Says that it gets an error for being stopped. From then on no check stops it, so it can clean up. */
-  readonly spare?: () => void;
+  readonly spare: () => void;
 }
 
 /**

@@ -68,6 +68,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   #hasSignal = false;
   /** Clients that connect. */
   #connecting = 0;
+  #isEnded = false;
 
   /** Begins now. */
   constructor(request: ExecutionRequest, role: Role, setting: RunSetting, place: RunPlace) {
@@ -131,6 +132,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
 
   /** Nothing more happens for it. */
   end(): void {
+    this.#isEnded = true;
     this.timers.stop();
     if (this.#place.actors.endOfActorMadeBy(this) === undefined) this.#closeClients();
   }
@@ -146,10 +148,6 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   /** Opens a client for it. */
   async connect(options: object, secedes: boolean): Promise<Client> {
     const { scheduler } = this.#place;
-    if (secedes && !this.hasSeceded) {
-      this.hasSeceded = true;
-      this.#place.onSecede(this.seconds);
-    }
     const own = { ...options, config: new Config(), task: this.key, hasPulse: false, reconnect: 0 };
     const endOfActor = this.#place.actors.endOfActorMadeBy(this);
     if (endOfActor !== undefined) this.#place.keptClients.add(this.#waitsForClient);
@@ -158,6 +156,10 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
       const session = await Session.open(scheduler, own, this.#role.platform);
       const client = clientOf(session);
       this.#clients.push({ session, client });
+      if (secedes && !this.hasSeceded && !this.#isEnded) {
+        this.hasSeceded = true;
+        this.#place.onSecede(this.seconds);
+      }
       return client;
     } finally {
       this.#connecting--;

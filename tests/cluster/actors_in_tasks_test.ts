@@ -74,3 +74,15 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
     while (Object.values(await client.hasWhat()).flat().some((key) => key === "inner"));
   });
 }
+
+Deno.test("workerClient gives up the place of its task when the client is open, not sooner", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const open = async (_: number) => {
+    const thread = globalThis as { opening?: number };
+    const count = thread.opening = (thread.opening ?? 0) + 1;
+    await workerClient();
+    thread.opening--;
+    return count;
+  };
+  assertEquals(await cluster.client.gather(cluster.client.map(open, Array(10).keys())), Array(10).fill(1));
+});

@@ -357,7 +357,7 @@ for (const executor of ["threads", "processes"] as const) {
     await using client = await Client.connect(scheduler.address);
     const futures = client.map(async (x: number) => {
       // As `workerClient` does, without the cost of thousands of clients.
-      void Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")).noteClient(true);
+      void Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")).noteClient().secede();
       const shared = globalThis as { go?: Promise<unknown> };
       await (shared.go ??= workerClient().then((own) => own.event("go").wait()));
       return x;

@@ -11,7 +11,8 @@ import { SLOTS } from "./inside/packing.ts";
 
 /** Secedes, writes a file, and computes until that is removed. */
 const computes = async (path: string) => {
-  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).noteClient(true);
+  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).noteClient()
+    .secede();
   await new Promise((resolve) => setTimeout(resolve, 0));
   Deno.writeTextFileSync(path, "begun");
   for (;;) {
@@ -84,7 +85,8 @@ for (const [name, start] of [["Thread", Harness.start], ["Process", Harness.star
 /** Secedes, and runs out of memory as soon as {@linkcode disturbs} begins beside it. */
 const fillsHeap = async () => {
   const disturbed = (globalThis as Disturbable).disturbed ??= Promise.withResolvers();
-  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).noteClient(true);
+  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).noteClient()
+    .secede();
   await disturbed.promise;
   const kept: unknown[] = [];
   for (let i = 0; i < 1e9; i++) kept.push({ i, text: `text ${i}` });

@@ -21,7 +21,8 @@ const counts = (count: number) => {
 
 /** Secedes, and goes on to count as soon as another task has ended its wait. */
 const waits = async () => {
-  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).noteClient(true);
+  void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).noteClient()
+    .secede();
   await new Promise((goOn) => Object.assign(globalThis, { goOn }));
   for (let i = 0; i < 1000; i++);
 };

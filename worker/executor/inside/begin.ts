@@ -6,7 +6,7 @@
 
 import process from "node:process";
 import { makeRoom } from "../../../internal/shared_memory.ts";
-import { announcePlace, type TaskEnd } from "../../../internal/task_place.ts";
+import { announcePlace, type ClientTask } from "../../../internal/task_place.ts";
 import { setErrorLength } from "../../../protocol/error_length.ts";
 import { keyText } from "../../../protocol/keys.ts";
 import { cleanMessagesBy, tracebackText } from "../../../protocol/remote_error.ts";
@@ -65,12 +65,12 @@ function freeMemory(operands: ReusedOperands): void {
 }
 
 /** The client of a task that makes an actor is the actor's. */
-function noteClient<Large>(loop: TaskLoop<Large>, secedes: boolean): TaskEnd {
+function noteClient<Large>(loop: TaskLoop<Large>): ClientTask {
   const ended = THREAD.endOfActorMadeBy(loop.caller() ?? loop.origin());
-  if (ended === undefined) return loop.noteClient(secedes);
+  if (ended === undefined) return loop.noteClient();
   // A constructor can't wait, so its task may be over when the client's code is loaded.
-  if (loop.caller() === undefined) return { stopped: new Promise(() => {}), ended };
-  return { ...loop.noteClient(secedes), ended };
+  if (loop.caller() === undefined) return { stopped: new Promise(() => {}), ended, spare() {}, secede() {} };
+  return { ...loop.noteClient(), ended };
 }
 
 /** Begins. */
@@ -106,7 +106,7 @@ export function beginTasks<Large>(
     scheduler: rules.scheduler,
     task: () => loop.caller(),
     open: (address, expect, first) => links.open(address, expect, first),
-    noteClient: (secedes) => noteClient(loop, secedes),
+    noteClient: () => noteClient(loop),
   });
   captureConsole((level, text) => post({ op: "log", level, text, slot: loop.slot }));
 

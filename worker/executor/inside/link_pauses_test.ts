@@ -22,7 +22,7 @@ Deno.test("LinkPauses last while messages come, for a twentieth of the task at m
 Deno.test("A task that has seceded gets a turn after a long one, before the next of the same batch", async () => {
   await using harness = await Harness.start();
   const seceding = harness.request(async () => {
-    Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")).noteClient(true);
+    Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")).noteClient().secede();
     await new Promise((resolve) => setTimeout(resolve, 50));
     Object.assign(globalThis, { hadTurn: true });
   }, []);

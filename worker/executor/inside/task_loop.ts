@@ -10,7 +10,7 @@ import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import { DistributedError } from "../../../internal/errors.ts";
 import { isPromiseLike } from "../../../internal/promise_like.ts";
 import { sum } from "../../../internal/sum.ts";
-import type { TaskEnd } from "../../../internal/task_place.ts";
+import type { ClientTask } from "../../../internal/task_place.ts";
 import type { FunctionHash } from "../../../messages/common.ts";
 import { serializeValue, typenameOf } from "../../../protocol/values.ts";
 import type { Builtins, Change } from "./builtins.ts";
@@ -216,20 +216,22 @@ export class TaskLoop<Large> {
   }
 
   /** See `TaskPlace.noteClient`. */
-  noteClient(secedes: boolean): TaskEnd {
+  noteClient(): ClientTask {
     const job = this.caller();
     if (job === undefined) throw new DistributedError("NO_TASK", "The task that asks for a client has ended");
     job.clientEnd ??= { isSpared: false, stopped: Promise.withResolvers(), ended: Promise.withResolvers() };
-    if (secedes && !job.hasSeceded) {
-      job.hasSeceded = true;
-      if (this.#awaited.delete(job)) this.#seceded.add(job);
-      if (job.isAlone) this.#isAlone = false;
-      this.#parts.post({ op: "secede", slot: job.slot });
-      this.#context.exit(() => this.#runSoon()); // what runs next is not this task's
-    }
     this.#tellIfDue(job);
-    const { stopped, ended } = job.clientEnd;
-    return { stopped: stopped.promise, ended: ended.promise, spare: () => this.#spare(job) };
+    const { stopped: { promise: stopped }, ended: { promise: ended } } = job.clientEnd;
+    return { stopped, ended, spare: () => this.#spare(job), secede: () => this.#secede(job) };
+  }
+
+  #secede(job: Job): void {
+    if (job.hasSeceded || job.isEnded) return;
+    job.hasSeceded = true;
+    if (this.#awaited.delete(job)) this.#seceded.add(job);
+    if (job.isAlone) this.#isAlone = false;
+    this.#parts.post({ op: "secede", slot: job.slot });
+    this.#context.exit(() => this.#runSoon()); // what runs next is not this task's
   }
 
   /** Returns the task that the calling code belongs to. */
@@ -276,10 +278,8 @@ export class TaskLoop<Large> {
 
   /** Reports the outcomes so far. */
   flush(): void {
-    if (this.#flushTimer !== undefined) {
-      clearTimeout(this.#flushTimer);
-      this.#flushTimer = undefined;
-    }
+    if (this.#flushTimer !== undefined) clearTimeout(this.#flushTimer);
+    this.#flushTimer = undefined;
     if (this.#outcomes.size === 0) return;
     this.#parts.post(this.#outcomes.take());
   }
