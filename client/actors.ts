@@ -10,6 +10,7 @@ import { type DeadlineOptions, orAborted } from "../internal/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
 import { Fifo } from "../internal/fifo.ts";
 import { showAs } from "../internal/inspect.ts";
+import type { WaitOptions } from "../internal/wait_options.ts";
 import {
   type ActorReplies,
   type ActorReply,
@@ -110,6 +111,24 @@ export class ActorLostError extends DistributedError {
   }
 }
 
+/** Returns the methods of an actor that is on a worker; see {@linkcode Coordinator.getActor}. */
+export async function existingActor<T>(session: Session, key: Key, wait: WaitOptions): Promise<Actor<T>> {
+  session.checkOpen();
+  const future = session.future(session.desire(key));
+  try {
+    // Dask's own scheduler does not answer a wish for a key that it lacks.
+    const holders = await session.ask(SCHEDULER_OPERATIONS.who_has, { keys: [key] }, wait, `actor "${key}"`);
+    if (Object.values(holders).flat().length > 0) {
+      return methodsOf<T>(new RemoteActor(session, future, 0, {}));
+    }
+    const advice = "make it first, by client.with({ key }).actor(…), and keep it";
+    throw new DistributedError("NO_ACTOR", `No worker has an actor "${key}": ${advice}`);
+  } catch (error) {
+    future.release();
+    throw error;
+  }
+}
+
 /** Waits until an actor is made. Returns its methods. */
 export async function actorOf<T>(
   session: Session,
@@ -124,6 +143,10 @@ export async function actorOf<T>(
     future.release();
     throw error;
   }
+  return methodsOf<T>(actor);
+}
+
+function methodsOf<T>(actor: RemoteActor): Actor<T> {
   const methods = new Map<string | symbol, unknown>([
     [Symbol.dispose, () => actor.release()],
     // JavaScript calls these by itself, and nobody would await such a call of the actor.
@@ -250,10 +273,10 @@ export class RemoteActor {
     return calls;
   }
 
-  /** Sends calls, and settles them as they are answered. Never rejects. */
+  /** Sends calls, and settles and removes them as they are answered. Never rejects. */
   async #send(worker: Address, calls: Call[]): Promise<void> {
     const settle = ({ replies }: ActorReplies) => {
-      const answered = calls.splice(0, replies.length); // or they would keep their results
+      const answered = calls.splice(0, replies.length); // a call keeps its result alive
       replies.forEach((reply, i) => this.#settle(worker, answered[i], reply));
     };
     try {
@@ -433,6 +456,6 @@ function isLoss(error: Error): boolean {
 showAs(RemoteActor.prototype, ({ key }) => ({ key }));
 adviseAgainstSending(
   RemoteActor.prototype,
-  "an actor stays with its client; a task reaches it by workerClient({ secede: false }), " +
-    "and an actor of the same key",
+  "an actor stays with its client; send its key, which a task gives to getActor() of " +
+    "workerClient({ secede: false })",
 );

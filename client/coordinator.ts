@@ -8,11 +8,12 @@ import { type Kind, listOf, whole } from "../internal/kinds.ts";
 import { checkArgument, checkOptions } from "../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
 import type { Key } from "../messages/common.ts";
-import { NAME, WORKER_COUNT } from "../messages/names.ts";
+import { KEY, NAME, WORKER_COUNT } from "../messages/names.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { CONSOLE_TOPIC } from "../messages/scheduler_worker.ts";
 import { keyText } from "../protocol/keys.ts";
 import { adviseAgainstSending } from "../protocol/unsendable.ts";
+import { type Actor, existingActor } from "./actors.ts";
 import { ClusterView, sessionOf } from "./cluster_view.ts";
 import type { Future } from "./futures/future.ts";
 import { Dataset } from "./shared/dataset.ts";
@@ -58,6 +59,28 @@ export abstract class Coordinator extends ClusterView {
   protected constructor(session: object) {
     super(session);
     this.#host = session as SharedHost;
+  }
+
+  /**
+   * Returns the actor that was made with this `key`, by any program. It is kept until all have disposed of
+   * it. `T` is the type of its object, which is not checked.
+   *
+   * ```ts
+   * import { Client } from "jsr:@dask/distributed";
+   *
+   * await using client = await Client.connect();
+   * using _made = await client.with({ key: "answer" }).actor(() => ({ get: () => 42 }));
+   * using found = await client.getActor<{ get(): number }>("answer");
+   * console.log(await found.get()); // 42
+   * ```
+   *
+   * @param options Limits this wait, not the calls.
+   * @throws {DistributedError} With code `"NO_ACTOR"`, if no worker has one with that key.
+   */
+  async getActor<T extends object>(key: string, options: WaitOptions = {}): Promise<Actor<T>> {
+    checkOptions("Client.getActor", options, WAIT_OPTIONS);
+    checkArgument("Client.getActor", "key", key, KEY);
+    return await existingActor<T>(sessionOf(this), key as Key, options);
   }
 
   /** Returns a lock, which one program has at a time: a {@linkcode Semaphore} with one lease. */

@@ -50,7 +50,7 @@ let shared: { readonly platform: Platform; readonly config: Config } | undefined
 
 /**
  * Returns a client for the task that calls it, so that tasks can submit tasks. While the task waits for them,
- * its thread runs others: a cluster of one thread is enough. Source:
+ * its thread by default runs others: a cluster of one thread is enough. Source:
  * https://distributed.dask.org/en/stable/task-launch.html
  *
  * Functions that are sent to workers can call it like a global. The client speaks by way of the worker, with

@@ -63,19 +63,13 @@ export function restAfter(took: number, times: number, haste: number): number {
 }
 
 /**
- * Frees what nothing in this thread refers to, now or soon. If that took long just before, it rests, and
- * returns false.
+ * Frees what nothing in this thread refers to, now or soon. It rests if that took long just before.
  *
  * @param haste What the rest is divided by.
  */
-export function collectGarbage(haste = 1): boolean {
+export function collectGarbage(haste = 1): void {
   const now = systemClock.now();
-  if (now < (look?.until ?? last.ended + restAfter(last.took, last.times, haste))) return false;
-  beginLook(now);
-  return true;
-}
-
-function beginLook(now: number): void {
+  if (now < (look?.until ?? last.ended + restAfter(last.took, last.times, haste))) return;
   const heap = getHeapStatistics();
   const until = now + PATIENCE_MS;
   if (look === undefined) {

@@ -45,7 +45,7 @@ export function resolveHere(name: string): string {
 }
 
 /** As {@linkcode resolveHere}, but undefined if the name is not there. */
-export function resolvedHere(name: string): string | undefined {
+export function tryResolveHere(name: string): string | undefined {
   try {
     return resolveHere(name);
   } catch {

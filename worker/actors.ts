@@ -173,7 +173,7 @@ export class Actors implements AsyncDisposable {
     for (const { outcome } of series) { // hot: per call
       if (outcome?.kind !== "success") break;
       replies.push({ status: "OK", result: toInline(outcome.result) ?? outcome.result });
-      noteDropped(outcome.result.nbytes); // it is only sent
+      noteDropped(outcome.result.nbytes); // the worker does not keep it
     }
     series.splice(0, replies.length);
     return replies.length > 0 ? replies : await this.#endSeries(key, actor, series.splice(0));

@@ -159,22 +159,19 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
   },
   async weights(client, count, start) {
     const key = crypto.randomUUID();
-    using _server = await client.with({ key }).actor(
-      (length: number, all: Float64Array = new Float64Array(length)) => ({
-        pull: () => all,
-        push: (step: Float64Array) => step.length,
-      }),
-      125_000,
-    );
+    class Weights {
+      readonly all = new Float64Array(125_000);
+      pull() {
+        return this.all;
+      }
+      push(step: Float64Array) {
+        return step.length;
+      }
+    }
+    using _server = await client.with({ key }).actor(Weights);
     const train = async (key: string) => {
       await using own = await workerClient({ secede: false });
-      using server = await own.with({ key }).actor(
-        (length: number, all: Float64Array = new Float64Array(length)) => ({
-          pull: () => all,
-          push: (step: Float64Array) => step.length,
-        }),
-        125_000,
-      );
+      using server = await own.getActor<Weights>(key);
       return await server.push(await server.pull());
     };
     start();

@@ -12,7 +12,7 @@
 import { SourceMap } from "node:module";
 import { isAbsolute } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { resolvedHere } from "../../internal/import_module.ts";
+import { tryResolveHere } from "../../internal/import_module.ts";
 import { IS_BUNDLED, PACKAGE } from "../../internal/package_files.ts";
 import { type RawFrame, type Stack, withRawStacks } from "../../internal/raw_stacks.ts";
 import { runtime } from "../../internal/runtime.ts";
@@ -201,7 +201,7 @@ function find({ text, before, calls, looked }: Site): Places | null {
 
 /** Resolves by the import map of this program. Names come from its modules, not from this one. */
 function resolveOrSkip(name: string): string {
-  return resolvedHere(name) ?? `unknown:${name}`;
+  return tryResolveHere(name) ?? `unknown:${name}`;
 }
 
 /**

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { resolvedHere } from "../../internal/import_module.ts";
+import { tryResolveHere } from "../../internal/import_module.ts";
 import { foldersAbove, programUrl, readText } from "../../internal/local_text.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { isRecord } from "../../messages/common.ts";
@@ -52,7 +52,7 @@ export function readScopes(): ScopedNames {
       .find((found) => found !== undefined);
     if (target === undefined) return cachedPackage(name, root, general, importer);
     // A package of JSR may be a member of the workspace.
-    const member = target.startsWith("jsr:") ? resolvedHere(target) : undefined;
+    const member = target.startsWith("jsr:") ? tryResolveHere(target) : undefined;
     return member?.startsWith("file:") === true ? member : target;
   };
 }
@@ -65,7 +65,7 @@ export function readScopes(): ScopedNames {
 function cachedPackage(name: string, root: Config, scope: Scope, importer: string): string | undefined {
   const target = lookUp(name, scope);
   if (target?.startsWith("npm:") !== true) return undefined;
-  const found = resolvedHere(name) ?? "";
+  const found = tryResolveHere(name) ?? "";
   if (!found.startsWith("file:")) return undefined;
   if (!found.includes("/node_modules/")) return target;
   return root.fields["links"] === undefined ? exactPackage(target, importer) : undefined;
@@ -73,7 +73,7 @@ function cachedPackage(name: string, root: Config, scope: Scope, importer: strin
 
 /** Returns what the import map of this program puts in the place of a URL, if anything. */
 export function remapped(url: string): string | undefined {
-  const target = runtime.name === "Deno" && /^(?:file|https?):/.test(url) ? resolvedHere(url) : undefined;
+  const target = runtime.name === "Deno" && /^(?:file|https?):/.test(url) ? tryResolveHere(url) : undefined;
   return target === URL.parse(url)?.href ? undefined : target;
 }
 
@@ -82,7 +82,8 @@ function isInUse(config: Config): boolean {
   const { url, fields: { imports } } = mapOf(config);
   return Object.entries(isRecord(imports) ? imports : {}).every(([name, written]) => {
     const target = absolute(String(written), url);
-    return name.endsWith("/") || !target.startsWith("file:") || resolvedHere(absolute(name, url)) === target;
+    return name.endsWith("/") || !target.startsWith("file:") ||
+      tryResolveHere(absolute(name, url)) === target;
   });
 }
 

@@ -9,6 +9,7 @@
 import { sum } from "../../internal/sum.ts";
 import { TextMap } from "../../internal/text_map.ts";
 import type { Key } from "../../messages/common.ts";
+import { type Collector, PROGRAM_COLLECTOR } from "./collector.ts";
 
 /** Smaller results are not counted. */
 const LARGE_BYTES = 2 ** 16;
@@ -19,50 +20,39 @@ const GROWTH_COUNT = 4;
 /** Collects garbage each time that the results of a client have doubled. */
 export class ForgottenResults {
   readonly #isWanted: (key: Key) => boolean;
-  readonly #collect: () => boolean;
-  /** Bytes of large results. Some may have been released since the last count. */
+  readonly #collector: Collector;
+  /** Number of collections at the last check. */
+  #collections: number;
+  /** Bytes of large results. Some may have been released since the last check. */
   readonly #sizes = new TextMap<Key, number>();
-  #bytesUntilCount = 0;
+  #bytesUntilCheck = 0;
   /** The least that was held since the last collection. */
   #least = { bytes: 0, count: 0 };
 
-  /** @param collect Returns false if it is too soon after the last collection. */
-  constructor(isWanted: (key: Key) => boolean, collect: () => boolean = collectHere) {
+  constructor(isWanted: (key: Key) => boolean, collector: Collector = PROGRAM_COLLECTOR) {
     this.#isWanted = isWanted;
-    this.#collect = collect;
+    this.#collector = collector;
+    this.#collections = collector.count;
   }
 
   /** Notes the size of a result; `Infinity` if the scheduler has not told it. */
   add(key: Key, nbytes: number): void { // hot: per task
     if (nbytes < LARGE_BYTES || nbytes === Infinity) return;
     this.#sizes.set(key, nbytes);
-    if ((this.#bytesUntilCount -= nbytes) <= 0) this.#count();
+    if ((this.#bytesUntilCheck -= nbytes) <= 0) this.#check();
   }
 
-  #count(): void {
+  #check(): void {
     for (const key of this.#sizes.keys()) if (!this.#isWanted(key)) this.#sizes.delete(key);
     const held = { bytes: sum([...this.#sizes.values()], (bytes) => bytes), count: this.#sizes.size };
-    this.#bytesUntilCount = Math.max(held.bytes, GROWTH_BYTES) / 8;
+    this.#bytesUntilCheck = Math.max(held.bytes, GROWTH_BYTES) / 8;
+    if (this.#collections !== this.#collector.count) this.#least = held;
+    this.#collections = this.#collector.count;
     const bytes = Math.min(this.#least.bytes, held.bytes);
     const count = Math.min(this.#least.count, held.count);
     const hasGrown = held.bytes - bytes >= Math.max(bytes, GROWTH_BYTES) &&
       held.count - count >= GROWTH_COUNT;
-    this.#least = hasGrown && this.#collect() ? held : { bytes, count };
+    this.#least = { bytes, count };
+    if (hasGrown) this.#collector.request();
   }
-}
-
-/** Loaded when it is needed, as Node's modules for it would slow the start of each client. */
-let garbage: typeof import("../../internal/garbage.ts") | undefined;
-
-function collectHere(): boolean {
-  const { Bun: bun } = globalThis as { readonly Bun?: { gc(atOnce: boolean): void } };
-  if (bun !== undefined) bun.gc(true);
-  else if (garbage !== undefined) return garbage.collectGarbage();
-  else {
-    import("../../internal/garbage.ts").then((loaded) => {
-      loaded.collectGarbage();
-      garbage = loaded;
-    }).catch(() => {}); // then results stay until the runtime collects by itself
-  }
-  return true;
 }

@@ -7,11 +7,15 @@ import { ForgottenResults } from "./forgotten_results.ts";
 function collections(program: "keeps" | "drops" | "releases", mib: number, restsUntil = 0): number[] {
   const rounds: number[] = [];
   let [round, oldest] = [0, 0];
-  const results = new ForgottenResults((key) => Number(key) >= oldest, () => {
-    if (round < restsUntil) return false;
-    if (program === "drops") oldest = round;
-    rounds.push(round);
-    return true;
+  const results = new ForgottenResults((key) => Number(key) >= oldest, {
+    get count() {
+      return rounds.length;
+    },
+    request() {
+      if (round < restsUntil) return;
+      if (program === "drops") oldest = round;
+      rounds.push(round);
+    },
   });
   while (++round <= 40) {
     if (program === "releases") oldest = round;
@@ -21,8 +25,8 @@ function collections(program: "keeps" | "drops" | "releases", mib: number, rests
 }
 
 Deno.test("ForgottenResults collects when results have doubled, and never for a program that releases them", () => {
-  assertEquals(collections("keeps", 1000), [4, 8, 17, 34]);
-  assertEquals(collections("keeps", 1000, 6), [6, 13, 26]);
+  assertEquals(collections("keeps", 1000), [4, 11, 26]);
+  assertEquals(collections("keeps", 1000, 6), [6, 15, 34]);
   assertEquals(collections("drops", 16), [8, 18, 28, 38]);
   assertEquals(collections("drops", 1), []);
   assertEquals(collections("releases", 1000), []);

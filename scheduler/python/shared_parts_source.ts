@@ -90,7 +90,9 @@ class TaskPickler:
         self.pickle, self.Task, self.DataNode, self.Container = dumps, Task, DataNode, NestedContainer
         self.fused = _execute_subgraph
         self.has_large = False
-        self.buffers, self.indexes, self.watched = [], {}, []
+        # The index of a buffer is found by its object, or by a sample of its bytes.
+        self.buffers, self.indexes = [], {}
+        self.watched = []  # a weak reference calls back only if it is kept
         self.similar = SimilarPickles()
         # By id. The graph keeps all of these alive, so no id is used twice.
         self.seen, self.stand_ins = set(), {}

@@ -42,7 +42,12 @@ def shifts_to(base, pickled):
     probe = pickled[middle : middle + BLOCK]
     found = base.find(probe, max(middle - slack - BLOCK, 0), middle + slack + 2 * BLOCK)
     # Bytes that repeat can fit at a wrong place.
-    return () if found < 0 else dict.fromkeys((found - middle, 0, len(base) - len(pickled)))
+    shifts = () if found < 0 else dict.fromkeys((found - middle, 0, len(base) - len(pickled)))
+    return (shift for shift in shifts if fits_roughly(pickled, base, shift))
+
+def fits_roughly(pickled, base, shift):
+    samples = range(len(pickled) // 32, len(pickled), len(pickled) // 16)
+    return sum(base.startswith(pickled[at : at + 64], at + shift) for at in samples) >= 11
 
 def pieces_at(pickled, base, shift):
     """A pickle as slices of another and bytes of its own. None unless three quarters are the same."""

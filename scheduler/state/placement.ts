@@ -35,6 +35,8 @@ const AHEAD_BYTES = 4 * 2 ** 20;
 const LARGE_BYTES = 2 ** 20;
 /** That rule also holds for a task with more dependents: these would be looked through again and again. */
 const FEW_DEPENDENTS = 8;
+/** Inputs with more dependents than that which a task can have, and still count as a link of a chain. */
+const SHARED_INPUTS_MAX = 7;
 /** Maximum number of inputs of a task that count as partners. */
 const PARTNERS_MAX = 4;
 /** If it takes so many times as long to make a result as to move it, the move does not matter. */
@@ -140,7 +142,7 @@ function pythonTasksPerThread(m: SchedulerMachine, ws: WorkerState, next: TaskSt
 
 /** Whether a task needs only `input`, and perhaps a few results that many tasks share, such as settings. */
 function isNextInChain({ dependencies }: TaskState, input: TaskState): boolean { // hot: per task
-  return dependencies.size <= FEW_DEPENDENTS &&
+  return dependencies.size <= 1 + SHARED_INPUTS_MAX &&
     dependencies.list.every((other) => other === input || other.dependents.size > FEW_DEPENDENTS);
 }
 

@@ -9,7 +9,7 @@ Deno.test("What Dask lets travel to tasks is refused with the way that works", a
   using actor = await client.actor(() => ({}));
   const refusals: [object, string][] = [
     [client, "await workerClient()"],
-    [actor, "the same key"],
+    [actor, "send its key"],
     [queue, "send its name"],
     [client.variable("v"), "send its name"],
     [client.event("e"), "send its name"],

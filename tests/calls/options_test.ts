@@ -79,6 +79,7 @@ function callsOn(
     "ClusterView.whoHas": (options) => client.whoHas(futures, options),
     "Coordinator.consoleLines": (options) => client.consoleLines(options),
     "Coordinator.datasets": (options) => client.datasets(options),
+    "Coordinator.getActor": (options) => client.getActor("a", options),
     "Coordinator.queue": (options) => client.queue("q", 0, options),
     "Dataset.get": (options) => client.dataset("d").get(options),
     "Dataset.publish": (options) => client.dataset("d").publish(1, options),

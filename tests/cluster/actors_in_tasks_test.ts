@@ -28,15 +28,14 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
     );
     const visit = async (_: number) => {
       await using own = await workerClient({ secede: false });
-      using room = await own.with({ key: "room" }).actor(
-        (n: number) => ({ add: (by: number) => n += by }),
-        0,
-      );
+      using room = await own.getActor<{ add(by: number): number }>("room");
       const present = await room.add(1);
       await room.add(-1);
       return present;
     };
     assertEquals(await client.gather(client.map(visit, Array(8).keys())), Array(8).fill(1));
+    await assertRejects(() => client.getActor("rom"), Error, 'No worker has an actor "rom"');
+    using _rom = await client.with({ key: "rom" }).actor(class {}); // the vain look has left nothing
     const late = client.submit(async () => {
       await using first = await workerClient({ secede: false });
       await using _second = await workerClient();

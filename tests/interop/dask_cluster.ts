@@ -232,6 +232,13 @@ Deno.test("Dask's own scheduler is asked where an actor is only when that was ma
   await using first = await Worker.start(address, { nthreads: 1 });
   using counter = await client.with({ retries: 1 }).actor((start: number) => ({ next: () => start++ }), 5);
   assertEquals(await requestsOf(() => counter.next()), ["actor_execute"]);
+  await using other = await Client.connect(address);
+  await assertRejects(() => other.getActor("none"), Error, "No worker has an actor");
+  {
+    using _made = await client.with({ key: "one" }).actor(() => ({ get: () => 1 }));
+    using found = await other.getActor<{ get(): number }>("one");
+    assertEquals(await found.get(), 1);
+  }
   await using _second = await Worker.start(address, { nthreads: 1 });
   await first.close();
   assertEquals(await counter.next().catch(() => counter.next()), 5);

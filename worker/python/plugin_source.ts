@@ -63,7 +63,7 @@ def packed(ts):
         return msgpack.dumps({"error": str(error), "references": []})
 
 def is_rootish(scheduler, ts):
-    # For Dask no task with a resource is, so many that share an input would all go to its worker.
+    # Dask takes no task with a resource for root-ish, so all that share an input would go to its worker.
     needed = ts.resource_restrictions
     if needed != {RESOURCE: 1} or not ts.dependencies or ts.actor:
         return False

@@ -54,7 +54,10 @@ export function nameWorkerFlag(error: unknown, given: GivenPermissions | undefin
   };
   rewrite(error, explain);
   if (given !== undefined) {
-    rewriteError(error, (text) => text.replace(NO_NPM, () => explain("import", NPM_HOST)));
+    rewriteError(
+      error,
+      (text) => text.replace(NO_NPM, () => `${explain("import", NPM_HOST)} (then tasks can read any file)`),
+    );
   }
 }
 

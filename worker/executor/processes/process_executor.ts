@@ -268,9 +268,9 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     if (!this.#hasWarnedOfFiles && leaksFiles(sandbox.permissions)) {
       this.#hasWarnedOfFiles = true;
       logger.warning(
-        `Tasks with the permissions "${sandbox.name}" can read every file of this user: a fault of Deno lets ` +
-          "those that may import from npm, and perhaps all on Windows. If they are not trusted, name the " +
-          "hosts that they need, such as import=jsr.io",
+        `Tasks with the permissions "${sandbox.name}" can read every file of this user, by a fault of Deno ` +
+          "that is open to those with npm, and perhaps to all on Windows. If they are not trusted, give " +
+          '"import" a list of hosts without registry.npmjs.org',
       );
     }
     return new TaskProcess(number, sandbox, this.#options, this.#listener);

@@ -213,3 +213,9 @@ Deno.test("ProcessExecutor gives packages of npm to tasks that may have them, an
   await free.outcome("b");
   assertEquals(warnings(), 2);
 });
+
+Deno.test("ProcessExecutor lets tasks without npm import a checkout by the name of the package", async () => {
+  await using harness = await Harness.startProcesses({ permissions: { read: true } });
+  const kindOfExport = async (name: string) => typeof (await import(name)).workerClient;
+  assertEquals(await harness.run(kindOfExport, ["jsr:@dask/distributed"]), "function");
+});

@@ -6,7 +6,7 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { importModule, resolvedHere } from "../../../internal/import_module.ts";
+import { importModule, tryResolveHere } from "../../../internal/import_module.ts";
 import { excessOf, type Permissions } from "../../../messages/permissions.ts";
 import { NPM_HOST } from "../inside/missing_permission.ts";
 
@@ -14,7 +14,7 @@ import { NPM_HOST } from "../inside/missing_permission.ts";
 const PARSER = "npm:acorn@8.19.0";
 
 /** What the stand-in for `@std/yaml` needs (`docs/dependencies.md`). The real one needs nothing. */
-const OF_STAND_IN = "npm:js-yaml@4.1.0";
+const YAML_OF_STAND_IN = "npm:js-yaml@4.1.0";
 
 /** Names of the code that this package imports. In a checkout they mean something by its `deno.json` only. */
 export const DEPENDENCIES: readonly string[] = [
@@ -24,6 +24,11 @@ export const DEPENDENCIES: readonly string[] = [
   "@std/streams/text-line-stream",
   "@std/yaml/parse",
 ];
+
+/** Names by which modules of tasks import a checkout of this package. */
+const OWN_NAMES = ["", "/client", "/task"].flatMap((
+  part,
+) => [`jsr:@dask/distributed${part}`, `@dask/distributed${part}`]);
 
 /** With these flags the cache is `/dev/node_modules`, which does not exist, so no path leads through it. */
 const HIDING_FLAGS = Deno.build.os === "windows"
@@ -46,10 +51,12 @@ export async function fetchParser(permissions: Permissions): Promise<void> {
   if (fileOf(PARSER) === undefined) await importModule(PARSER).catch(() => {}); // then its task says so
 }
 
-/** Returns the flags for a process without npm. It finds the dependencies of this package as plain files. */
+/** Returns the flags for a process without npm. It may read what this package needs of npm, as files. */
 export function flagsWithoutNpm({ read }: Permissions): string[] {
-  const imports = Object.fromEntries([...DEPENDENCIES, OF_STAND_IN].map((name) => [name, fileOf(name)]));
-  const files = (read === true ? [] : [PARSER, OF_STAND_IN]).flatMap((name) => imports[name] ?? [])
+  const imports = Object.fromEntries(
+    [...OWN_NAMES, ...DEPENDENCIES, YAML_OF_STAND_IN].map((name) => [name, fileOf(name)]),
+  );
+  const files = (read === true ? [] : [PARSER, YAML_OF_STAND_IN]).flatMap((name) => imports[name] ?? [])
     .map((url) => fileURLToPath(url));
   return [
     "--no-npm",
@@ -62,6 +69,6 @@ export function flagsWithoutNpm({ read }: Permissions): string[] {
 
 /** Returns the URL of the file that a name stands for in this process, if there is one. */
 function fileOf(name: string): string | undefined {
-  const url = resolvedHere(name);
+  const url = tryResolveHere(name);
   return url?.startsWith("file:") ? url : undefined;
 }
