@@ -134,11 +134,10 @@ Deno.test("ProcessExecutor gives a process no more tasks than it has room for be
   const task = async (part: string, path: string) => {
     const shared = globalThis as { go?: PromiseWithResolvers<void> };
     const go = shared.go ??= Promise.withResolvers();
+    const place: TaskPlace = Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace"));
     if (part === "late") go.resolve();
     else if (part === "busy") Deno.writeTextFileSync(path, "begun");
-    else {void (Reflect.get(globalThis, Symbol.for("@dask/distributed/taskPlace")) as TaskPlace).noteClient(
-        true,
-      );}
+    else place.noteClient().secede();
     await go.promise;
   };
   const run = (keys: readonly string[], part: string) =>
