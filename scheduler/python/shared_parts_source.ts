@@ -7,6 +7,7 @@
  * @module
  */
 
+import { PICKLE_HEADS } from "./pickle_heads_source.ts";
 import { SIMILAR_PICKLES } from "./similar_pickles_source.ts";
 
 /**
@@ -16,7 +17,9 @@ import { SIMILAR_PICKLES } from "./similar_pickles_source.ts";
  * a task of the graph is large. A pickle that is still large may be written as its differences from another.
  */
 export const TASK_PICKLER = `
+${PICKLE_HEADS}
 ${SIMILAR_PICKLES}
+import cloudpickle
 import copy
 import dis
 import enum
@@ -53,7 +56,6 @@ def have_in_common(a, b):
 
 def objects_in(value):
     """What the pickle of a value holds, by id; the globals of its functions; those that they may set."""
-    import cloudpickle
     pickler = cloudpickle.Pickler(io.BytesIO(), protocol=5, buffer_callback=lambda buffer: None)
     pickler.dump(value)
     every = [one for _, one in pickler.memo.copy().values()]
@@ -85,15 +87,15 @@ class SharedPart:
 
 class TaskPickler:
     def __init__(self):
-        from dask._task_spec import DataNode, NestedContainer, Task, _execute_subgraph
+        from dask._task_spec import DataNode, GraphNode, NestedContainer, Task, _execute_subgraph
         from distributed.protocol.pickle import dumps
         self.pickle, self.Task, self.DataNode, self.Container = dumps, Task, DataNode, NestedContainer
-        self.fused = _execute_subgraph
+        self.GraphNode, self.fused = GraphNode, _execute_subgraph
         self.has_large = False
         # The index of a buffer is found by its object, or by a sample of its bytes.
         self.buffers, self.indexes = [], {}
         self.watched = []  # a weak reference calls back only if it is kept
-        self.similar = SimilarPickles()
+        self.heads, self.similar = PickleHeads(dumps, LARGE), SimilarPickles()
         # By id. The graph keeps all of these alive, so no id is used twice.
         self.seen, self.stand_ins = set(), {}
         # The shared parts of the task at hand.
@@ -105,14 +107,13 @@ class TaskPickler:
             pickled = self.pickle(task)
             self.has_large = self.has_large or len(pickled) >= LARGE
             return pickled, None
-        found = []
         if not self.has_large:
-            pickled = self.pickle(task, buffer_callback=found.append)
+            pickled, found = self.heads.dumps(task, self.functions_in(task))
             self.has_large = len(pickled) + sum(buffer.raw().nbytes for buffer in found) >= LARGE
             return pickled, [self.index_of(buffer) for buffer in found] or None
         self.used = {}
         opened = self.opened(task)
-        pickled = self.pickle(opened, buffer_callback=found.append)
+        pickled, found = self.heads.dumps(opened, self.functions_in(opened))
         # The look for common objects takes long, and gains little if most of a task is its own.
         shared = sum(part.buffer.raw().nbytes for part in self.used.values())
         if self.used and (len(pickled) > shared or self.is_entangled(opened)):
@@ -123,6 +124,17 @@ class TaskPickler:
             found = []
             pickled = plain_pickle.dumps(shorter, protocol=5, buffer_callback=found.append)
         return pickled, [self.index_of(buffer) for buffer in found]
+
+    def functions_in(self, task):
+        functions, values = [], [task]
+        for value in values:
+            if type(value) is self.Task:
+                values += value.func, *value.args, *value.kwargs.values()
+                if value.func is self.fused and type(value.args[0]) is dict:
+                    values += value.args[0].values()
+            elif callable(value) and not isinstance(value, self.GraphNode):
+                functions.append(value)
+        return functions
 
     def is_entangled(self, opened):
         # An object that is in two pickles would be two objects on the worker.
