@@ -5,6 +5,8 @@
  * @module
  */
 
+import { moduleUrl } from "../internal/import_module.ts";
+
 /** Milliseconds between two looks, and until a main thread that sees nothing is taken for hanging. */
 const [LOOK_MS, GRACE_MS] = [1000, 5000];
 
@@ -23,6 +25,6 @@ setInterval(async () => {
 /** Starts the thread that watches. Windows does not tell when a parent ends. */
 export function endWithParent(): void {
   if (Deno.build.os === "windows") return;
-  const thread = new Worker(`data:text/javascript,${encodeURIComponent(SOURCE)}`, { type: "module" });
+  const thread = new Worker(moduleUrl(SOURCE), { type: "module" });
   thread.addEventListener("error", (event) => event.preventDefault()); // else this process would end
 }

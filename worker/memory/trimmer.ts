@@ -9,13 +9,13 @@
 
 import { getLogger } from "../../config/logging.ts";
 import type { Clock } from "../../internal/clock.ts";
+import { moduleUrl } from "../../internal/import_module.ts";
 import { runtime, type Thread } from "../../internal/runtime.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
-const moduleOf = (source: string) => `data:text/javascript,${encodeURIComponent(source)}`;
 /** A thread that starts another is blocked for some 20 ms. So a helper does it, not the main thread. */
-const HELPER = moduleOf(`onmessage = () => new Worker("${moduleOf("close()")}", { type: "module" });`);
+const HELPER = moduleUrl(`onmessage = () => new Worker("${moduleUrl("close()")}", { type: "module" });`);
 
 /** Minimum milliseconds between two trims. Each takes some 50 ms of another core. */
 const REST_MS = 1000;

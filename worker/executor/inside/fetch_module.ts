@@ -4,10 +4,10 @@
  * @module
  */
 
-import { importModule } from "../../../internal/import_module.ts";
+import { importModule, moduleUrl } from "../../../internal/import_module.ts";
 
 const STOPPED = "fetched, and not run";
-const STOP = moduleOf(`throw "${STOPPED}";`);
+const STOP = moduleUrl(`throw "${STOPPED}";`);
 
 const fetched = new Set<string>();
 /** Makes each attempt another module, as Deno remembers one that failed. */
@@ -22,13 +22,9 @@ export async function fetchModule(specifier: string): Promise<void> {
   if (fetched.has(specifier)) return;
   const imports = [STOP, specifier].map((name) => `import ${JSON.stringify(name)};`);
   try {
-    await importModule(moduleOf(`${imports.join("")} // ${attempts++}`));
+    await importModule(moduleUrl(`${imports.join("")} // ${attempts++}`));
   } catch (failure) {
     if (failure !== STOPPED) throw failure;
   }
   fetched.add(specifier);
-}
-
-function moduleOf(text: string): string {
-  return `data:text/javascript,${encodeURIComponent(text)}`;
 }

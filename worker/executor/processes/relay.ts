@@ -10,6 +10,7 @@
  */
 
 import { parentPort } from "node:worker_threads";
+import { moduleUrl } from "../../../internal/import_module.ts";
 import { SlotState } from "../inside/packing.ts";
 import { FIRST_ORDER, PATIENT, type Slots, STOP, StopOrder } from "../inside/slots.ts";
 import { type Parcel, ParcelKind, ParcelReader, writeParcel } from "./parcel.ts";
@@ -57,7 +58,7 @@ function newThread(): Worker {
     JSON.stringify(PARTS)
   }, Reader: ${ParcelReader}, write: ${writeParcel}, lookMs: ${LOOK_MS} }`;
   const source = `(${relay})(${parts}, globalThis);`;
-  return new Worker(`data:text/javascript,${encodeURIComponent(source)}`, { type: "module" });
+  return new Worker(moduleUrl(source), { type: "module" });
 }
 
 /** The thread. It can use its arguments and globals, and nothing else of this module. */
