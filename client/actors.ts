@@ -116,17 +116,24 @@ export async function existingActor<T>(session: Session, key: Key, wait: WaitOpt
   session.checkOpen();
   const future = session.future(session.desire(key));
   try {
-    // Dask's own scheduler does not answer a wish for a key that it lacks.
-    const holders = await session.ask(SCHEDULER_OPERATIONS.who_has, { keys: [key] }, wait, `actor "${key}"`);
-    if (Object.values(holders).flat().length > 0) {
-      return methodsOf<T>(new RemoteActor(session, future, 0, {}));
-    }
+    if (await isOnWorker(session, future, wait)) return methodsOf<T>(new RemoteActor(session, future, 0, {}));
     const advice = "make it first, by client.with({ key }).actor(…), and keep it";
     throw new DistributedError("NO_ACTOR", `No worker has an actor "${key}": ${advice}`);
   } catch (error) {
     future.release();
     throw error;
   }
+}
+
+async function isOnWorker(session: Session, future: Future<unknown>, wait: WaitOptions): Promise<boolean> {
+  if (session.isPython) { // it does not answer a wish for a key that it lacks
+    const key = keyOfFuture(future);
+    const holders = await session.ask(SCHEDULER_OPERATIONS.who_has, { keys: [key] }, wait, `actor "${key}"`);
+    return Object.values(holders).flat().length > 0;
+  }
+  await session.caughtUp(wait); // a request would need another link
+  session.checkOpen();
+  return future.status === "finished";
 }
 
 /** Waits until an actor is made. Returns its methods. */

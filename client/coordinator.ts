@@ -63,7 +63,7 @@ export abstract class Coordinator extends ClusterView {
 
   /**
    * Returns the actor that was made with this `key`, by any program. It is kept until all have disposed of
-   * it. `T` is the type of its object, which is not checked.
+   * it. `T` is the type of its object, which is not checked. With the key of a result, each call fails.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";

@@ -43,6 +43,8 @@ export interface ActorsParts extends ActorThreadsParts {
   readonly onOutcome: (outcome: ExecutionOutcome) => void;
   /** Called when the thread of an actor has ended, and its state with it. */
   readonly onLost: (key: Key) => void;
+  /** Whether the worker has a result with this key. A lost actor leaves none. */
+  readonly hasResult: (key: Key) => boolean;
 }
 
 /** The actors of one worker. */
@@ -52,6 +54,7 @@ export class Actors implements AsyncDisposable {
   readonly #threads: ActorThreads;
   /** Number of actors so far. */
   #count = 0;
+  #isClosed = false;
 
   constructor(parts: ActorsParts) {
     this.#parts = parts;
@@ -122,6 +125,9 @@ export class Actors implements AsyncDisposable {
    */
   async *call(key: Key, calls: readonly TaskArguments[], signal: AbortSignal): AsyncGenerator<ActorReplies> {
     const actor = this.#actors.get(key);
+    if (actor === undefined && !this.#isClosed && this.#parts.hasResult(key)) {
+      throw new TypeError(`"${key}" is the key of a result, not of an actor: client.actor() makes those`);
+    }
     if (actor === undefined || actor.making !== undefined) return yield { replies: [LOST], hasMore: false };
     let replies: ActorReply[] = [];
     let bytes = 0;
@@ -209,6 +215,7 @@ export class Actors implements AsyncDisposable {
 
   /** Ends all actors. Idempotent. */
   async close(): Promise<void> {
+    this.#isClosed = true;
     for (const key of this.#actors.keys()) this.#end(key);
     await this.#threads.close();
   }

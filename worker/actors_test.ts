@@ -48,6 +48,7 @@ async function startActor(start: StartExecutor = ThreadExecutor.start, ownThread
     clock: systemClock,
     onOutcome: made.resolve,
     onLost: () => {},
+    hasResult: () => false,
     onSecede: () => {},
     ownThreads,
     start: async (options) => {
@@ -140,6 +141,7 @@ function silentActors() {
     clock: new ManualClock(),
     onOutcome: () => {},
     onLost: () => {},
+    hasResult: () => false,
     onSecede: () => {},
     ownThreads: 0,
     start: (options) => {

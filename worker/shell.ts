@@ -157,6 +157,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       ownThreads: made.settings.actorThreads ?? ownThreadsBeside(executor, made.memory?.limit),
       onOutcome: (outcome) => this.#performer.onOutcomes([outcome]),
       onLost: (key) => this.#performer.lose(key),
+      hasResult: (key) => this.#store.has(key),
       onSecede: (key, seconds) => this.onSecede(key, seconds),
     });
     this.#performer = new Performer({

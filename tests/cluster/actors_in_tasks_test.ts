@@ -48,6 +48,16 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
     await assertRejects(() => stuck.result(), TaskTimeoutError);
   });
 
+  Deno.test(`Client.getActor gives no actor for the key of a result (${name})`, async () => {
+    await using cluster = await start();
+    const { client } = cluster;
+    using result = client.with({ key: "seven" }).submit(() => 7);
+    await result.result();
+    using none = await client.getActor<{ get(): number }>("seven");
+    for (const _ of [1, 2]) await assertRejects(() => none.get(), Error, '"seven" is the key of a result');
+    assertEquals(await result.result(), 7);
+  });
+
   Deno.test(`An actor keeps the client that it was made with, and no other (${name})`, async () => {
     await using cluster = await start();
     const { client } = cluster;
