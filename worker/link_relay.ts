@@ -5,29 +5,31 @@
  */
 
 import type { ByteStream } from "../transport/byte_stream.ts";
+import { Receipts } from "./executor/links.ts";
 
 /** Bytes that may wait for the task. Then no more are read. */
 const WAITING_BYTES = 512 * 1024;
 
 /**
- * Has one piece under way at a time. What comes meanwhile is joined to the next: a socket gives some 50 kB
- * at once, and a message for each would cost more than their bytes.
+ * What comes while a receipt is awaited is joined to the next piece: a socket gives some 50 kB at once, and a
+ * message for each would cost more than their bytes.
  */
 export class LinkRelay {
   readonly #send: (bytes: ArrayBuffer) => void;
+  readonly #receipts = new Receipts();
   #memory = new Uint8Array(0);
   /** Bytes that wait at its beginning. */
   #waiting = 0;
-  /** Resolved when the piece is taken that is under way. */
+  /** Resolved when the receipt comes that is due. */
   #taken: PromiseWithResolvers<void> | undefined = undefined;
   #isStopped = false;
 
-  /** @param send Sends a piece. {@linkcode LinkRelay.onTaken} follows. */
+  /** @param send Sends a piece. {@linkcode LinkRelay.onTaken} follows if a receipt is due. */
   constructor(send: (bytes: ArrayBuffer) => void) {
     this.#send = send;
   }
 
-  /** Passes on all of a stream. Its end, or its error, comes when the bytes before were taken. */
+  /** Passes on all of a stream. Its end, or its error, comes when the bytes before were sent. */
   async run(stream: Pick<ByteStream, "read">): Promise<void> {
     try {
       for (let chunk = await stream.read(); chunk !== null && !this.#isStopped; chunk = await stream.read()) {
@@ -56,7 +58,7 @@ export class LinkRelay {
   }
 
   #sendCopy(bytes: Uint8Array): void {
-    this.#taken = Promise.withResolvers();
+    if (this.#receipts.count(bytes.length)) this.#taken = Promise.withResolvers();
     this.#send(new Uint8Array(bytes).buffer);
   }
 

@@ -21,7 +21,7 @@ import { SecurityError } from "../security/material/errors.ts";
 import type { Security } from "../security/security.ts";
 import { certificateName } from "../security/x509/certificate.ts";
 import type { ByteStream } from "../transport/byte_stream.ts";
-import { freePiece, type LinkMessage, type LinkServer } from "./executor/links.ts";
+import { freePiece, type LinkMessage, type LinkServer, Receipts } from "./executor/links.ts";
 import { LinkRelay } from "./link_relay.ts";
 
 /** Milliseconds within which a peer has to take a link. */
@@ -35,6 +35,8 @@ interface Passage {
   /** Resolved when the link is up. */
   readonly dialled: PromiseWithResolvers<void>;
   readonly relay: LinkRelay;
+  /** Counts what the task sends. */
+  readonly receipts: Receipts;
 }
 
 /** The links of the tasks in one thread or process. */
@@ -70,6 +72,7 @@ export class TaskLinkServer implements LinkServer {
         gone: new AbortController(),
         dialled: Promise.withResolvers(),
         relay: new LinkRelay((bytes) => this.#answer({ kind: "bytes", id, bytes })),
+        receipts: new Receipts(),
       };
       this.#passages.set(id, passage);
       void this.#open(message, passage);
@@ -122,11 +125,13 @@ export class TaskLinkServer implements LinkServer {
   }
 
   async #write(id: number, passage: Passage, bytes: ArrayBuffer): Promise<void> {
+    const getsReceipt = passage.receipts.count(bytes.byteLength);
     try {
-      await passage.dialled.promise;
+      // No needless wait: the end of the link may follow in this turn.
+      if (passage.stream === undefined) await passage.dialled.promise;
       await passage.stream?.write([new Uint8Array(bytes)]);
       freePiece(bytes);
-      this.#answer({ kind: "taken", id });
+      if (getsReceipt) this.#answer({ kind: "taken", id });
     } catch {
       // The reading half tells why.
     }

@@ -76,6 +76,46 @@ async function untilGone(conn: Deno.Conn): Promise<void> {
   while (await conn.read(new Uint8Array(8)).catch(() => null) !== null);
 }
 
+/** A link whose worker is played by the test. */
+async function played() {
+  const posted: LinkMessage["kind"][] = [];
+  const links = new TaskLinks(({ kind }) => posted.push(kind));
+  const opening = links.open("tcp://peer:1", "worker");
+  const place = { hostname: "peer", port: 1 };
+  links.handle({ kind: "opened", id: 1, local: place, remote: place });
+  return { links, posted, link: await opening };
+}
+
+Deno.test("TaskLinks gives few receipts for small pieces, and reads all that came before an error", async () => {
+  const { links, posted, link } = await played();
+  for (let i = 0; i < 16; i++) links.handle({ kind: "bytes", id: 1, bytes: Uint8Array.of(i).buffer });
+  links.handle({ kind: "end", id: 1, error: "reset" });
+  for (let i = 0; i < 16; i++) assertEquals(await link.read(), Uint8Array.of(i));
+  await assertRejects(() => link.read(), Error, "reset");
+  assertEquals(posted, ["open", "taken"]);
+});
+
+Deno.test("TaskLinks waits for a receipt after many pieces, or many bytes", async () => {
+  for (const [bytes, ahead] of [[1, 15], [20_000, 1]] as const) {
+    const { links, link } = await played();
+    const writes = Array.from({ length: ahead + 1 }, () => link.write([new Uint8Array(bytes)]));
+    links.handle({ kind: "end", id: 1, error: "reset" });
+    assertEquals((await Promise.allSettled(writes)).findIndex(({ status }) => status === "rejected"), ahead);
+  }
+});
+
+Deno.test("TaskLinkServer sends bytes that come in one turn with the end of their link", async () => {
+  const got = new Uint8Array(1);
+  {
+    await using peer = listen(async (conn) => void await conn.read(got));
+    const { links, server } = joined();
+    await links.open(peer.address, "worker");
+    server.handle({ kind: "bytes", id: 1, bytes: Uint8Array.of(7).buffer });
+    server.handle({ kind: "end", id: 1, error: null });
+  }
+  assertEquals(got, Uint8Array.of(7));
+});
+
 Deno.test("TaskLinks tells why there is no link", async () => {
   const { links } = joined();
   await assertRejects(() => links.open("tls://127.0.0.1:1", "scheduler"), Error, "TLS needs certificates");

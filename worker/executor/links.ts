@@ -36,11 +36,11 @@ export type LinkMessage =
     readonly kind: "bytes";
     /** Number of the link. */
     readonly id: number;
-    /** The bytes; they are moved. */
+    /** The bytes; they may be moved. */
     readonly bytes: ArrayBuffer;
   }
   | {
-    /** The last bytes were taken: the back-pressure. */
+    /** Bytes were taken: the back-pressure. {@linkcode Receipts} says after which pieces. */
     readonly kind: "taken";
     /** Number of the link. */
     readonly id: number;
@@ -74,4 +74,25 @@ export const NO_LINKS = "there are no links for functions that are no tasks";
 /** Frees the bytes of a message at once. As garbage, those of large values would cause full collections. */
 export function freePiece(bytes: ArrayBuffer): void {
   if (bytes.byteLength >= 16 * 1024) bytes.transfer(0);
+}
+
+/** A receipt is due after so many bytes, or so many pieces. */
+const RECEIPT_BYTES = 32 * 1024;
+const RECEIPT_PIECES = 16;
+
+/**
+ * Tells which pieces of one direction are answered with `taken`; the sender waits for that. Both ends count
+ * alike. A receipt for each small piece would cost as much as the piece.
+ */
+export class Receipts {
+  #bytes = 0;
+  #pieces = 0;
+
+  /** Counts the next piece. Returns whether it gets a receipt. */
+  count(bytes: number): boolean {
+    this.#bytes += bytes;
+    if (++this.#pieces < RECEIPT_PIECES && this.#bytes < RECEIPT_BYTES) return false;
+    this.#bytes = this.#pieces = 0;
+    return true;
+  }
 }

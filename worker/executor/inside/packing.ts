@@ -22,6 +22,8 @@ import { Serialized, type SerializedHeader } from "../../../protocol/serialized.
 
 /** Minimum bytes of a frame that gets its own buffer. */
 const LARGE_FRAME_BYTES = 64 * 1024;
+/** Minimum bytes of a piece of a link that is moved to the other thread. */
+const MOVED_BYTES_MIN = 4096;
 const ARENA_BYTES_START = 64 * 1024;
 /** Above this an arena is not kept for the next batch. */
 const ARENA_BYTES_KEPT = 4 * 2 ** 20;
@@ -347,9 +349,9 @@ export class Packer<Large = ArrayBuffer> {
   }
 }
 
-/** Buffers that are moved with a message about a link. */
+/** Buffers that are moved with a message about a link. Small ones are copied sooner. */
 export function movedWith(message: LinkMessage): ArrayBuffer[] {
-  return message.kind === "bytes" ? [message.bytes] : [];
+  return message.kind === "bytes" && message.bytes.byteLength >= MOVED_BYTES_MIN ? [message.bytes] : [];
 }
 
 /** Buffers that are moved with a batch; its large frames are shared. */

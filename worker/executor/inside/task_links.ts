@@ -6,7 +6,7 @@
 
 import type { SocketPlace } from "../../../internal/node_conn.ts";
 import type { ByteLink, ExpectedPeer } from "../../../internal/task_place.ts";
-import { freePiece, type LinkMessage } from "../links.ts";
+import { freePiece, type LinkMessage, Receipts } from "../links.ts";
 
 type Post = (message: LinkMessage) => void;
 
@@ -55,12 +55,14 @@ class TaskLink implements ByteLink {
   readonly #post: Post;
   readonly #forget: () => void;
   readonly #opened = Promise.withResolvers<void>();
-  /** Came, and not read yet: one piece, as the worker waits for `taken`. */
-  #piece: ArrayBuffer | undefined = undefined;
+  /** Came, and not read yet. They are few, as the worker waits for receipts. */
+  readonly #pieces: ArrayBuffer[] = [];
+  readonly #receiptsToGive = new Receipts();
+  readonly #receiptsToGet = new Receipts();
   /** The piece that was read last. It is valid until the next read. */
   #lent: ArrayBuffer | undefined = undefined;
   #reader: PromiseWithResolvers<Uint8Array | null> | undefined = undefined;
-  /** Writes that the worker has not taken yet, in order. */
+  /** Writes that wait for their receipts, in order. */
   readonly #writes: { readonly size: number; readonly done: PromiseWithResolvers<void> }[] = [];
   #isPeerDone = false;
   #ended: Error | undefined = undefined;
@@ -103,7 +105,7 @@ class TaskLink implements ByteLink {
   #receive(bytes: ArrayBuffer): void {
     const reader = this.#reader;
     if (reader === undefined) {
-      this.#piece = bytes;
+      this.#pieces.push(bytes);
       return;
     }
     this.#reader = undefined;
@@ -111,19 +113,16 @@ class TaskLink implements ByteLink {
   }
 
   #handOut(piece: ArrayBuffer): Uint8Array {
-    this.#post({ kind: "taken", id: this.id });
+    if (this.#receiptsToGive.count(piece.byteLength)) this.#post({ kind: "taken", id: this.id });
     return new Uint8Array(this.#lent = piece);
   }
 
   read(): Promise<Uint8Array | null> {
-    if (this.#ended !== undefined) return Promise.reject(this.#ended);
     if (this.#lent !== undefined) freePiece(this.#lent);
     this.#lent = undefined;
-    const piece = this.#piece;
-    if (piece !== undefined) {
-      this.#piece = undefined;
-      return Promise.resolve(this.#handOut(piece));
-    }
+    const piece = this.#pieces.shift(); // also if the link broke after it
+    if (piece !== undefined) return Promise.resolve(this.#handOut(piece));
+    if (this.#ended !== undefined) return Promise.reject(this.#ended);
     if (this.#isPeerDone) return Promise.resolve(null);
     this.#reader = Promise.withResolvers();
     return this.#reader.promise;
@@ -139,7 +138,11 @@ class TaskLink implements ByteLink {
       at += chunk.byteLength;
     }
     const done = Promise.withResolvers<void>();
-    this.#writes.push({ size, done });
+    if (this.#receiptsToGet.count(size)) this.#writes.push({ size, done });
+    else {
+      this.sentBytes += size;
+      done.resolve();
+    }
     this.#post({ kind: "bytes", id: this.id, bytes: bytes.buffer });
     return done.promise;
   }
@@ -156,6 +159,7 @@ class TaskLink implements ByteLink {
 
   /** This side ends the link. */
   #end(error: string | null): void {
+    this.#pieces.length = 0;
     if (this.#ended !== undefined) return;
     this.#post({ kind: "end", id: this.id, error });
     this.#fail(new Error("The link was ended by this side"));
