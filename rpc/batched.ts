@@ -31,8 +31,8 @@ const QUEUED_BYTES_MAX = 2 ** 30;
  * Number of messages that wait unencoded while a batch is written; this many are encoded as the next batch.
  */
 const BATCH_MESSAGES = 256;
-/** Maximum milliseconds that patient messages wait for others. They free what nobody wants any more. */
-const PATIENCE_MS = 25;
+/** Maximum milliseconds that patient messages wait for others. Most free what nobody wants any more. */
+export const PATIENCE_MS = 25;
 /** The same for messages that others follow soon. In Dask all messages wait: 2 to 10 ms, by the role. */
 const SOON_MS = 5;
 /** Maximum number of messages in one batch, so that a receiver can do something else in between. */

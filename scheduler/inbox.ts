@@ -59,6 +59,7 @@ export function clientInbox(
     const messages = permitted(parsed, peer, host);
     checkFunctions(messages);
     if (host.peers.clients.get(client) !== peer) return undefined;
+    peer.patience?.hear(messages);
     const goodbye = messages.findIndex(({ op }) => op === "close-client");
     host.graphs.receive(client, goodbye < 0 ? messages : messages.slice(0, goodbye));
     return goodbye < 0 ? undefined : onGoodbye();

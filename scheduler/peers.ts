@@ -24,6 +24,7 @@ import { BatchedSend, type Patience } from "../rpc/batched.ts";
 import type { Backlogs } from "../rpc/fairness/backlog.ts";
 import { patienceWith } from "../rpc/patience.ts";
 import { splitting } from "../rpc/splitting.ts";
+import { ReportPatience } from "./python/report_patience.ts";
 
 const logger = getLogger("distributed.scheduler");
 
@@ -56,18 +57,22 @@ export interface ClientPeer extends Peer<ClientReport | StreamStart> {
   pulses: number;
   /** Whether it is waited for if the link breaks. */
   readonly mayReturn: boolean;
+  /** Says which reports wait for others; only clients of Python have one. */
+  readonly patience: ReportPatience | undefined;
 }
 
 /** Creates the record of a client that registers on `comm`. Large reports to it are split. */
 export function clientPeer(
   comm: Comm,
+  clock: Clock,
   backlogs: Backlogs,
   secret: string,
   mayReturn: boolean,
 ): ClientPeer {
   const replace = splitting<ClientReport | StreamStart>(CLIENT_REPORTS, logLost);
-  const stream = new BatchedSend(comm, { backlogs, replace });
-  return { comm, stream, secret, pulse: undefined, pulses: 0, mayReturn };
+  const patience = isPython(comm.peerInfo) ? new ReportPatience(clock) : undefined;
+  const stream = new BatchedSend<ClientReport | StreamStart>(comm, { backlogs, replace, patience });
+  return { comm, stream, secret, pulse: undefined, pulses: 0, mayReturn, patience };
 }
 
 /**

@@ -86,7 +86,7 @@ export class Streams {
    */
   async serveClient(request: RegisterClient, comm: Comm): Promise<void> {
     const { client, versions } = request;
-    const { peers, graphs, backlogs, platform: { ids }, log } = this.#host;
+    const { peers, graphs, backlogs, platform: { clock, ids }, log } = this.#host;
     const unfit = tooOld(versions);
     if (unfit !== undefined) throw new MessageError(unfit);
     const departed = this.#departed.get(client);
@@ -97,7 +97,7 @@ export class Streams {
     }
     const seconds = Math.min(request.reconnect ?? 0, this.#host.clientTtl);
     const mayReturn = seconds > 0 && comm.receivedBytes !== undefined; // a link within a process can't break
-    const peer = clientPeer(comm, backlogs, ids.uuid(), mayReturn);
+    const peer = clientPeer(comm, clock, backlogs, ids.uuid(), mayReturn);
     let [isRegistered, isBroken] = [false, false];
     try {
       const refusal = request.session === undefined
