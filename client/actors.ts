@@ -126,12 +126,12 @@ export async function existingActor<T>(session: Session, key: Key, wait: WaitOpt
 }
 
 async function isOnWorker(session: Session, future: Future<unknown>, wait: WaitOptions): Promise<boolean> {
-  if (session.isPython) { // it does not answer a wish for a key that it lacks
+  if (session.isPython) { // Dask's scheduler does not answer a wish for a key that it lacks
     const key = keyOfFuture(future);
     const holders = await session.ask(SCHEDULER_OPERATIONS.who_has, { keys: [key] }, wait, `actor "${key}"`);
     return Object.values(holders).flat().length > 0;
   }
-  await session.caughtUp(wait); // a request would need another link
+  await session.caughtUp(wait); // `who_has` would need another link
   session.checkOpen();
   return future.status === "finished";
 }

@@ -12,7 +12,7 @@ export interface ByteLink {
   readonly localAddr: SocketPlace;
   /** The other end. */
   readonly remoteAddr: SocketPlace;
-  /** Bytes of the writes that have ended. */
+  /** Bytes of the writes that have ended. Small ones end before the worker has them. */
   readonly sentBytes: number;
   /** Next bytes, valid until the next call; `null` at the end. */
   read(): Promise<Uint8Array | null>;

@@ -42,7 +42,7 @@ const MOST_TOGETHER = 2000;
 export interface Patience<Message> {
   /** Ends the wait. */
   readonly clock: Pick<Clock, "timer">;
-  /** Whether a message can wait. */
+  /** Whether a message can wait. After one that can't, it is not asked for the rest of the batch. */
   readonly isPatient: (message: Message) => boolean;
 }
 

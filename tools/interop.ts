@@ -77,7 +77,7 @@ async function main(args: readonly string[]): Promise<number> {
       "dask_cluster.ts",
       "guides.ts",
       "versions.ts",
-      "pickler.ts",
+      "graph_source.ts",
       "libraries.ts",
     ].map((name) => new URL(name, folder).href);
     const ran = await run([Deno.execPath(), "test", "-A", ...TIME_LIMIT, ...args, ...files], {

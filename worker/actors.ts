@@ -125,6 +125,7 @@ export class Actors implements AsyncDisposable {
    */
   async *call(key: Key, calls: readonly TaskArguments[], signal: AbortSignal): AsyncGenerator<ActorReplies> {
     const actor = this.#actors.get(key);
+    // A worker that closes ends its actors before it drops their keys.
     if (actor === undefined && !this.#isClosed && this.#parts.hasResult(key)) {
       throw new TypeError(`"${key}" is the key of a result, not of an actor: client.actor() makes those`);
     }

@@ -10,6 +10,7 @@
 
 import { createHash } from "node:crypto";
 import { DENO_TASK, KEEPING_DENO_TASKS } from "../../messages/packed_task.ts";
+import { LINEAR_CULL } from "./linear_cull_source.ts";
 import { TASK_PICKLER } from "./shared_parts_source.ts";
 
 /** From this size on, bytes travel beside the MessagePack: each layer around them would copy them. */
@@ -28,6 +29,7 @@ export const APART_BYTES = 2 ** 16;
 const SOURCE = `
 ${DENO_TASK}
 ${KEEPING_DENO_TASKS}
+${LINEAR_CULL}
 ${TASK_PICKLER}
 import asyncio
 import logging
@@ -90,7 +92,8 @@ def rows_of(graph, large):
             "https://docs.dask.org/en/stable/deployment-considerations.html#consistent-software-environments"
         ) from error
     materialize = keeping_deno_tasks(_materialize_graph)
-    dsk, *_, by_type = materialize(expr=expr, validate=False)  # until 2025.9 it returns dependencies, too
+    with linear_cull():
+        dsk, *_, by_type = materialize(expr=expr, validate=False)  # until 2025.9 with dependencies, too
     if isinstance(expr, LLGExpr):
         dsk = _cull(dsk, set(graph["keys"]))
     order = dict(graph["order"] or ()) or dask.order.order(dsk=dsk)

@@ -1,7 +1,7 @@
 /**
  * Python code that pickles the functions of many tasks once.
  *
- * A function of the program itself is pickled with its code, which takes ten times as long as the rest of a
+ * A function of the program itself is pickled with its code, which takes five times as long as the rest of a
  * task. No task begins before all of its graph are pickled.
  *
  * @module
@@ -19,14 +19,18 @@ import pickle as plain_pickle
 
 # A head takes as long to make as two tasks.
 USES_BEFORE_HEAD = 3
+# After so many combinations of functions all are forgotten.
 HEADS_MAX = 1024
 
 class Head:
-    def __init__(self, values, has_code):
-        self.has_code, self.Pickler = has_code, cloudpickle.Pickler if has_code else plain_pickle.Pickler
+    def __init__(self, values, by_value):
+        self.by_value = by_value
+        self.Pickler = cloudpickle.Pickler if by_value else plain_pickle.Pickler
         file, self.buffers = io.BytesIO(), []
         self.pickler = self.Pickler(file, protocol=5, buffer_callback=self.buffers.append)
         self.pickler.dump(values)
+        plain_pickle.loads(file.getvalue(), buffers=self.buffers)  # not all cycles can be read from here
+        # A reader drops the values, keeps them in its memo, and reads on.
         self.pickled = file.getvalue().removesuffix(plain_pickle.STOP) + plain_pickle.POP
 
     def dumps(self, task):
@@ -34,11 +38,11 @@ class Head:
         file.write(self.pickled)
         pickler = self.Pickler(file, protocol=5, buffer_callback=buffers.append)
         pickler.memo = self.pickler.memo  # makes a copy
-        if self.has_code:
-            pickler.globals_ref.update(self.pickler.globals_ref)
+        if self.by_value:
+            pickler.globals_ref.update(self.pickler.globals_ref)  # functions of one module share globals
         pickler.dump(task)
         pickled = file.getvalue()
-        if not self.has_code and b"__main__" in pickled:
+        if not self.by_value and b"__main__" in pickled:
             raise plain_pickle.PicklingError("Other processes have another __main__")
         return pickled, buffers
 
@@ -51,7 +55,7 @@ class PickleHeads:
     def dumps(self, task, functions):
         ids = tuple(map(id, functions))
         try:
-            head = self.heads.get(ids) or self.count_use(ids, (type(task), *functions))
+            head = self.heads.get(ids) or self.new_head_if_due(ids, (type(task), *functions))
             if head is not None:
                 return head.dumps(task)
         except Exception:  # Dask has further ways to pickle, and its error is the one to show
@@ -59,13 +63,14 @@ class PickleHeads:
         buffers = []
         return self.dask_dumps(task, buffer_callback=buffers.append), buffers
 
-    def count_use(self, ids, values):
-        """Returns a new head, if it is time for one. That is tried once."""
+    def new_head_if_due(self, ids, values):
+        """Counts a use. Returns a new head if it is time for one; that is tried once."""
         if len(self.uses) >= HEADS_MAX:
             self.uses, self.heads = {}, {}
         uses = self.uses[ids] = self.uses.get(ids, 0) + 1
-        if uses == USES_BEFORE_HEAD + 1:
+        if ids and uses == USES_BEFORE_HEAD + 1:
             pickled = self.dask_dumps(values)  # shows which pickler Dask takes
-            if len(pickled) < self.bytes_max:
-                return self.heads.setdefault(ids, Head(values, has_code=b"cloudpickle" in pickled))
+            # To read a head with the code of a class would replace the attributes of that class.
+            if len(pickled) < self.bytes_max and b"_make_skeleton" not in pickled:
+                return self.heads.setdefault(ids, Head(values, by_value=b"cloudpickle" in pickled))
 `;

@@ -1,5 +1,5 @@
 /**
- * When reports to a Python client wait for others. A batch costs such a client as much as ten reports, and
+ * When reports to a Python client wait for others. A batch costs such a client more than its reports, and
  * with `as_completed` it asks for the results of each batch.
  *
  * @module
@@ -9,14 +9,14 @@ import type { Clock } from "../../internal/clock.ts";
 import type { ClientStreamMessage } from "../../messages/client_scheduler.ts";
 import { type Patience, PATIENCE_MS } from "../../rpc/batched.ts";
 
-/** Batches in quick succession that are sent at once. A shorter graph would lose more by its last wait. */
+/** Batches in quick succession that are sent at once. So the end of a small graph is never late. */
 export const PROMPT_BATCHES = 64;
 
 /** Lets news of results wait while there is a flood of it, and the client asks for nothing new. */
 export class ReportPatience implements Patience<{ readonly op: string }> {
   /** See {@linkcode Patience.clock}. */
   readonly clock: Clock;
-  /** Batches of the present flood. Of one that does not wait, only the first message is looked at. */
+  /** Batches of the present flood that were sent at once. */
   #batches = 0;
   #lastReport = -Infinity;
 
@@ -24,13 +24,15 @@ export class ReportPatience implements Patience<{ readonly op: string }> {
     this.clock = clock;
   }
 
-  /** See {@linkcode Patience.isPatient}. */
+  /** Counts a report; see {@linkcode Patience.isPatient}. */
   isPatient({ op }: { readonly op: string }): boolean { // hot: per message
     if (op !== "key-in-memory") return false;
     const now = this.clock.now();
     if (now - this.#lastReport > PATIENCE_MS) this.#batches = 0;
     this.#lastReport = now;
-    return ++this.#batches > PROMPT_BATCHES;
+    if (this.#batches === PROMPT_BATCHES) return true;
+    this.#batches++;
+    return false;
   }
 
   /** Notes what the client said. One that submits may wait for each result before it goes on. */

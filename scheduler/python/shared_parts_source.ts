@@ -132,6 +132,8 @@ class TaskPickler:
                 values += value.func, *value.args, *value.kwargs.values()
                 if value.func is self.fused and type(value.args[0]) is dict:
                     values += value.args[0].values()
+            elif type(value) is self.DataNode and callable(value.value):
+                values.append(value.value)
             elif callable(value) and not isinstance(value, self.GraphNode):
                 functions.append(value)
         return functions

@@ -40,7 +40,7 @@ export type LinkMessage =
     readonly bytes: ArrayBuffer;
   }
   | {
-    /** Bytes were taken: the back-pressure. {@linkcode Receipts} says after which pieces. */
+    /** A receipt for bytes: the back-pressure. {@linkcode Receipts} says after which pieces. */
     readonly kind: "taken";
     /** Number of the link. */
     readonly id: number;

@@ -349,7 +349,7 @@ export class Packer<Large = ArrayBuffer> {
   }
 }
 
-/** Buffers that are moved with a message about a link. Small ones are copied sooner. */
+/** Buffers that are moved with a message about a link. To copy a small one is faster. */
 export function movedWith(message: LinkMessage): ArrayBuffer[] {
   return message.kind === "bytes" && message.bytes.byteLength >= MOVED_BYTES_MIN ? [message.bytes] : [];
 }

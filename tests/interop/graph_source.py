@@ -1,14 +1,28 @@
-"""Checks of the pickler that Python workers run for this scheduler. Its source is the first argument."""
+"""Checks of the code with which Python workers make graphs for this scheduler. Its source is the first argument."""
 
+import contextlib
 import pickle
 import random
 import sys
 import threading
 import unittest
 
-from dask._task_spec import Task, TaskRef
+import dask
+import dask.array as da
+from dask._task_spec import DataNode, Task, TaskRef
+from dask.base import collections_to_expr
+from dask.highlevelgraph import MaterializedLayer
 from distributed.protocol import dask_deserialize, dask_serialize
 
+keys_shown, dask_cull = [], MaterializedLayer.cull
+
+
+def counting_cull(layer, keys, *args):
+    keys_shown.append(len(keys))
+    return dask_cull(layer, keys, *args)
+
+
+MaterializedLayer.cull = counting_cull
 source = {"__name__": "dask_graphs"}
 exec(sys.argv.pop(1), source)
 NUMBERS = list(range(30))
@@ -54,6 +68,7 @@ class Heads(unittest.TestCase):
         shapes = {
             "called": lambda function, i: Task("a", function, i),
             "argument": lambda function, i: Task("a", max, Task(None, map, function, [i])),
+            "data": lambda function, i: Task("a", max, Task(None, map, DataNode(None, function), [i])),
             "fused": lambda function, i: Task.fuse(Task("b", function, i), Task("a", abs, TaskRef("b")), key="a"),
         }
         for name, shape in shapes.items():
@@ -67,6 +82,27 @@ class Heads(unittest.TestCase):
         rows = [[] for _ in NUMBERS]
         position = lambda row: list(map(id, rows)).index(id(row))
         self.assertEqual(results([Task("a", position, row) for row in rows]), NUMBERS)
+
+    def test_a_cycle_that_can_only_be_read_from_an_argument_arrives(self):
+        class Node:
+            def __hash__(self):
+                return self.number
+
+            __call__ = __hash__
+
+        node = Node()
+        node.number = 7
+        node.table = {node: 1}
+        self.assertEqual(results(calls(lambda i, table, own: i * table[own], node.table, node)), NUMBERS)
+
+    def test_a_class_of_the_program_keeps_its_attributes(self):
+        class Options:
+            DEFAULT = object()
+
+        default, pickler = Options.DEFAULT, source["TaskPickler"]()
+        for task in calls(lambda _: Options):
+            pickler.dumps(task)
+        self.assertIs(Options.DEFAULT, default)
 
     def test_functions_keep_their_common_globals(self):
         def call(i, others):
@@ -110,6 +146,33 @@ class LargeParts(unittest.TestCase):
         values, pickler = [bytes(i) + self.data for i in NUMBERS], source["TaskPickler"]()
         self.assertEqual(results([Task("a", bytes, one) for one in values], pickler), values)
         self.assertEqual(len(pickler.buffers), 1)
+
+
+class Culling(unittest.TestCase):
+    def check(self, *collections):
+        """Layers look through few keys, and the tasks are those that Dask makes."""
+        pickled = pickle.dumps(collections_to_expr(collections).optimize())
+        graph = dict.fromkeys(("order", "annotations", "metadata"))
+        graph.update(header={"serializer": "pickle", "writeable": ()}, frames=[pickled])
+        keys_shown.clear()
+        rows = source["rows_of"](graph, source["LargeBytes"](()))["rows"]
+        self.assertLess(sum(keys_shown), 10 * len(rows))
+        self.assertEqual({key for key, *_ in rows}, set(pickle.loads(pickled).__dask_graph__()))
+
+    def test_other_code_of_the_worker_culls_as_before(self):
+        with contextlib.suppress(KeyError):  # old releases take only keys of the layer
+            MaterializedLayer({"a": Task("a", int)}).cull({"a", "b"}, set())
+        self.assertEqual(keys_shown[-1], 2)
+
+    def test_calls_of_delayed(self):
+        self.check(*(dask.delayed(abs)(dask.delayed(abs)(i)) for i in NUMBERS))
+
+    def test_a_layer_that_makes_more_keys_than_it_lists(self):
+        self.check(da.linalg.qr(da.random.random((5, 6), chunks=(2, 6)))[0])
+
+    def test_a_part_of_many_arrays(self):
+        arrays = [da.from_delayed(dask.delayed(range)(4), (4,), int).rechunk(2) + 1 for _ in range(100)]
+        self.check(da.stack(arrays)[::2, :2])
 
 
 unittest.main()

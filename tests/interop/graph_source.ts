@@ -1,0 +1,20 @@
+/**
+ * The Python code that makes the tasks of graphs, by itself. Run by `deno task test:interop`.
+ *
+ * @module
+ */
+
+import { assertEquals } from "@std/assert";
+import { MATERIALISE } from "../../scheduler/python/materialise_source.ts";
+import { runToEnd } from "../../testing/processes.ts";
+import { pythonProgram } from "../../testing/python.ts";
+
+const [, { source = "" }] = MATERIALISE;
+
+for (const [release, variable] of [["current", "DASK_PYTHON"], ["oldest", "DASK_PYTHON_OLDEST"]] as const) {
+  Deno.test(`MATERIALISE saves work, and changes no task, with the ${release} Dask`, async () => {
+    const script = new URL("graph_source.py", import.meta.url).pathname;
+    const { code, stderr } = await runToEnd({ command: [pythonProgram(variable), script, source] });
+    assertEquals(code, 0, stderr);
+  });
+}
