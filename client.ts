@@ -16,7 +16,7 @@ export { Client } from "./client/client.ts";
 export type { ClientOptions } from "./client/client_options.ts";
 export { Security } from "./security/security.ts";
 
-export { ActorLostError } from "./client/actors.ts";
+export { ActorLostError } from "./messages/actor_handles.ts";
 export { FunctionSourceError } from "./client/functions/function_source.ts";
 export {
   FunctionLoadError,

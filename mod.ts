@@ -14,7 +14,8 @@
  * @module
  */
 
-export { type Actor, ActorLostError, type ActorMaker } from "./client/actors.ts";
+export { type Actor, type ActorMaker } from "./client/actors.ts";
+export { ActorLostError } from "./messages/actor_handles.ts";
 export { Client } from "./client/client.ts";
 export type { ClientOptions } from "./client/client_options.ts";
 export {

@@ -7,25 +7,26 @@
 
 import { CommClosed, isLinkFailure } from "../comm/errors.ts";
 import { type DeadlineOptions, orAborted } from "../internal/deadline.ts";
-import { DistributedError, messageOf } from "../internal/errors.ts";
+import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { Fifo } from "../internal/fifo.ts";
-import { showAs } from "../internal/inspect.ts";
 import type { WaitOptions } from "../internal/wait_options.ts";
 import {
-  type ActorReplies,
-  type ActorReply,
-  OUT_OF_REACH,
-  type RelayedCalls,
-  sizeOf,
-} from "../messages/actors.ts";
+  type ActorCaller,
+  ActorLostError,
+  deserializeResult,
+  handleOf,
+  shareActor,
+  takeCalls,
+} from "../messages/actor_handles.ts";
+import { type ActorReplies, type ActorReply, OUT_OF_REACH, type RelayedCalls } from "../messages/actors.ts";
 import type { Address, Key } from "../messages/common.ts";
 import type { FieldsOf } from "../messages/operations.ts";
 import type { TaskArguments } from "../messages/run_spec.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
+import type { ActorAddress } from "../protocol/clone_format.ts";
 import { decodeError } from "../protocol/remote_error.ts";
-import { adviseAgainstSending } from "../protocol/unsendable.ts";
-import { deserializeInline, deserializeValue, serializeArguments } from "../protocol/values.ts";
+import { serializeArguments } from "../protocol/values.ts";
 import { RpcError } from "../rpc/errors.ts";
 import { isFailedDial, SHORT_DIAL } from "./fetch/worker_routes.ts";
 import { CancelledError } from "./futures/errors.ts";
@@ -43,12 +44,11 @@ const LAST_ANSWERS_MS = 50;
 /** Milliseconds before a worker that could not be reached is tried again. */
 const RETRY_MS = 50;
 
-/** Number and bytes of the calls that are sent together. */
-const CALLS_MAX = 1000;
-const BYTES_MAX = 2 ** 20;
-
 /** A call of no method, which every actor answers. */
 const PROBE = serializeArguments([null]);
+
+/** Keeps actors that were sent. Tasks may call them when the program no longer refers to them. */
+const sharedActors = new WeakMap<Session, Set<RemoteActor>>();
 
 /** What makes an actor: a class, or a function that returns the object. */
 export type ActorMaker<P extends readonly unknown[], T extends object> =
@@ -80,43 +80,13 @@ export type Actor<T> =
   }
   & Disposable;
 
-/**
- * An actor is gone: its worker was lost, or its thread ended. Its state is gone with it. If a call saw why,
- * that is the `cause`. A call whose link breaks fails so, too, though the actor may still be there.
- *
- * ```ts
- * import { ActorLostError, Client } from "jsr:@dask/distributed";
- *
- * await using client = await Client.connect();
- * using actor = await client.actor(() => ({ stop: () => Deno.exit() }));
- * const error = await actor.stop().catch((reason: unknown) => reason);
- * console.log(error instanceof ActorLostError); // true
- * ```
- */
-export class ActorLostError extends DistributedError {
-  /** Key of the task that made the actor. */
-  readonly key: Key;
-  /** Address of the worker that had it; undefined if it was lost before the program heard of it. */
-  readonly worker: Address | undefined;
-
-  /** Made by the client. */
-  constructor(key: Key, worker: Address | undefined, begun?: string, options?: ErrorOptions) {
-    const call = begun === undefined ? "" : `. Whether it had begun "${begun}" is not known`;
-    const place = worker === undefined ? "" : ` on ${worker}`;
-    const why = options?.cause === undefined ? "" : ` (${messageOf(options.cause)})`;
-    const hope = isLinkFailure(options?.cause) ? ". If only the link broke, later calls find it again" : "";
-    super("ACTOR_LOST", `Actor "${key}"${place} is lost, and its state with it${why}${call}${hope}`, options);
-    this.key = key;
-    this.worker = worker;
-  }
-}
-
 /** Returns the methods of an actor that is on a worker; see {@linkcode Coordinator.getActor}. */
 export async function existingActor<T>(session: Session, key: Key, wait: WaitOptions): Promise<Actor<T>> {
   session.checkOpen();
   const future = session.future(session.desire(key));
   try {
-    if (await isOnWorker(session, future, wait)) return methodsOf<T>(new RemoteActor(session, future, 0, {}));
+    const worker = await workerOf(session, future, wait);
+    if (worker !== undefined) return handleOf(new RemoteActor(session, future, 0, {}, worker)) as Actor<T>;
     const advice = "make it first, by client.with({ key }).actor(…), and keep it";
     throw new DistributedError("NO_ACTOR", `No worker has an actor "${key}": ${advice}`);
   } catch (error) {
@@ -125,15 +95,19 @@ export async function existingActor<T>(session: Session, key: Key, wait: WaitOpt
   }
 }
 
-async function isOnWorker(session: Session, future: Future<unknown>, wait: WaitOptions): Promise<boolean> {
+async function workerOf(
+  session: Session,
+  future: Future<unknown>,
+  wait: WaitOptions,
+): Promise<Address | undefined> {
   if (session.isPython) { // Dask's scheduler does not answer a wish for a key that it lacks
     const key = keyOfFuture(future);
     const holders = await session.ask(SCHEDULER_OPERATIONS.who_has, { keys: [key] }, wait, `actor "${key}"`);
-    return Object.values(holders).flat().length > 0;
+    return Object.values(holders).flat()[0];
   }
   await session.caughtUp(wait); // `who_has` would need another link
   session.checkOpen();
-  return future.status === "finished";
+  return future.status === "finished" ? stateOf(future).workers[0] : undefined;
 }
 
 /** Waits until an actor is made. Returns its methods. */
@@ -150,30 +124,7 @@ export async function actorOf<T>(
     future.release();
     throw error;
   }
-  return methodsOf<T>(actor);
-}
-
-function methodsOf<T>(actor: RemoteActor): Actor<T> {
-  const methods = new Map<string | symbol, unknown>([
-    [Symbol.dispose, () => actor.release()],
-    // JavaScript calls these by itself, and nobody would await such a call of the actor.
-    [Symbol.toPrimitive, () => `Actor "${actor.key}"`],
-    ["toJSON", () => ({ key: actor.key })],
-  ]);
-  // The target holds the actor, so that it is released when the program has lost both.
-  return new Proxy(actor as unknown as Actor<T> & object, {
-    get: (target, name) => {
-      if (typeof name !== "string") return methods.get(name) ?? Reflect.get(target, name, target);
-      if (name === "then") return undefined; // it must not look like a promise
-      let method = methods.get(name);
-      if (method === undefined) {
-        method = (...args: unknown[]) => actor.call(name, args);
-        methods.set(name, method);
-      }
-      return method;
-    },
-    set: () => false,
-  });
+  return handleOf(actor) as Actor<T>;
 }
 
 /** A call that was not answered yet. */
@@ -187,7 +138,7 @@ interface Call {
 }
 
 /** Calls the methods of one actor, one after the other. */
-export class RemoteActor {
+export class RemoteActor implements ActorCaller {
   readonly #session: Session;
   readonly #future: Future<unknown>;
   /** Limits of the wait for each call. */
@@ -206,19 +157,36 @@ export class RemoteActor {
   /** Error that ended its thread. */
   #end: Error | undefined;
 
-  constructor(session: Session, future: Future<unknown>, remakes: number, limits: DeadlineOptions) {
+  constructor(
+    session: Session,
+    future: Future<unknown>,
+    remakes: number,
+    limits: DeadlineOptions,
+    worker?: Address,
+  ) {
     this.#session = session;
     this.#future = future;
     this.#remakes = remakes;
     this.#limits = limits;
+    this.#worker = worker;
   }
 
   get key(): Key {
     return keyOfFuture(this.#future);
   }
 
+  /** See {@linkcode ActorCaller.share}. */
+  share(): ActorAddress {
+    const { key } = this;
+    if (isReleased(this.#future)) throw wrongArgument(`Cannot send actor "${key}": it was disposed of`);
+    sharedActors.set(this.#session, (sharedActors.get(this.#session) ?? new Set<RemoteActor>()).add(this));
+    // Another program may have had it made again.
+    return { key, worker: stateOf(this.#future).workers[0] ?? this.#worker as Address };
+  }
+
   /** Gives the actor up. Calls that wait fail. */
   release(): void {
+    sharedActors.get(this.#session)?.delete(this);
     this.#future.release();
     this.#session.changes.tell([stateOf(this.#future)]); // the machine does not report its own releases
   }
@@ -227,7 +195,8 @@ export class RemoteActor {
   call(method: string, given: readonly unknown[]): Promise<unknown> {
     this.#session.checkOpen();
     extractFutures(given, () => "actors take values: await its result() first");
-    const args = argumentsToSend(serializeArguments([method, ...given]), this.#session.sharesMemory);
+    const serialized = serializeArguments([method, ...given], shareActor);
+    const args = argumentsToSend(serialized, this.#session.sharesMemory);
     const { signal, timeout } = this.#limits;
     if (signal === undefined && timeout === undefined) return this.#enqueue(method, args, undefined);
     return this.#callWithinLimits(method, args);
@@ -259,25 +228,13 @@ export class RemoteActor {
       try {
         const worker = await this.place();
         this.#dropAbandoned();
-        if (this.#waiting.size > 0) await this.#send(worker, this.#takeWaiting());
+        if (this.#waiting.size > 0) await this.#send(worker, takeCalls(this.#waiting));
       } catch (cause) {
         const reason = isReleased(this.#future) ? this.#disposed() : cause;
         this.#waiting.shift()?.reject(reason); // the next one may find it made again
       }
     }
     this.#isSending = false;
-  }
-
-  #takeWaiting(): Call[] {
-    let count = 0;
-    let bytes = 0;
-    for (; count < Math.min(this.#waiting.size, CALLS_MAX); count++) {
-      bytes += sizeOf((this.#waiting.at(count) as Call).args);
-      if (count > 0 && bytes > BYTES_MAX) break;
-    }
-    const calls = this.#waiting.slice(0, count);
-    this.#waiting.drop(count);
-    return calls;
   }
 
   /** Sends calls, and settles and removes them as they are answered. Never rejects. */
@@ -305,10 +262,7 @@ export class RemoteActor {
     if (call === undefined) return;
     const { method, resolve, reject } = call;
     try {
-      if (reply.status === "OK") {
-        const { result } = reply;
-        return resolve(result instanceof Uint8Array ? deserializeInline(result) : deserializeValue(result));
-      }
+      if (reply.status === "OK") return resolve(deserializeResult(reply.result));
       if (reply.exception === undefined) return reject(this.#lost(worker, method));
       const path = [`${this.key}.${method}` as Key];
       const error = taskError(this.key, decodeError(reply.exception), { path, worker, attempt: 1 });
@@ -459,10 +413,3 @@ async function callActor(
 function isLoss(error: Error): boolean {
   return error.message.startsWith("Worker holding Actor was lost");
 }
-
-showAs(RemoteActor.prototype, ({ key }) => ({ key }));
-adviseAgainstSending(
-  RemoteActor.prototype,
-  "an actor stays with its client; send its key, which a task gives to getActor() of " +
-    "workerClient({ secede: false })",
-);

@@ -9,13 +9,13 @@
 import { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "../comm/errors.ts";
 import { ConfigError } from "../config/errors.ts";
 import { DistributedError, keepErrorClasses, TimeoutError } from "../internal/errors.ts";
+import { ActorLostError } from "../messages/actor_handles.ts";
 import { MessageError } from "../messages/common.ts";
 import { MessageTooLarge } from "../protocol/message_limits.ts";
 import { SerializationError } from "../protocol/serialized.ts";
 import { RpcError } from "../rpc/errors.ts";
 import { SecurityError } from "../security/material/errors.ts";
 import { TlsRefusedError } from "../security/verdict.ts";
-import { ActorLostError } from "./actors.ts";
 import { FunctionSourceError } from "./functions/function_source.ts";
 import * as cluster from "./futures/cluster_errors.ts";
 import { CancelledError, SchedulerClosed, TaskError } from "./futures/errors.ts";

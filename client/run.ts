@@ -8,6 +8,7 @@ import type { Deadline } from "../internal/deadline.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { FUNCTION } from "../internal/kinds.ts";
 import { checkArgument } from "../internal/options.ts";
+import { shareActor } from "../messages/actor_handles.ts";
 import { type Address, isRecord, type Key } from "../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { decodeError } from "../protocol/remote_error.ts";
@@ -78,7 +79,8 @@ export async function runOnWorkers(
   session.checkOpen();
   const { name, body } = functionBody(fn);
   extractFutures(args, () => "run takes values: await its result() first");
-  const msg = { op: "run", body, args: argumentsToSend(serializeArguments(args), session.sharesMemory) };
+  const serialized = serializeArguments(args, shareActor);
+  const msg = { op: "run", body, args: argumentsToSend(serialized, session.sharesMemory) };
   const what = `"${name}" on workers`;
   using deadline = session.deadline(options, what);
   const { workers } = options;

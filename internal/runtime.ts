@@ -65,8 +65,6 @@ export interface Runtime {
   readonly name: "Deno" | "Node" | "Bun";
   /** The flag that allows reading a path. */
   readonly readFlag: string;
-  /** The runtime's own classes of errors, by name. */
-  readonly errors: object;
   /** Arguments of the program. */
   readonly args: readonly string[];
   /** URL of the module with which the program began; empty if there is none. */
@@ -151,9 +149,6 @@ const NO_FILE: readonly string[] = ["ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"
 const DENO: Runtime = {
   name: "Deno",
   readFlag: "--allow-read",
-  get errors() {
-    return Deno.errors;
-  },
   get args() {
     return Deno.args;
   },
@@ -249,7 +244,6 @@ function nodeMay(permission: Permission): boolean {
 const NODE: Runtime = {
   name: "Bun" in globalThis ? "Bun" : "Node",
   readFlag: "--allow-fs-read",
-  errors: {},
   get args() {
     return process.argv.slice(2);
   },

@@ -60,6 +60,8 @@ export const CloneKind = {
   Buffer: 18,
   /** Details: name of its class, place of its buffer, length. Its offset is the next one of the table. */
   View: 19,
+  /** Only in arguments. Details: its key, and the address of its worker. */
+  Actor: 20,
 } as const;
 
 /** One of {@linkcode CloneKind}. */
@@ -67,6 +69,20 @@ export type CloneKind = typeof CloneKind[keyof typeof CloneKind];
 
 /** Buffers, each as its bytes or as the number of a frame behind the body; and the offset of each view. */
 export type BufferTable = readonly [buffers: readonly (Uint8Array | number)[], offsets: readonly number[]];
+
+/** Where an actor lives. */
+export interface ActorAddress {
+  /** Task that made it. */
+  readonly key: string;
+  /** Worker that has it. */
+  readonly worker: string;
+}
+
+/** Returns the address of an object that is about to be sent, if it stands for an actor. */
+export type AddressOf = (object: object) => ActorAddress | undefined;
+
+/** Returns the object that stands for an actor in a decoded value. */
+export type ActorAt = (address: ActorAddress) => object;
 
 /** Fields of an error that are encoded. */
 export const ERROR_FIELDS: readonly string[] = ["message", "stack", "cause", "errors"];

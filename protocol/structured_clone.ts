@@ -11,7 +11,15 @@ import { nameOn } from "../internal/named_properties.ts";
 import { classNameOf } from "../internal/short_names.ts";
 import { keepSpecimen } from "../internal/specimens.ts";
 import { CloneBuffers } from "./clone_buffers.ts";
-import { CloneKind, DECIMALS_MAX, DENO_ERRORS, ERROR_FIELDS, isShape } from "./clone_format.ts";
+import {
+  type ActorAddress,
+  type AddressOf,
+  CloneKind,
+  DECIMALS_MAX,
+  DENO_ERRORS,
+  ERROR_FIELDS,
+  isShape,
+} from "./clone_format.ts";
 import { isLent, memoryOf } from "./lent_arrays.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { isIndex } from "./msgpack_containers.ts";
@@ -79,12 +87,13 @@ let spare: Encoder | undefined = new Encoder(false);
 /**
  * Encodes `value`; `path` names it in errors.
  *
+ * @param addressOf Finds actors. Default: they are refused.
  * @throws {SerializationError} If it contains a value that structured clone does not support.
  */
-export function encodeClone(value: unknown, path: string): ClonedValue {
+export function encodeClone(value: unknown, path: string, addressOf?: AddressOf): ClonedValue {
   const out = spare ?? new Encoder(false);
   spare = undefined;
-  const cloned = new CloneWriter(out, path).write(value);
+  const cloned = new CloneWriter(out, path, addressOf).write(value);
   spare = out;
   return cloned;
 }
@@ -92,6 +101,7 @@ export function encodeClone(value: unknown, path: string): ClonedValue {
 class CloneWriter {
   readonly #out: Encoder;
   readonly #root: string;
+  readonly #addressOf: AddressOf | undefined;
   readonly #ids = new Map<object, number>();
   readonly #objects: object[] = [];
   /** How the contents of each object are written. */
@@ -105,9 +115,10 @@ class CloneWriter {
   #buffers: CloneBuffers | undefined = undefined;
   #texts: LongTexts | undefined = undefined;
 
-  constructor(out: Encoder, root: string) {
+  constructor(out: Encoder, root: string, addressOf?: AddressOf) {
     this.#out = out;
     this.#root = root;
+    this.#addressOf = addressOf;
   }
 
   write(value: unknown): ClonedValue {
@@ -189,6 +200,8 @@ class CloneWriter {
       return this.#begin(prototype === null ? CloneKind.Bare : CloneKind.Object);
     }
     if (ArrayBuffer.isView(object)) return this.#newView(object, id);
+    const address = this.#addressOf?.(object);
+    if (address !== undefined) return this.#newActor(address);
     const tag = tagOf(object);
     if (tag === "Error") return this.#newError(object as Error, id);
     if (!isPlainPrototype(Object.getPrototypeOf(prototype))) throw this.#classLost(object, id);
@@ -257,6 +270,13 @@ class CloneWriter {
     this.#out.value(flags);
     this.#out.value(lastIndex);
     return CloneKind.RegExp;
+  }
+
+  #newActor({ key, worker }: ActorAddress): CloneKind {
+    this.#begin(CloneKind.Actor);
+    this.#text(key);
+    this.#text(worker);
+    return CloneKind.Actor;
   }
 
   #newError(error: Error, id: number): CloneKind {

@@ -8,7 +8,7 @@
 import { codeOf, ownErrorClass } from "../internal/errors.ts";
 import { isNumberList } from "../internal/float_lists.ts";
 import { keepSpecimen } from "../internal/specimens.ts";
-import { CloneKind, DECIMALS_MAX, DENO_ERRORS, ERROR_FIELDS, isShape } from "./clone_format.ts";
+import { type ActorAt, CloneKind, DECIMALS_MAX, DENO_ERRORS, ERROR_FIELDS, isShape } from "./clone_format.ts";
 import { lend } from "./lent_arrays.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { define, expectElements, isIndex } from "./msgpack_containers.ts";
@@ -74,10 +74,11 @@ function makeView(
 /**
  * Decodes a value. It shares memory with a buffer that is the whole of its `ArrayBuffer`.
  *
+ * @param actorAt Makes what stands for an actor. Default: they are refused.
  * @throws {SerializationError} If they are damaged.
  */
-export function decodeClone(body: Uint8Array, buffers: readonly Uint8Array[]): unknown {
-  return decodeSeries(body, (input) => new CloneReader(input, body.length).read(buffers, ownBytes));
+export function decodeClone(body: Uint8Array, buffers: readonly Uint8Array[], actorAt?: ActorAt): unknown {
+  return decodeSeries(body, (input) => new CloneReader(input, body.length, actorAt).read(buffers, ownBytes));
 }
 
 /**
@@ -108,6 +109,7 @@ class CloneReader {
   /** Whether the value has shared memory other than in lent arrays. */
   exposesShared = false;
   readonly #input: Pick<ValueReader, "next">;
+  readonly #actorAt: ActorAt | undefined;
   readonly #objects: object[] = [];
   readonly #kinds: unknown[] = [];
   readonly #shapes: Shape[] = [];
@@ -118,8 +120,9 @@ class CloneReader {
   /** Elements that further arrays may have. Each takes a byte: a length alone must not take memory. */
   #elementsLeft: number;
 
-  constructor(input: Pick<ValueReader, "next">, bodyBytes: number) {
+  constructor(input: Pick<ValueReader, "next">, bodyBytes: number, actorAt?: ActorAt) {
     this.#input = input;
+    this.#actorAt = actorAt;
     this.#elementsLeft = bodyBytes;
   }
 
@@ -223,6 +226,9 @@ class CloneReader {
       }
       case CloneKind.View:
         return this.#newView(textOf(this.#input.next()), this.#buffer(), indexOf(this.#input.next()));
+      case CloneKind.Actor:
+        if (this.#actorAt === undefined) throw damaged("an actor outside of the arguments of a task");
+        return this.#actorAt({ key: textOf(this.#primitive()), worker: textOf(this.#primitive()) });
       default:
         return missing(`kind ${kind}`);
     }

@@ -7,6 +7,7 @@
 import { messageOf } from "../internal/errors.ts";
 import { nameOn } from "../internal/named_properties.ts";
 import { classNameOf } from "../internal/short_names.ts";
+import type { ActorAt, AddressOf } from "./clone_format.ts";
 import { isLent, lend, memoryOf } from "./lent_arrays.ts";
 import { decodeMsgpack } from "./msgpack_decode.ts";
 import { typedArrayOf } from "./numpy.ts";
@@ -57,8 +58,8 @@ function bufferIfUsual(view: ArrayBufferView): ArrayBuffer | undefined {
   return buffer instanceof ArrayBuffer && !buffer.detached && isBuiltinView(view) ? buffer : undefined;
 }
 
-function clonePayload(value: unknown, path: string): Serialized {
-  const { body, buffers } = encodeClone(value, path);
+function clonePayload(value: unknown, path: string, addressOf?: AddressOf): Serialized {
+  const { body, buffers } = encodeClone(value, path, addressOf);
   if (buffers.length === 0) return payloadOfKind(PayloadKind.clone, body);
   return new Serialized({ "serializer": "javascript", "num-sub-frames": 1 + buffers.length }, [
     body,
@@ -275,25 +276,33 @@ function missing(): never {
  * Serializes the arguments of a task for its run spec: one MessagePack frame if they are plain data, else a
  * payload.
  *
- * @param name Name of the array of arguments in errors.
+ * @param addressOf Finds actors. Default: they are refused.
  * @throws {SerializationError} If a part of them can't be serialized; the error has its path, such as
  * `args[1].rows[3]`.
  */
-export function serializeArguments(args: readonly unknown[], name = "args"): Uint8Array | Serialized {
-  return encodePlain(args, true) ?? clonePayload(args, name); // hot: per task
+export function serializeArguments(args: readonly unknown[], addressOf?: AddressOf): Uint8Array | Serialized {
+  return encodePlain(args, true) ?? clonePayload(args, "args", addressOf); // hot: per task
 }
 
 /**
  * Deserializes the output of {@linkcode serializeArguments}, also as an inline value.
  *
+ * @param actorAt Makes what stands for an actor. Default: they are refused.
  * @throws {SerializationError} If it is not an array of arguments.
  */
-export function deserializeArguments(args: Uint8Array | Serialized): unknown[] {
-  const value = args instanceof Uint8Array ? deserializeInline(args) : deserializeValue(args);
+export function deserializeArguments(args: Uint8Array | Serialized, actorAt?: ActorAt): unknown[] {
+  const given = args instanceof Uint8Array && isMarked(args) ? fromInline(args) : args;
+  const value = given instanceof Uint8Array ? decodeMsgpack(given) : deserializeWithActors(given, actorAt);
   if (Array.isArray(value)) return value;
   throw new SerializationError(
     `Cannot read the arguments of a task: they are no array, but ${typenameOf(value)}`,
   );
+}
+
+function deserializeWithActors(payload: Serialized, actorAt: ActorAt | undefined): unknown {
+  if (payload.header["serializer"] !== "javascript") return deserializeValue(payload);
+  const [body = missing(), ...buffers] = joinFrames(payload);
+  return decodeClone(body, buffers, actorAt);
 }
 
 /**

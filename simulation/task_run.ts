@@ -39,8 +39,8 @@ export interface RunPlace {
   readonly scheduler: Address | undefined;
   /** The actors of its thread. */
   readonly actors: ActorPlace;
-  /** For each client that these keep: whether somebody waits for it. */
-  readonly keptClients: Set<() => boolean>;
+  /** For each client that these keep, and for calls of other actors: whether somebody waits for that. */
+  readonly waits: Set<() => boolean>;
   /** Called when it gives its place to others, after that many seconds. */
   readonly onSecede: (seconds: number) => void;
 }
@@ -62,6 +62,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   readonly #role: Role;
   readonly #setting: RunSetting;
   readonly #place: RunPlace;
+  readonly #stopped = Promise.withResolvers<void>();
   readonly #controller = new AbortController();
   readonly #clients: { readonly session: Session; readonly client: Client }[] = [];
   /** Whether it has asked for its signal. */
@@ -97,6 +98,11 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
     return this.#controller.signal;
   }
 
+  /** Resolves if it is to end at once. */
+  get stopped(): Promise<void> {
+    return this.#stopped.promise;
+  }
+
   /** Seconds since it began. */
   get seconds(): number {
     return this.#role.platform.clock.time() - this.start;
@@ -105,7 +111,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   /** Whether it waits for time, or for its own tasks; or for nothing, as its worker is lost. */
   get isInside(): boolean {
     return this.#role.isDead || this.timers.areRunning || this.#waitsForClient() ||
-      this.#place.keptClients.values().some((isAwaited) => isAwaited());
+      this.#place.waits.values().some((isAwaited) => isAwaited());
   }
 
   random(): number {
@@ -127,7 +133,9 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   /** Tells it that it is to end. */
   stop(reason: Error): void {
     this.#controller.abort(reason);
-    if (!this.#hasSignal) { for (const { session } of this.#clients) session.halt(STOPPED); }
+    if (this.#hasSignal) return;
+    for (const { session } of this.#clients) session.halt(STOPPED);
+    this.#stopped.resolve();
   }
 
   /** Nothing more happens for it. */
@@ -141,7 +149,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
     this.#connecting > 0 || this.#clients.some(({ session }) => session.use.isAwaited);
 
   #closeClients(): void {
-    this.#place.keptClients.delete(this.#waitsForClient);
+    this.#place.waits.delete(this.#waitsForClient);
     for (const { client, session } of this.#clients) void closeAfterTask(client, session);
   }
 
@@ -150,7 +158,7 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
     const { scheduler } = this.#place;
     const own = { ...options, config: new Config(), task: this.key, hasPulse: false, reconnect: 0 };
     const endOfActor = this.#place.actors.endOfActorMadeBy(this);
-    if (endOfActor !== undefined) this.#place.keptClients.add(this.#waitsForClient);
+    if (endOfActor !== undefined) this.#place.waits.add(this.#waitsForClient);
     this.#connecting++;
     try {
       const session = await Session.open(scheduler, own, this.#role.platform);
@@ -168,7 +176,8 @@ export class TaskRun implements Surroundings, Waiting, CurrentTask {
   }
 }
 
-function currentRun(): TaskRun | undefined {
+/** Returns the run that the calling code belongs to. */
+export function currentRun(): TaskRun | undefined {
   const found = surroundings();
   return found instanceof TaskRun ? found : undefined;
 }

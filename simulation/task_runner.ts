@@ -7,12 +7,14 @@
 import { isPromiseLike } from "../internal/promise_like.ts";
 import type { FunctionHash, Key } from "../messages/common.ts";
 import { isolated } from "../client/submit/isolate.ts";
+import type { ActorAt } from "../protocol/clone_format.ts";
 import { encodeError, exceptionText, tracebackText } from "../protocol/remote_error.ts";
 import { deserializeArguments, deserializeValue, serializeValue, typenameOf } from "../protocol/values.ts";
 import { ActorPlace } from "../worker/executor/inside/actor.ts";
 import { loadFunction, type TaskFunction } from "../worker/executor/inside/load_function.ts";
 import { cleanStack } from "../worker/executor/inside/positions.ts";
 import { placeAt, placeCarried } from "../worker/executor/inside/references.ts";
+import { TaskActors } from "../worker/executor/inside/task_actors.ts";
 import { rulesOf } from "../worker/executor/inside/task_rules.ts";
 import type {
   ExecutionOutcome,
@@ -24,7 +26,7 @@ import type {
 import { isReschedule } from "../worker/executor/reschedule.ts";
 import { cancelledError, timeoutError } from "../worker/executor/stop_errors.ts";
 import { runIn } from "./program_time.ts";
-import { type RunSetting, TaskRun } from "./task_run.ts";
+import { currentRun, type RunSetting, TaskRun } from "./task_run.ts";
 import type { Role } from "./world/role.ts";
 
 interface Loaded {
@@ -40,11 +42,18 @@ export class TaskRunner implements Executor {
   readonly #setting: RunSetting;
   readonly #onClosed: () => void;
   readonly #actor = new ActorPlace();
-  readonly #keptClients = new Set<() => boolean>();
+  readonly #closed = new AbortController();
+  readonly #called = new TaskActors({
+    send: (request, onPart) => {
+      const calls = request.calls.map((args) => isolated(args));
+      this.#later(0, () => this.#options.callActor?.({ ...request, calls }, onPart, this.#closed.signal));
+    },
+    stopOfCaller: () => currentRun()?.stopped,
+  });
+  readonly #waits = new Set([() => this.#called.isBusy]);
   readonly #functions = new Map<FunctionHash, Loaded>();
   #queue: ExecutionRequest[] = [];
   readonly #running = new Map<Key, TaskRun>();
-  #isClosed = false;
 
   /** Idle threads of the worker `role`. */
   constructor(role: Role, setting: RunSetting, options: ExecutorOptions, onClosed: () => void) {
@@ -109,7 +118,7 @@ export class TaskRunner implements Executor {
   }
 
   close(): Promise<void> {
-    this.#isClosed = true;
+    this.#closed.abort();
     this.#queue = [];
     for (const run of this.#running.values()) run.end();
     this.#running.clear();
@@ -124,7 +133,7 @@ export class TaskRunner implements Executor {
 
   #later(milliseconds: number, run: () => void): void {
     this.#role.platform.clock.timer(milliseconds, () => {
-      if (!this.#isClosed) run();
+      if (!this.#closed.signal.aborted) run();
     });
   }
 
@@ -146,7 +155,7 @@ export class TaskRunner implements Executor {
         worker: this.#options.address,
         scheduler: this.#options.scheduler,
         actors: this.#actor,
-        keptClients: this.#keptClients,
+        waits: this.#waits,
         onSecede: (seconds) => {
           this.#options.onSecede?.(request.key, seconds);
           this.#begin();
@@ -166,13 +175,16 @@ export class TaskRunner implements Executor {
   }
 
   #isRunning(run: TaskRun): boolean {
-    return !this.#isClosed && this.#running.get(run.key) === run;
+    return !this.#closed.signal.aborted && this.#running.get(run.key) === run;
   }
 
   async #call(run: TaskRun, after: number): Promise<void> {
     let outcome: ExecutionOutcome;
     try {
-      const value = runIn(run, () => this.#functionOf(run.request)(...argumentsOf(run.request)));
+      const value = runIn(
+        run,
+        () => this.#functionOf(run.request)(...argumentsOf(run.request, this.#called.at)),
+      );
       outcome = this.#success(run, isPromiseLike(value) ? await run.wait(value) : value);
     } catch (error) {
       outcome = this.#failure(run, error);
@@ -231,8 +243,11 @@ export class TaskRunner implements Executor {
 }
 
 /** The arguments of a task. Each has its own copy of what it is given, as on a worker. */
-function argumentsOf({ key, args, references, dependencies, carried }: ExecutionRequest): unknown[] {
-  const values = deserializeArguments(isolated(args));
+function argumentsOf(
+  { key, args, references, dependencies, carried }: ExecutionRequest,
+  actorAt: ActorAt,
+): unknown[] {
+  const values = deserializeArguments(isolated(args), actorAt);
   if (carried !== undefined) placeCarried(values, carried);
   const results = new Map(dependencies.map(([name, value]) => [name, deserializeValue(isolated(value))]));
   for (const [name, ...path] of references) {

@@ -98,7 +98,8 @@ function describeArguments(args: Uint8Array | Serialized): string {
   if ((body?.length ?? 0) > BYTES_MAX || all > BUFFER_BYTES_MAX) return `(${all} bytes)`;
   try {
     const seen = new Set<unknown>();
-    return JSON.stringify(deserializeArguments(args), (_, value) => forJson(value, seen));
+    const values = deserializeArguments(args, ({ key }) => ({ actor: key }));
+    return JSON.stringify(values, (_, value) => forJson(value, seen));
   } catch {
     return "(unreadable)"; // that may be why the task failed
   }

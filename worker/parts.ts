@@ -9,7 +9,7 @@ import type { LinkOptions } from "../comm/link_options.ts";
 import type { Platform } from "../comm/platform.ts";
 import type { Address } from "../messages/common.ts";
 import type { Server } from "../rpc/server.ts";
-import type { Credentials } from "../security/live/credentials.ts";
+import type { WorkerCredentials } from "./credentials.ts";
 import type { Executor, ProcessUsage, StartExecutor } from "./executor/executor.ts";
 import type { Store } from "./memory/store.ts";
 import type { WorkerMemory } from "./memory/worker_memory.ts";
@@ -55,7 +55,7 @@ export interface Made {
   /** What they are told. */
   readonly contact: Address;
   /** Its certificates. */
-  readonly credentials: Credentials;
+  readonly credentials: WorkerCredentials;
   /** Counts what is sent and fetched. */
   readonly transfers: Transfers;
   /** Runs tasks. */

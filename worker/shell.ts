@@ -26,12 +26,10 @@ import type { PluginWorker, WorkerPlugin } from "../plugins/plugins.ts";
 import { preloadPlugins } from "../plugins/preload.ts";
 import { getDataInParts } from "../rpc/gather_from_workers.ts";
 import { sayGoodbye } from "../rpc/goodbye.ts";
-import { accessGuard } from "../rpc/guard.ts";
-import { serve } from "../rpc/handlers.ts";
 import { linksOf } from "../rpc/links.ts";
 import { ConnectionPool } from "../rpc/pool.ts";
 import { SCHEDULER_PATIENCE } from "../rpc/liveness.ts";
-import { Server } from "../rpc/server.ts";
+import type { Server } from "../rpc/server.ts";
 import type { Credentials } from "../security/live/credentials.ts";
 import type { WorkerCredentials } from "./credentials.ts";
 import { Commands } from "./commands.ts";
@@ -45,6 +43,7 @@ import { checkAddresses, contactOf, listenForPeers } from "./listening.ts";
 import { WorkerMemory } from "./memory/worker_memory.ts";
 import type { Store } from "./memory/store.ts";
 import { processUsage, usageWith } from "./metrics.ts";
+import { ActorRoutes } from "./actor_routes.ts";
 import { ownThreadsBeside } from "./actor_threads.ts";
 import { Actors } from "./actors.ts";
 import { type ServedWorker, workerOperations } from "./operations.ts";
@@ -56,6 +55,7 @@ import { rehearse } from "./rehearsal.ts";
 import { RunThreads } from "./run_threads.ts";
 import { SchedulerStream } from "./scheduler_stream.ts";
 import { SelfReport } from "./self_report.ts";
+import { workerServer } from "./server.ts";
 import { logStart } from "./start_log.ts";
 import type { DaskWorker } from "./python/dask_requests.ts";
 import { Status } from "./status.ts";
@@ -106,6 +106,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #state: WorkerState;
   readonly #performer: Performer;
   readonly #actors: Actors;
+  readonly #routes: ActorRoutes;
   readonly #report: SelfReport;
   readonly #nanny: Address | null;
   readonly #credentials: Credentials;
@@ -138,7 +139,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#memory = made.memory;
     this.#pool = new ConnectionPool({ ...links, expect: "worker", scheduler: comm.peerAddress, platform });
     this.#stream = new SchedulerStream(comm, platform.clock, this.#pool.liveness.beatMs(comm));
-    this.#credentials = made.credentials;
+    this.#credentials = made.credentials.own;
     this.#transfers = made.transfers;
     this.#runThreads = new RunThreads(made.startThreads, platform.clock, made.memory?.limit);
     this.#nanny = parts.nanny ?? null;
@@ -159,6 +160,17 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       onLost: (key) => this.#performer.lose(key),
       hasResult: (key) => this.#store.has(key),
       onSecede: (key, seconds) => this.onSecede(key, seconds),
+    });
+    this.#routes = new ActorRoutes({
+      platform,
+      scope: this.#scope,
+      contact: this.address,
+      actors: this.#actors,
+      blockedHandlers: made.settings.blockedHandlers,
+      links,
+      taskLinks: made.credentials.ofTasks,
+      scheduler: comm.peerAddress,
+      pool: this.#pool,
     });
     this.#performer = new Performer({
       clock: platform.clock,
@@ -258,27 +270,14 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     const comm = await search.reach();
     stack.defer(() => comm.abort());
     const transfers = new Transfers(platform.clock);
-    const server = stack.use(
-      new Server({
-        name: "Worker",
-        platform,
-        silenceTimeout: links.silenceTimeout,
-        limits: settings.limits,
-        takesChannels: true,
-        operations: serve(
-          WORKER_OPERATIONS,
-          workerOperations(
-            store,
-            () => self.shell,
-            (data, comm) => self.shell ? self.shell.#performer.takeData(data, comm) : { nbytes: {} },
-            settings.transfersMax,
-            transfers,
-          ),
-        ),
-        blockedHandlers: settings.blockedHandlers,
-        access: accessGuard({ role: "worker", context: links.context }),
-      }),
+    const handlers = workerOperations(
+      store,
+      () => self.shell,
+      (data, comm) => self.shell ? self.shell.#performer.takeData(data, comm) : { nbytes: {} },
+      settings.transfersMax,
+      transfers,
     );
+    const server = stack.use(workerServer({ platform, settings, links }, handlers));
     const listener = await listenForPeers(server, comm, wishes);
     const contact = await contactOf(listener, options, platform.clock);
     const startThreads: StartExecutor = (given) =>
@@ -289,6 +288,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
         scheduler: comm.peerAddress,
         serveLinks: (answer, permissions) =>
           new TaskLinkServer(() => credentials.ofTasks.options(), answer, permissions),
+        callActor: (...args) => self.shell && self.shell.#routes.call(...args),
         onConsole: (line) => self.shell?.tellConsole(line),
         ...given,
       });
@@ -301,16 +301,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
         onThreads: (threads) => self.shell?.onThreads(threads),
       }),
     );
-    const roles = {
-      platform,
-      settings,
-      links,
-      comm,
-      server,
-      listener,
-      contact,
-      credentials: credentials.own,
-    };
+    const roles = { platform, settings, links, comm, server, listener, contact, credentials };
     const made = { ...roles, transfers, executor, startThreads, store, memory };
     const shell = stack.use(new WorkerShell(options, made, parts));
     self.shell = shell;
@@ -495,7 +486,10 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
         if (reason === RESTART) this.lost = new Restarted();
         this.closeSoon();
       },
-      onPeerGone: (peer) => this.#pool.remove(peer), // tasks that wait for its results try other holders
+      onPeerGone: (peer) => {
+        this.#pool.remove(peer); // tasks that wait for its results try other holders
+        this.#routes.remove(peer);
+      },
       onStatus: (status) => this.#status.setWished(status),
       onConsole: (isWanted) => this.#isConsoleWanted = isWanted,
     });
@@ -581,7 +575,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#stream.abort();
     await Promise.all([this.#executor.close(), this.#actors.close(), this.#runThreads.close()]);
     await this.#server.close();
-    await this.#pool.close();
+    await Promise.all([this.#pool.close(), this.#routes.close()]);
     await this.#scope.idle();
     await this.#memory?.[Symbol.asyncDispose]();
     if (this.#reason === undefined) this.#finish.resolve();

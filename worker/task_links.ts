@@ -49,8 +49,7 @@ export class TaskLinkServer implements LinkServer {
   /**
    * @param links Options with which it dials; read when the first link is asked for.
    * @param answer Sends messages to the thread or process.
-   * @param permissions What the tasks may do: they get no further by way of the worker than on their own.
-   * Default: what the worker may.
+   * @param permissions What the tasks may do. Default: what the worker may.
    */
   constructor(
     links: () => Promise<LinkOptions>,
@@ -93,7 +92,7 @@ export class TaskLinkServer implements LinkServer {
   async #open(message: Extract<LinkMessage, { kind: "open" }>, passage: Passage): Promise<void> {
     const { id, address, expect } = message;
     try {
-      this.#checkNet(address);
+      checkNet(address, this.#permissions);
       const signal = AbortSignal.any([passage.gone.signal, AbortSignal.timeout(DIAL_MS)]);
       if (expect === "machine") {
         // Without TLS: a peer that is busy would not answer, and any other would take the end for a refusal.
@@ -112,16 +111,6 @@ export class TaskLinkServer implements LinkServer {
       this.#passages.delete(id);
       this.#answer({ kind: "end", id, error: messageOf(error) });
     }
-  }
-
-  #checkNet(address: string): void {
-    if (this.#permissions.net === true) return;
-    const { host, port } = addressHostPort(address);
-    const place = formatHostPort(host === "" ? "127.0.0.1" : host, port);
-    if (excessOf({ net: [place] }, this.#permissions) === undefined) return;
-    throw new Error(
-      `Requires net access to "${place}", which the tasks of this worker lack (--task-permissions)`,
-    );
   }
 
   async #write(id: number, passage: Passage, bytes: ArrayBuffer): Promise<void> {
@@ -144,6 +133,17 @@ export class TaskLinkServer implements LinkServer {
     if (isOrderly) passage.stream?.close().catch(() => {}); // nobody is left to tell
     else passage.stream?.abort();
   }
+}
+
+/** Throws if tasks may not reach `address`: they get no further by way of the worker than on their own. */
+export function checkNet(address: string, permissions: Permissions): void {
+  if (permissions.net === true) return;
+  const { host, port } = addressHostPort(address);
+  const place = formatHostPort(host === "" ? "127.0.0.1" : host, port);
+  if (excessOf({ net: [place] }, permissions) === undefined) return;
+  throw new Error(
+    `Requires net access to "${place}", which the tasks of this worker lack (--task-permissions)`,
+  );
 }
 
 /**

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Client, type Future, wait, workerClient } from "../../mod.ts";
+import { type Actor, type Client, type Future, wait, workerClient } from "../../mod.ts";
 import { connectByArguments } from "../connect.ts";
 
 /** Does something `count` times. What it does before it calls `start` is not timed. */
@@ -158,7 +158,6 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     return await counter.add() === count;
   },
   async weights(client, count, start) {
-    const key = crypto.randomUUID();
     class Weights {
       readonly all = new Float64Array(125_000);
       pull() {
@@ -168,16 +167,10 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
         return step.length;
       }
     }
-    using _server = await client.with({ key }).actor(Weights);
-    const train = async (key: string) => {
-      await using own = await workerClient({ secede: false });
-      using server = await own.getActor<Weights>(key);
-      return await server.push(await server.pull());
-    };
+    using server = await client.actor(Weights);
+    const train = async (server: Actor<Weights>) => await server.push(await server.pull());
     start();
-    const lengths = await client.gather(
-      client.with({ pure: false }).map(train, Array<string>(count).fill(key)),
-    );
+    const lengths = await client.gather(client.map(train, indices(count).map(() => server)));
     return lengths.every((length) => length === 125_000);
   },
   async run(client, count) {

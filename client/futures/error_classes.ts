@@ -4,15 +4,13 @@
  * @module
  */
 
-import { ownErrorClass, wrongArgument } from "../../internal/errors.ts";
+import { wrongArgument } from "../../internal/errors.ts";
 import { checkArgument } from "../../internal/options.ts";
 import { FUNCTION } from "../../internal/kinds.ts";
-import { runtime } from "../../internal/runtime.ts";
-import type { RemoteErrorInfo } from "../../protocol/remote_error.ts";
+import { ErrorBuilder, type ErrorClass, isErrorClass } from "../../protocol/error_builder.ts";
+import { withOwnLines } from "../functions/call_sites.ts";
 
-/** A class of errors; its constructor is not called. */
-// deno-lint-ignore ban-types
-export type ErrorClass = Function & { readonly prototype: Error };
+export type { ErrorClass };
 
 const registered = new Map<string, ErrorClass>();
 
@@ -48,24 +46,5 @@ export function registerErrorClass(errorClass: ErrorClass): void {
   registered.set(errorClass.name, errorClass);
 }
 
-/** Returns the class of a remote error, or the nearest one above it that this program has. */
-export function errorClassOf({ name, classNames = [], fields }: RemoteErrorInfo): ErrorClass | undefined {
-  // A `TaskError` stands for the class of its name, which the task that threw it again did not have.
-  const [own = name, ...above] = classNames[0] === "TaskError" ? [name, ...classNames] : classNames;
-  for (const wanted of classNames.includes(name) ? classNames : [own, name, ...above]) {
-    const known = registered.get(wanted) ?? ownErrorClass(wanted, fields?.["code"]) ??
-      ownValue(globalThis, wanted) ??
-      ownValue(runtime.errors, wanted) ??
-      ownValue(globalThis.WebAssembly ?? {}, wanted); // absent with `--jitless`
-    if (known !== Error && isErrorClass(known)) return known;
-  }
-  return undefined;
-}
-
-function ownValue(holder: object, name: string): unknown {
-  return Object.hasOwn(holder, name) ? Reflect.get(holder, name) : undefined;
-}
-
-function isErrorClass(value: unknown): value is ErrorClass {
-  return typeof value === "function" && (value === Error || value.prototype instanceof Error);
-}
+/** Rebuilds remote errors with the classes and the lines of this program. */
+export const PROGRAM_ERRORS: ErrorBuilder = new ErrorBuilder(registered, withOwnLines);

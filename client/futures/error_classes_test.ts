@@ -1,9 +1,11 @@
 import { assertEquals } from "@std/assert";
 import { runToEnd } from "../../testing/processes.ts";
 
-Deno.test("errorClassOf knows no class of another name, also without WebAssembly", async () => {
-  const program = `import { errorClassOf } from ${JSON.stringify(import.meta.resolve("./error_classes.ts"))};
-    console.log(typeof WebAssembly, errorClassOf({ name: "Unknown" }));`;
+Deno.test("PROGRAM_ERRORS.classOf knows no class of another name, also without WebAssembly", async () => {
+  const program = `import { PROGRAM_ERRORS } from ${
+    JSON.stringify(import.meta.resolve("./error_classes.ts"))
+  };
+    console.log(typeof WebAssembly, PROGRAM_ERRORS.classOf({ name: "Unknown" }));`;
   const { stdout } = await runToEnd({ command: [Deno.execPath(), "eval", "--v8-flags=--jitless", program] });
   assertEquals(stdout.trim(), "undefined undefined");
 });

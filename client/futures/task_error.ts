@@ -9,16 +9,15 @@ import { isRecord, type Key } from "../../messages/common.ts";
 import type { Blame } from "../../messages/scheduler_client.ts";
 import { keyText } from "../../protocol/keys.ts";
 import type { RemoteErrorInfo } from "../../protocol/remote_error.ts";
-import { withOwnLines } from "../functions/call_sites.ts";
 import { clusterErrorClass } from "./cluster_errors.ts";
-import { type ErrorClass, errorClassOf } from "./error_classes.ts";
+import { type ErrorClass, PROGRAM_ERRORS } from "./error_classes.ts";
 import { OF_TASK, type RemoteTask, TaskError } from "./errors.ts";
 
 /** Rebuilds the error of a task that was asked for as `key`. */
 export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error {
   const culprit = blame?.path[0] ?? key;
-  const options = causeOf(info);
-  const nearest = errorClassOf(info);
+  const options = PROGRAM_ERRORS.causeOf(info);
+  const nearest = PROGRAM_ERRORS.classOf(info);
   const known = nearest === TaskError || nearest === DistributedError ? undefined : nearest; // all are these
   const ours = known === undefined ? clusterErrorClass(info.name) : undefined;
   const error = ours !== undefined
@@ -38,7 +37,7 @@ export function taskError(key: Key, info: RemoteErrorInfo, blame?: Blame): Error
     if (info.errorFields?.[name] !== undefined) return undefined;
     return own[name] === undefined ? task[name] : own[name];
   };
-  const named = dressed(error, info, {
+  const named = PROGRAM_ERRORS.dressed(error, info, {
     code: error instanceof DistributedError && ours !== undefined ? error.code : "TASK_ERROR",
     ...info.fields,
     key: own["key"] === culprit ? task.key : field("key"), // the scheduler's errors have it as it is sent
@@ -69,44 +68,6 @@ function ownFields({ fields = {} }: RemoteErrorInfo): Readonly<Record<string, un
 function isSame(left: unknown, right: unknown): boolean {
   if (!Array.isArray(left) || !Array.isArray(right)) return left === right;
   return left.length === right.length && left.every((item, i) => item === right[i]);
-}
-
-function causeOf({ cause }: RemoteErrorInfo): ErrorOptions | undefined {
-  return cause === undefined ? undefined : { cause: innerOf(cause) };
-}
-
-/** Returns a cause, or one of `errors`, which need not be an error. */
-function innerOf(info: RemoteErrorInfo): unknown {
-  return info.thrown === undefined ? plainError(info) : info.thrown[0];
-}
-
-/** Returns an error inside another one as an error of its class, if this program has that. */
-function plainError(info: RemoteErrorInfo): Error {
-  const error = new Error(info.message, causeOf(info));
-  const known = errorClassOf(info);
-  if (known !== undefined) Object.setPrototypeOf(error, known.prototype);
-  // What a `DOMException` inherits as `code` throws on any other object.
-  const code = error instanceof DOMException ? { code: 0 } : {};
-  return dressed(error, info, { ...code, ...info.fields });
-}
-
-/** Sets the remote name, stack, errors, and the given fields. */
-function dressed(error: Error, info: RemoteErrorInfo, fields: Readonly<Record<string, unknown>>): Error {
-  const hidden = { configurable: true, writable: true, enumerable: false };
-  const stack = withOwnLines(info.stack ?? `${info.name}: ${info.message}`);
-  Object.defineProperties(error, {
-    name: { ...hidden, value: info.name },
-    stack: { ...hidden, value: stack },
-    ...info.errors !== undefined && { errors: { ...hidden, value: info.errors.map(innerOf) } },
-  });
-  for (const [name, inner] of Object.entries(info.errorFields ?? {})) {
-    Object.defineProperty(error, name, { ...hidden, enumerable: true, value: plainError(inner) });
-  }
-  for (const [name, value] of Object.entries(fields)) {
-    if (value === undefined) continue;
-    Object.defineProperty(error, name, { value, configurable: true, writable: true, enumerable: true });
-  }
-  return error;
 }
 
 const prototypes = new Map<ErrorClass, object>();

@@ -9,9 +9,11 @@ import { FUNCTION } from "../../internal/kinds.ts";
 import { checkArgument, checkOptions } from "../../internal/options.ts";
 import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
 import type { Platform } from "../../comm/platform.ts";
+import { shareActor } from "../../messages/actor_handles.ts";
 import type { GraphAnnotations, TaskRow } from "../../messages/client_scheduler.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
+import type { AddressOf } from "../../protocol/clone_format.ts";
 import { toInline } from "../../protocol/payload_kinds.ts";
 import { Pickled, SerializationError } from "../../protocol/serialized.ts";
 import { serializeArguments } from "../../protocol/values.ts";
@@ -114,7 +116,7 @@ export interface SubmitHost extends StreamHost, CancellationHost {
 export class TaskSubmitter {
   #host: SubmitHost;
   #key: string | undefined;
-  #isPure: boolean;
+  #isPure: boolean | undefined;
   #warnsOfImpurity: boolean;
   #hasOptions: boolean;
   #annotations: GraphAnnotations;
@@ -122,6 +124,13 @@ export class TaskSubmitter {
   #permissionsText: string;
   #cancellation: Cancellation | undefined;
   #refusal: Refusal;
+  /** Number of actors in all arguments so far. */
+  #actors = 0;
+  readonly #shareActor: AddressOf = (object) => {
+    const address = shareActor(object);
+    if (address !== undefined) this.#actors++;
+    return address;
+  };
 
   /**
    * @param isActor Whether the tasks make actors.
@@ -132,7 +141,7 @@ export class TaskSubmitter {
     this.#host = host;
     this.#refusal = refusalBy(host);
     this.#key = options.key;
-    this.#isPure = options.pure ?? true;
+    this.#isPure = options.pure;
     this.#warnsOfImpurity = options.pure === undefined && options.key === undefined;
     this.#annotations = { ...annotationsOf(options), ...isActor && { actor: true } };
     this.#permissionsText = JSON.stringify(this.#annotations.permissions) ?? "";
@@ -187,7 +196,9 @@ export class TaskSubmitter {
     const { args, references, futures } = extractFutures(given, this.#refusal, () => resultAt(count++));
     const call = pickleCall(fn, args);
     this.#host.largeArguments.note(fn, call.byteLength);
-    const token = this.#isPure ? taskToken(fn.hash, call, references) : this.#host.platform.ids.token();
+    const token = this.#isPure ?? true
+      ? taskToken(fn.hash, call, references)
+      : this.#host.platform.ids.token();
     const key = this.#key === undefined ? keyOf(fn.name, token) : keyOf(this.#key);
     const spec = pythonTask(key, call, futures.map(keyOfFuture));
     checkTaskSize(key, pickleOf(spec).byteLength, NO_ARGUMENTS, references, this.#host.limits);
@@ -260,14 +271,16 @@ export class TaskSubmitter {
     isMapped: boolean,
     impureToken?: string,
   ): PreparedTask {
-    const serialized = serializeArguments(args);
+    const actorsBefore = this.#actors;
+    const serialized = serializeArguments(args, this.#shareActor);
+    const isPure = this.#isPure ?? this.#actors === actorsBefore; // an actor has a state
     const packed = serialized instanceof Uint8Array ? serialized : toInline(serialized) ?? serialized;
     this.#host.largeArguments.note(fn, packed instanceof Uint8Array ? packed.byteLength : packed.nbytes);
-    if (fn.impurity !== undefined && this.#warnsOfImpurity) warnOfImpurity(fn, fn.impurity);
+    if (fn.impurity !== undefined && isPure && this.#warnsOfImpurity) warnOfImpurity(fn, fn.impurity);
     const name = this.#key ?? fn.name;
     const key = this.#key !== undefined && !isMapped ? keyOf(this.#key) : keyOf(
       name,
-      this.#isPure
+      isPure
         ? taskToken(fn.hash, packed, references, this.#permissionsText)
         : impureToken ?? this.#host.platform.ids.token(),
     );

@@ -32,7 +32,8 @@ export interface TaskOptions {
   /**
    * Whether the function returns the same result for the same arguments. If so, calls with the same arguments
    * share one key and are computed once, as long as a client needs the result. Set it to `false` for
-   * functions that are random, depend on time, or have effects. Default: true.
+   * functions that are random, depend on time, or have effects. Default: true, unless an actor is among the
+   * arguments.
    */
   pure?: boolean;
   /**

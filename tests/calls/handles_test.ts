@@ -6,10 +6,8 @@ Deno.test("What Dask lets travel to tasks is refused with the way that works", a
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
   await using queue = await client.queue("q");
-  using actor = await client.actor(() => ({}));
   const refusals: [object, string][] = [
     [client, "await workerClient()"],
-    [actor, "send its key"],
     [queue, "send its name"],
     [client.variable("v"), "send its name"],
     [client.event("e"), "send its name"],

@@ -239,7 +239,9 @@ Deno.test("Dask's own scheduler is asked where an actor is only when that was ma
     using found = await other.getActor<{ get(): number }>("one");
     assertEquals(await found.get(), 1);
   }
-  await using _second = await Worker.start(address, { nthreads: 1 });
+  await using second = await Worker.start(address, { nthreads: 1 });
+  const afar = client.with({ workers: [second.address] });
+  assertEquals(await afar.submit((given) => given.next(), counter).result(LONG), 6);
   await first.close();
   assertEquals(await counter.next().catch(() => counter.next()), 5);
   assertEquals(await requestsOf(() => counter.next()), ["actor_execute"]);

@@ -6,12 +6,27 @@
  * @module
  */
 
+import type { ActorReplies, RelayedCalls } from "../../messages/actors.ts";
 import type { Address, FunctionHash, Key } from "../../messages/common.ts";
 import type { Profile, Profiled } from "../../messages/profile.ts";
 import type { Permissions } from "../../messages/permissions.ts";
 import type { CarriedInputs, Reference, TaskArguments } from "../../messages/run_spec.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import type { ServeLinks } from "./links.ts";
+
+/** Calls of one actor by tasks. */
+export type TaskCalls = Omit<RelayedCalls, "op">;
+
+/**
+ * Calls an actor for tasks. `onPart` gets the answer, also if it failed; its last part says so. `permissions`
+ * are those of the tasks; absent: the worker's.
+ */
+export type CallActor = (
+  request: TaskCalls,
+  onPart: (part: ActorReplies) => void,
+  signal: AbortSignal,
+  permissions?: Permissions,
+) => void;
 
 /** One task to run, with everything it needs as frames. */
 export interface ExecutionRequest {
@@ -256,6 +271,8 @@ export interface ExecutorOptions {
   readonly scheduler?: Address;
   /** Opens links for the clients of tasks. Default: tasks can't have clients. */
   readonly serveLinks?: ServeLinks;
+  /** Calls the actors that tasks have as arguments. Default: all count as lost. */
+  readonly callActor?: CallActor;
   /** Called when a task writes to its console, which is in the log anyway. */
   readonly onConsole?: (line: ConsoleLine) => void;
 }

@@ -16,6 +16,7 @@ import { Builtins } from "./builtins.ts";
 import { noteThrowers } from "./callbacks.ts";
 import { captureConsole } from "./console.ts";
 import { announceTasks } from "../current_task.ts";
+import { CallSender } from "./packed_calls.ts";
 import type { ThreadCommand, ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
 import { LinkPauses } from "./link_pauses.ts";
@@ -23,6 +24,7 @@ import { rehearse } from "./rehearsal.ts";
 import { ReusedOperands } from "./reused_operands.ts";
 import type { Slots } from "./slots.ts";
 import { hideChecks, withoutChecks } from "./stop_checks.ts";
+import { TaskActors } from "./task_actors.ts";
 import { TaskLinks } from "./task_links.ts";
 import { TaskLoop } from "./task_loop.ts";
 import type { TaskRules } from "./task_rules.ts";
@@ -99,7 +101,13 @@ export function beginTasks<Large>(
   );
   rehearse(rules, builtins, operands); // before the loop, which announces itself to tasks
   const pauses = new LinkPauses();
-  const loop = new TaskLoop({ slots, rules, post, large, onAwait, pauses, operands, builtins, takeWithin });
+  const calls = new CallSender({ large, post });
+  const { at: actorAt } = new TaskActors({
+    send: (request, onPart) => calls.send(request, onPart),
+    stopOfCaller: () => loop.caller() && loop.noteClient().stopped,
+  });
+  const parts = { slots, rules, post, large, onAwait, pauses, operands, actorAt, builtins, takeWithin };
+  const loop: TaskLoop<Large> = new TaskLoop(parts);
   announceTasks(() => loop.currentTask());
   const links = new TaskLinks((message) => post({ op: "link", message }), pauses);
   announcePlace({
@@ -138,6 +146,7 @@ export function beginTasks<Large>(
     else if (command.op === "collect-garbage") freeMemory(operands);
     else if (command.op === "interrupt") loop.interrupt(command.slot);
     else if (command.op === "link") links.handle(command.message);
+    else if (command.op === "calls") calls.handle(command);
     else loop.handle(command);
   };
   return { handle, end };

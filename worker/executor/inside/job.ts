@@ -76,7 +76,7 @@ export class Job {
   places: ReadonlyMap<unknown, readonly PackedReference[]> | undefined = undefined;
   /** Whether a check has thrown in it. */
   wasHit = false;
-  /** Set if it has a client. */
+  /** Set if it has a client, or has called an actor. */
   clientEnd: ClientEnd | undefined = undefined;
   /** Whether it gave its place to others. */
   hasSeceded = false;

@@ -147,9 +147,16 @@ export interface RunTasks<Large = ArrayBufferLike> {
   readonly bytes: PackedBytes<Large>;
 }
 
+/** Calls of an actor by tasks, or a part of their answer (`packed_calls.ts`). */
+export interface PackedCalls<Large = ArrayBufferLike> extends Omit<RunTasks<Large>, "op"> {
+  /** Operation. */
+  readonly op: "calls";
+}
+
 /** Main thread → executor thread. */
 export type ThreadCommand =
   | RunTasks
+  | PackedCalls
   | {
     /** Aborts the signal of a task that is to end; the order for it is in the shared memory. */
     readonly op: "interrupt";
@@ -173,6 +180,7 @@ export type ThreadCommand =
 
 /** Executor thread → main thread. */
 export type ThreadReport<Large = ArrayBufferLike> =
+  | PackedCalls<Large>
   | {
     /** The thread runs. */
     readonly op: "ready";

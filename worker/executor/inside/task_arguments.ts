@@ -13,6 +13,7 @@
  */
 
 import { crc32 } from "node:zlib";
+import type { ActorAt } from "../../../protocol/clone_format.ts";
 import { isArrayKind } from "../../../protocol/payload_kinds.ts";
 import {
   deserializeArguments,
@@ -36,6 +37,14 @@ import {
 import { placeAt, placeCarried } from "./references.ts";
 import type { ReusedOperands } from "./reused_operands.ts";
 
+/** What a thread gives for the arguments of its tasks. */
+export interface ArgumentParts {
+  /** Operands that several tasks take. */
+  readonly operands: ReusedOperands;
+  /** Returns the handle of an actor. Default: tasks take none. */
+  readonly actorAt?: ActorAt;
+}
+
 /**
  * Returns the function of a task.
  *
@@ -49,12 +58,11 @@ export function functionOf(job: Job): TaskFunction {
 }
 
 /** The arguments of a task, with the results of other tasks in their places. */
-export function decodeArguments(job: Job, operands: ReusedOperands): unknown[] { // hot: per task
+export function decodeArguments(job: Job, { operands, actorAt }: ArgumentParts): unknown[] { // hot: per task
   const [, , , place, length, references, dependencies, extras] = job.task;
   const { bytes } = job.batch;
-  const args = length < 0
-    ? deserializeArguments(unpackValue(job.batch, place))
-    : deserializeArguments(frameView(bytes, place, length));
+  const given = length < 0 ? unpackValue(job.batch, place) : frameView(bytes, place, length);
+  const args = deserializeArguments(given, actorAt);
   const carried = extras?.carried;
   if (carried !== undefined) placeCarried(args, [frameView(bytes, carried[0], carried[1]), carried[2]]);
   if (references.length === 0) return args;

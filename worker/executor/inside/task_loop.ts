@@ -35,12 +35,11 @@ import {
   SlotState,
   type ThreadReport,
 } from "./packing.ts";
-import type { ReusedOperands } from "./reused_operands.ts";
 import { RunSpans } from "./run_spans.ts";
 import { Series } from "./series.ts";
 import { NOBODY, type Slots, STOP, StopOrder } from "./slots.ts";
 import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./stop_checks.ts";
-import { checkLent, decodeArguments, functionOf } from "./task_arguments.ts";
+import { type ArgumentParts, checkLent, decodeArguments, functionOf } from "./task_arguments.ts";
 import type { TaskRules } from "./task_rules.ts";
 import { callLater, callWithin } from "./time_guard.ts";
 import { UsedInputs } from "./used_inputs.ts";
@@ -68,7 +67,7 @@ const now = performance.now.bind(performance);
 const { captureStackTrace } = Error;
 
 /** Parts of a {@linkcode TaskLoop}. */
-export interface TaskLoopParts<Large> {
+export interface TaskLoopParts<Large> extends ArgumentParts {
   /** Shared with the executor. */
   readonly slots: Slots;
   /** How tasks run. */
@@ -81,8 +80,6 @@ export interface TaskLoopParts<Large> {
   readonly onAwait: (isAwaiting: boolean) => void;
   /** Pauses for the clients of tasks. */
   readonly pauses: LinkPauses;
-  /** Operands that several tasks take. */
-  readonly operands: ReusedOperands;
   /** Checks the built-ins. */
   readonly builtins: Builtins;
   /** Stops the thread until tasks were given to {@linkcode TaskLoop.handle}, at most for so long. */
@@ -437,7 +434,7 @@ export class TaskLoop<Large> {
     this.#noteRunner();
     try {
       const fn = this.#spans?.around(job, functionOf(job)) ?? functionOf(job);
-      const args = decodeArguments(job, this.#parts.operands);
+      const args = decodeArguments(job, this.#parts);
       job.called = now();
       const value = this.#call(job, fn, args);
       if (!isPromiseLike(value)) return this.#succeed(job, value);

@@ -12,6 +12,7 @@ import { runtime } from "../../../internal/runtime.ts";
 import { PERMISSION_NAMES, type Permissions, permissionsText } from "../../../messages/permissions.ts";
 import { NPM_HOST } from "../inside/missing_permission.ts";
 import type { TaskRules } from "../inside/task_rules.ts";
+import type { CallActor } from "../executor.ts";
 import type { ServeLinks } from "../links.ts";
 import type {} from "./sandbox_entry.ts"; // for `deno install`: see `internal/package_files.ts`
 import type { StartPermissions } from "./start_permissions.ts";
@@ -37,6 +38,8 @@ export interface ProcessOptions extends EntryArguments {
   readonly keptBytes: number;
   /** Opens links for its tasks, if they can have any. */
   readonly serveLinks?: ServeLinks | undefined;
+  /** Calls actors for its tasks. */
+  readonly callActor?: CallActor | undefined;
 }
 
 /** A process of tasks. */

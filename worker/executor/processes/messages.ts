@@ -4,11 +4,14 @@
  * @module
  */
 
+import { sum } from "../../../internal/sum.ts";
+import { CALLS_MAX } from "../../../messages/actor_handles.ts";
 import { type FunctionHash, isInteger, isName, isRecord } from "../../../messages/common.ts";
 import type { SerializedHeader } from "../../../protocol/serialized.ts";
 import type { LineLevel, ProcessUsage } from "../executor.ts";
 import {
   OutcomeKind,
+  type PackedCalls,
   type PackedOutcome,
   type RunTasks,
   type ThreadCommand,
@@ -20,6 +23,9 @@ import { type Parcel, parcel, ParcelKind, recordOf } from "./parcel.ts";
 
 /** A large frame that is written where it lies. */
 export type Frame = Uint8Array;
+
+/** The first buffer of a command has the slots of its tasks. */
+const NO_SLOTS = new ArrayBuffer(0);
 
 /** Process → worker. */
 export type ProcessReport =
@@ -59,11 +65,18 @@ export function runParcel(
   ]);
 }
 
+/** A part of the answer to calls of an actor, for a process. */
+export function answerParcel(
+  { op, text, bytes: { arena, buffers, headers } }: PackedCalls<Frame>,
+): Uint8Array[] {
+  return parcel(ParcelKind.tasks, { op, text, headers, keeping: null }, [NO_SLOTS, arena, ...buffers]);
+}
+
 /** Any other command, for a process. */
-export function commandParcel(command: Exclude<ThreadCommand, { op: "run" }>): Uint8Array[] {
+export function commandParcel(command: Exclude<ThreadCommand, { op: "run" | "calls" }>): Uint8Array[] {
   if (command.op !== "link") return parcel(ParcelKind.tasks, command, []);
   const { record, buffers } = linkParts(command.message);
-  return parcel(ParcelKind.tasks, record, [new ArrayBuffer(0), ...buffers]); // the first are slots
+  return parcel(ParcelKind.tasks, record, [NO_SLOTS, ...buffers]);
 }
 
 /** A message about a link, with its bytes beside it. */
@@ -85,19 +98,19 @@ export function stopParcel(slot: number, order: number, count: number): Uint8Arr
 /** The command in a parcel that the relay passed on, without the slots. */
 export function commandFrom(given: Parcel, frames: KeptFrames): ThreadCommand {
   const record = recordOf(given) as unknown as
-    | Exclude<ThreadCommand, { op: "run" }>
-    | { op: "run"; text: string; headers: readonly SerializedHeader[]; keeping: Keeping | null };
+    | Exclude<ThreadCommand, { op: "run" | "calls" }>
+    | { op: "run" | "calls"; text: string; headers: readonly SerializedHeader[]; keeping: Keeping | null };
   if (record.op === "link") {
     const [bytes] = given.buffers;
     return bytes === undefined
       ? record
       : { op: "link", message: { ...record.message, bytes } as LinkMessage };
   }
-  if (record.op !== "run") return record;
-  const { text, headers, keeping } = record;
+  if (!("text" in record)) return record;
+  const { op, text, headers, keeping } = record;
   const [arena = new ArrayBuffer(0), ...piped] = given.buffers;
   const buffers = keeping === null ? piped : frames.complete(piped, keeping);
-  return { op: "run", text, bytes: { arena, buffers, headers } };
+  return { op, text, bytes: { arena, buffers, headers } };
 }
 
 /** A report, for the worker. */
@@ -108,7 +121,7 @@ export function reportParcel(
     const { record, buffers } = linkParts(report.message);
     return parcel(ParcelKind.tasks, record, buffers);
   }
-  if (report.op !== "outcomes") return parcel(ParcelKind.tasks, report, []);
+  if (report.op !== "outcomes" && report.op !== "calls") return parcel(ParcelKind.tasks, report, []);
   const { op, text, bytes: { arena, buffers, headers } } = report;
   return parcel(ParcelKind.tasks, { op, text, headers }, [arena, ...buffers]);
 }
@@ -145,7 +158,9 @@ function taskReport(
   const { op, text, level, slot, timeOrigin, reason, functionHash, headers } = record;
   switch (op) {
     case "outcomes":
+    case "calls":
       check(typeof text === "string" && Array.isArray(headers) && headers.every(isRecord));
+      if (op === "calls") checkCalls(text, sum([arena, ...buffers], ({ byteLength }) => byteLength));
       return { op, text, bytes: { arena, buffers, headers } };
     case "log":
       check(isText(text) && isLevel(level) && typeof slot === "number");
@@ -193,6 +208,22 @@ function linkMessage(given: unknown, bytes: ArrayBuffer): LinkMessage {
       return { kind, id, error };
     default:
       throw new TypeError("There is no such message about a link");
+  }
+}
+
+/** Checks the text of calls (`packed_calls.ts`). Their frames are copied, so they can't exceed what came. */
+function checkCalls(text: string, bytes: number): void {
+  const request: unknown = JSON.parse(text);
+  check(Array.isArray(request));
+  const [id, worker, actor, rows] = request as readonly unknown[];
+  check(isInteger(id) && isText(worker) && isText(actor) && Array.isArray(rows) && rows.length <= CALLS_MAX);
+  for (const row of rows as readonly unknown[]) {
+    check(Array.isArray(row) && row.length % 2 === 1 && row.every(isInteger));
+    for (let at = 2; at < row.length; at += 2) {
+      const length = row[at] as number;
+      bytes -= length;
+      check(length > 0 && bytes >= 0);
+    }
   }
 }
 

@@ -104,7 +104,7 @@ Deno.test("commandFrom gives links of tasks the bytes that lie beside a command"
 });
 
 Deno.test("reportFrom takes the reports of a process, and nothing else that a task may have written", async () => {
-  const reports: readonly Exclude<ThreadReport<Frame>, { op: "outcomes" | "out-of-memory" }>[] = [
+  const reports: readonly Exclude<ThreadReport<Frame>, { op: "outcomes" | "calls" | "out-of-memory" }>[] = [
     { op: "ready", timeOrigin: 1.5 },
     { op: "stray", text: "Error" },
     { op: "log", level: "info", text: "a", slot: -1 },
@@ -150,4 +150,22 @@ Deno.test("outcomesFrom refuses rows that would fail later", () => {
   }
   for (const text of ["{}", "[1]", "[[]]", "null"]) assertThrows(() => outcomesFrom(text), TypeError);
   assertThrows(() => outcomesFrom("junk"), SyntaxError);
+});
+
+Deno.test("reportFrom takes only calls of actors whose frames have come", async () => {
+  const bytes = { arena: new ArrayBuffer(10), buffers: [], headers: [] };
+  const parcelOf = (request: unknown) =>
+    sent(reportParcel({ op: "calls", text: JSON.stringify(request), bytes }));
+  assertEquals(reportFrom(await parcelOf([1, "w", "a", [[-1, 0, 10]]])).op, "calls");
+  const wrongRows = [
+    [[-1, 0, 10], [-1, 0, 10]],
+    [[-1, 0, -5]],
+    [[-1, 0]],
+    [[-1, 0, "1"]],
+    Array(1001).fill([-1]),
+  ];
+  for (const request of [{}, [1, 2, "a", []], ...wrongRows.map((rows) => [1, "w", "a", rows])]) {
+    const given = await parcelOf(request);
+    assertThrows(() => reportFrom(given), TypeError, "wrong fields");
+  }
 });

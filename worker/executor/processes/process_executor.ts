@@ -107,6 +107,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       memoryBytes: options.memoryBytes ?? 0,
       keptBytes: keptBytesOf(options.memoryBytes ?? 0, this.nthreads),
       serveLinks: options.serveLinks,
+      callActor: options.callActor,
       rules: rulesOf(options),
     };
     this.#listener = {

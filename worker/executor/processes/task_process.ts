@@ -12,11 +12,13 @@ import type { ExecutionOutcome, ExecutionRequest, LineLevel, ProcessUsage, StopR
 import { type LinkMessage, type LinkServer, NO_LINKS, type ServeLinks } from "../links.ts";
 import { isRegistered } from "../../../telemetry/api.ts";
 import { TaskPacker, unpackOutcome } from "../inside/handover.ts";
+import { CallServer } from "../inside/packed_calls.ts";
 import { OutcomeKind, type PackedBytes, SLOTS, type ThreadCommand } from "../inside/packing.ts";
 import { StopOrder } from "../inside/slots.ts";
 import { PipedFrames } from "./kept_frames.ts";
 import { launch, type Launched, type ProcessOptions } from "./launch.ts";
 import {
+  answerParcel,
   commandParcel,
   type Frame,
   outcomesFrom,
@@ -174,6 +176,7 @@ export class TaskProcess {
   #suspect: Entry | undefined = undefined;
   readonly #serveLinks: ServeLinks | undefined;
   #links: LinkServer | undefined = undefined;
+  readonly #calls: CallServer<Frame>;
   /** Entries that are to end. */
   readonly #stopped = new Set<Entry>();
   readonly #startedAt = performance.now();
@@ -204,6 +207,11 @@ export class TaskProcess {
     this.sandbox = sandbox;
     this.#listener = listener;
     this.#serveLinks = options.serveLinks;
+    this.#calls = new CallServer(
+      { large: (frame) => frame, post: (part) => this.#pipes.write(answerParcel(part)) },
+      options.callActor,
+      sandbox.permissions,
+    );
     this.#keepsState = options.rules.keepsState;
     this.#tasksPerThread = options.rules.tasksPerThread;
     this.#mostMemory = mostMemory(options.memoryBytes);
@@ -429,7 +437,7 @@ export class TaskProcess {
     return entries;
   }
 
-  #tell(command: Exclude<ThreadCommand, { op: "run" }>): void {
+  #tell(command: Exclude<ThreadCommand, { op: "run" | "calls" }>): void {
     this.#pipes.write(commandParcel(command));
   }
 
@@ -437,6 +445,7 @@ export class TaskProcess {
     const { code, signal } = await this.#pipes.ended;
     this.#isEnded = true;
     this.#links?.close();
+    this.#calls.close();
     clearTimeout(this.#endTimer);
     this.#listener.onEnd(this, {
       code,
@@ -488,6 +497,9 @@ export class TaskProcess {
         if (!entry.hasBegun) this.#noteBegun(entry, this.#progressAt); // outcomes before it are on their way
         return () => listener.onSecede(this, entry.request, seconds);
       }
+      case "calls":
+        this.#calls.handle(report); // it throws if a frame is missing
+        return () => {};
       case "link":
         return () => this.#onLink(report.message);
       case "unusable":

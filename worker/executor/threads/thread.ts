@@ -9,10 +9,11 @@ import { timeOrigin } from "../../../internal/clock.ts";
 import { messageOf } from "../../../internal/errors.ts";
 import type { FunctionHash } from "../../../messages/common.ts";
 import type { Profile } from "../../../messages/profile.ts";
-import type { ExecutionOutcome, ExecutionRequest, LineLevel, StopReason } from "../executor.ts";
+import type { CallActor, ExecutionOutcome, ExecutionRequest, LineLevel, StopReason } from "../executor.ts";
 import { type LinkMessage, type LinkServer, NO_LINKS, type ServeLinks } from "../links.ts";
 import { TaskPacker, unpackOutcome } from "../inside/handover.ts";
 import { Line } from "../inside/line.ts";
+import { CallServer } from "../inside/packed_calls.ts";
 import {
   movedWith,
   OutcomeKind,
@@ -80,6 +81,8 @@ export interface ThreadOptions {
   readonly rules: TaskRules;
   /** Opens links for its tasks, if they can have any. */
   readonly serveLinks: ServeLinks | undefined;
+  /** Calls actors for its tasks. */
+  readonly callActor: CallActor | undefined;
 }
 
 /** One executor thread. */
@@ -106,6 +109,7 @@ export class ExecutorThread {
   #isHeld = false;
   readonly #serveLinks: ServeLinks | undefined;
   #links: LinkServer | undefined = undefined;
+  readonly #calls: CallServer<SharedArrayBuffer>;
   readonly #ended = Promise.withResolvers<void>();
   /** Exit code, once it has exited; its last reports may still be on their way. */
   #code: number | undefined = undefined;
@@ -139,6 +143,7 @@ export class ExecutorThread {
     this.#overlaps = options.rules.tasksPerThread > 1;
     this.#keepsState = options.rules.keepsState;
     this.#serveLinks = options.serveLinks;
+    this.#calls = new CallServer({ large: shared, post: (part) => this.#line.post(part) }, options.callActor);
     this.#freeSlots = Int32Array.from({ length: SLOTS }, (_, i) => SLOTS - 1 - i);
     const { worker, port, mail, slots, startedAt } = launchThread(
       options.entry,
@@ -324,6 +329,7 @@ export class ExecutorThread {
   /** Ends the links of its tasks' clients, so that the scheduler frees their locks and results. */
   closeLinks(): void {
     this.#links?.close();
+    this.#calls.close();
   }
 
   /** Ends it, unless it is inside a synchronous call: that goes on, and Deno only stops listening. */
@@ -399,6 +405,8 @@ export class ExecutorThread {
         return this.#onSecede(this.#entries.inSlot(report.slot));
       case "link":
         return this.#onLink(report.message);
+      case "calls":
+        return this.#calls.handle(report);
       case "unusable":
         this.#reason ??= report.reason;
         this.#functionHash = report.functionHash;

@@ -89,6 +89,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
       heapMib: heapMibOf(options),
       rules: rulesOf(options),
       serveLinks: options.serveLinks,
+      callActor: options.callActor,
     };
     this.#listener = {
       onReady: () => this.#onReady(),

@@ -1,0 +1,139 @@
+/**
+ * What all callers of actors have in common: programs (`client/actors.ts`) and tasks
+ * (`worker/executor/inside/task_actors.ts`).
+ *
+ * @module
+ */
+
+import { codeOf, DistributedError, messageOf } from "../internal/errors.ts";
+import type { Fifo } from "../internal/fifo.ts";
+import { showAs } from "../internal/inspect.ts";
+import type { ActorAddress } from "../protocol/clone_format.ts";
+import type { Serialized } from "../protocol/serialized.ts";
+import { adviseAgainstSending } from "../protocol/unsendable.ts";
+import { deserializeInline, deserializeValue } from "../protocol/values.ts";
+import { sizeOf } from "./actors.ts";
+import type { Address, Key } from "./common.ts";
+import type { TaskArguments } from "./run_spec.ts";
+
+/** Number of the calls that are sent together. */
+export const CALLS_MAX = 1000;
+/** Their bytes. */
+const BYTES_MAX = 2 ** 20;
+
+/** Codes of the errors of links. */
+const LINK_FAILURES = ["COMM_AUTH", "COMM_CLOSED", "TIMEOUT"];
+
+/** A global symbol, as a task's module can import another copy of this package than its worker runs. */
+const ADDRESS = Symbol.for("@dask/distributed/actorAddress");
+
+/**
+ * An actor is gone: its worker was lost, or its thread ended. Its state is gone with it. If a call saw why,
+ * that is the `cause`. A call whose link breaks fails so, too, though the actor may still be there.
+ *
+ * ```ts
+ * import { ActorLostError, Client } from "jsr:@dask/distributed";
+ *
+ * await using client = await Client.connect();
+ * using actor = await client.actor(() => ({ stop: () => Deno.exit() }));
+ * const error = await actor.stop().catch((reason: unknown) => reason);
+ * console.log(error instanceof ActorLostError); // true
+ * ```
+ */
+export class ActorLostError extends DistributedError {
+  /** Key of the task that made the actor. */
+  readonly key: Key;
+  /** Address of the worker that had it; undefined if it was lost before the program heard of it. */
+  readonly worker: Address | undefined;
+
+  /** Made by whoever calls the actor. */
+  constructor(key: Key, worker: Address | undefined, begun?: string, options?: ErrorOptions) {
+    const call = begun === undefined ? "" : `. Whether it had begun "${begun}" is not known`;
+    const place = worker === undefined ? "" : ` on ${worker}`;
+    const why = options?.cause === undefined ? "" : ` (${messageOf(options.cause)})`;
+    const hope = LINK_FAILURES.includes(codeOf(options?.cause))
+      ? ". If only the link broke, later calls find it again"
+      : "";
+    super("ACTOR_LOST", `Actor "${key}"${place} is lost, and its state with it${why}${call}${hope}`, options);
+    this.key = key;
+    this.worker = worker;
+  }
+}
+
+/** Does the work behind a handle. */
+export interface ActorCaller {
+  /** Task that made the actor. */
+  readonly key: Key;
+  /** Calls a method after all earlier calls. The arguments are taken as they are now. */
+  call(method: string, args: readonly unknown[]): Promise<unknown>;
+  /** The handle is about to be sent. Returns where the actor lives. */
+  share(): ActorAddress;
+  /** The handle was disposed of. */
+  release(): void;
+}
+
+/** What `console.log` and serializers see of a handle. */
+class Actor {
+  readonly #key: Key;
+
+  constructor(key: Key) {
+    this.#key = key;
+  }
+
+  get key(): Key {
+    return this.#key;
+  }
+}
+
+showAs(Actor.prototype, ({ key }) => ({ key }));
+adviseAgainstSending(
+  Actor.prototype,
+  "an actor can only be an argument of a task in TypeScript, or of an actor; else send its key, for getActor()",
+);
+
+/** Returns an object that has a method of any name, which calls that of the actor. */
+export function handleOf(caller: ActorCaller): object {
+  const methods = new Map<string | symbol, unknown>([
+    [Symbol.dispose, () => caller.release()],
+    [ADDRESS, () => caller.share()],
+    // JavaScript calls these by itself, and nobody would await such a call of the actor.
+    [Symbol.toPrimitive, () => `Actor "${caller.key}"`],
+    ["toJSON", () => ({ key: caller.key })],
+  ]);
+  return new Proxy(new Actor(caller.key), {
+    get: (target, name) => {
+      if (typeof name !== "string") return methods.get(name) ?? Reflect.get(target, name, target);
+      if (name === "then") return undefined; // it must not look like a promise
+      let method = methods.get(name);
+      if (method === undefined) {
+        method = (...args: unknown[]) => caller.call(name, args);
+        methods.set(name, method);
+      }
+      return method;
+    },
+    set: () => false,
+  });
+}
+
+/** If an object that is about to be sent is a handle, returns where its actor lives. */
+export function shareActor(object: object): ActorAddress | undefined {
+  return (object as { readonly [ADDRESS]?: () => ActorAddress })[ADDRESS]?.();
+}
+
+/** Removes and returns the first calls of a queue: as many as are sent together. */
+export function takeCalls<Call extends { readonly args: TaskArguments }>(waiting: Fifo<Call>): Call[] {
+  let count = 0;
+  let bytes = 0;
+  for (; count < Math.min(waiting.size, CALLS_MAX); count++) {
+    bytes += sizeOf((waiting.at(count) as Call).args);
+    if (count > 0 && bytes > BYTES_MAX) break;
+  }
+  const calls = waiting.slice(0, count);
+  waiting.drop(count);
+  return calls;
+}
+
+/** Returns what a call has returned. */
+export function deserializeResult(result: Uint8Array | Serialized): unknown { // hot: per call
+  return result instanceof Uint8Array ? deserializeInline(result) : deserializeValue(result);
+}

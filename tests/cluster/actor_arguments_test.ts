@@ -1,0 +1,202 @@
+/** Actors as arguments: in threads, in processes, and in a `TestCluster`. */
+
+import { assert, assertEquals, assertNotEquals, assertRejects, assertThrows } from "@std/assert";
+import { collectAtOnce } from "../../internal/garbage.ts";
+import {
+  type Actor,
+  ActorLostError,
+  type Client,
+  Config,
+  registerErrorClass,
+  TaskTimeoutError,
+  workerClient,
+} from "../../mod.ts";
+import { TestCluster } from "../../testing.ts";
+import { startCluster } from "../../testing/clusters/cluster.ts";
+import { RuledPki } from "../../testing/pki/rules.ts";
+
+class Notes {
+  readonly #all: unknown[] = [];
+  add(note: unknown) {
+    return this.#all.push(note);
+  }
+  take() {
+    return this.#all.splice(0);
+  }
+  tell(other: { add(note: unknown): Promise<number> }) {
+    return other.add("told");
+  }
+  fail() {
+    throw Object.assign(new (class NotesFull extends RangeError {})("full"), { size: 3 });
+  }
+  hang() {
+    return new Promise((resolve) => setTimeout(resolve, 3_600_000));
+  }
+}
+
+class NotesFull extends RangeError {}
+registerErrorClass(NotesFull);
+
+const on = (client: Client, worker: string) => client.with({ workers: [worker] });
+const addOne = (notes: Actor<Notes>) => notes.add(1);
+
+async function startWith(executor: "threads" | "processes") {
+  // So a stopped task ends only by its error, and has the time to clean up.
+  const config = new Config().with({ "distributed.worker.cancel-grace": "1h" }, "a test");
+  const cluster = await startCluster({ nWorkers: 0 });
+  for (const _ of [0, 1]) await cluster.addWorker({ executor, config });
+  return cluster;
+}
+
+/** Each has two workers with one thread. */
+const CLUSTERS: Readonly<Record<string, () => Promise<AsyncDisposable & { readonly client: Client }>>> = {
+  "threads": () => startWith("threads"),
+  "processes": () => startWith("processes"),
+  "TestCluster": () => TestCluster.start({ nWorkers: 2, threadsPerWorker: 1 }),
+};
+
+for (const [name, start] of Object.entries(CLUSTERS)) {
+  Deno.test(`An actor is an argument of tasks, on its worker and on others (${name})`, async (t) => {
+    await using cluster = await start();
+    const { client } = cluster;
+    const workers = Object.keys(await client.nthreads());
+    const places = workers.map((worker) => on(client, worker));
+    const notes = await client.actor(Notes);
+
+    await t.step("calls keep their order, and their arguments as they were", async () => {
+      const write = async ({ notes }: { notes: Actor<Notes> }) => {
+        const large = new Uint8Array(200_000);
+        const calls = [1, 2, 3].map((n) => notes.add(large.fill(n)));
+        for (let i = 0; i < 1100; i++) calls.push(notes.add(i));
+        await Promise.all([...calls, notes.add("x".repeat(100_000))]);
+        return (await notes.take()).map((note) => note instanceof Uint8Array ? note.reverse()[0] : note);
+      };
+      for (const place of places) {
+        const expected = [1, 2, 3, ...Array(1100).keys(), "x".repeat(100_000)];
+        assertEquals(await place.submit(write, { notes }).result(), expected);
+      }
+    });
+
+    await t.step("equal tasks all run, unless they are said to be pure", async () => {
+      assertEquals(new Set(await client.gather(client.map(addOne, [notes, notes]))), new Set([1, 2]));
+      assertEquals(await client.gather(client.with({ pure: true }).map(addOne, [notes, notes])), [3, 3]);
+      const [first, second, ...plain] = client.map((_: object) => 1, [
+        notes,
+        notes,
+        new Date(0),
+        new Date(0),
+      ]);
+      assertNotEquals(first?.key, second?.key);
+      assertEquals(plain[0]?.key, plain[1]?.key);
+      await notes.take();
+    });
+
+    await t.step("an error keeps its class and fields", async () => {
+      const look = (notes: Actor<Notes>) =>
+        notes.fail().catch((error) => [error instanceof RangeError, error.size]);
+      for (const place of places) assertEquals(await place.submit(look, notes).result(), [true, 3]);
+      await assertRejects(() => client.submit((notes) => notes.fail(), notes).result(), NotesFull, "full");
+    });
+
+    await t.step("actors, clients of tasks and Client.run take it, too", async () => {
+      using keeper = await client.actor((kept: Actor<Notes>) => ({ add: () => kept.add(1) }), notes);
+      assertEquals(await keeper.add(), 1);
+      const passOn = async (notes: Actor<Notes>) =>
+        await (await workerClient()).submit((notes) => notes.add(1), notes).result();
+      assertEquals(await client.submit(passOn, notes).result(), 2);
+      assertEquals(Object.values(await client.run(addOne, notes)).sort(), [3, 4]);
+      await assertRejects(
+        () => client.submit((notes) => notes, notes).result(),
+        Error,
+        "only be an argument",
+      );
+      await notes.take();
+    });
+
+    await t.step("a task that is stopped gets an error, and can clean up", async () => {
+      using slow = await client.actor(Notes);
+      assertEquals([await slow.tell(notes), await client.submit((a, b) => a.tell(b), slow, notes).result()], [
+        1,
+        2,
+      ]);
+      const wait = async (slow: Actor<Notes>, notes: Actor<Notes>) => {
+        try {
+          await Promise.all([slow.hang(), notes.add("waits")]);
+        } catch (error) {
+          await notes.add((error as { code: string }).code);
+        }
+      };
+      const waiting = client.submit(wait, slow, notes);
+      while (!(await notes.take()).includes("waits"));
+      await waiting.cancel();
+      while (!(await notes.take()).includes("CANCELLED"));
+      const limited = client.with({ timeout: "50ms" }).submit(addOne, slow);
+      await assertRejects(() => limited.result(), TaskTimeoutError);
+    });
+
+    await t.step("calls fail when the program has disposed of it", async () => {
+      const endless = async (notes: Actor<Notes>) => {
+        for (;;) await notes.take();
+      };
+      const tasks = places.map((place) => place.submit(endless, notes));
+      notes[Symbol.dispose]();
+      for (const task of tasks) await assertRejects(() => task.result(), ActorLostError);
+      assertThrows(() => client.submit(addOne, notes), TypeError, "it was disposed of");
+    });
+  });
+}
+
+Deno.test("An actor that was passed stays when its program no longer refers to it", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  const begin = async () => {
+    await client.with({ key: "unused" }).actor(Notes);
+    return on(client, "w1").submit(addOne, await client.actor(Notes));
+  };
+  const task = await begin();
+  do collectAtOnce(); while (Object.values(await client.hasWhat()).flat().some((key) => key === "unused"));
+  await cluster.addWorker();
+  assertEquals(await task.result(), 1);
+});
+
+Deno.test("Tasks wait for an actor whose machine has vanished only until the scheduler knows", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 2, threadsPerWorker: 1 });
+  const { client } = cluster;
+  const [home = "", other = ""] = cluster.workers.keys();
+  using notes = await on(client, home).actor(Notes);
+  const call = () => on(client, other).submit(addOne, notes).result();
+  assertEquals(await call(), 1);
+  cluster.killWorker(home, { silently: true });
+  await assertRejects(call, ActorLostError, 'Whether it had begun "add" is not known');
+  await assertRejects(() => notes.add(1), ActorLostError);
+  while (Object.keys(await client.nthreads()).length > 1) await cluster.advance("1s");
+  const known = cluster.now;
+  await assertRejects(call, ActorLostError);
+  assert(cluster.now - known < 1000); // virtual time
+});
+
+Deno.test("Tasks call an actor of their own worker only if their client could", async () => {
+  const pki = await RuledPki.make();
+  const units = { scheduler: "schedulers", worker: "workers", client: "users" };
+  await using cluster = await startCluster({ nWorkers: 0, securityOf: (role) => pki.security(units[role]) });
+  const callAs = async (unit: string) => {
+    const { cert, key } = await pki.pair(unit);
+    const security = { ...await pki.security("workers"), tlsClientCert: cert, tlsClientKey: key };
+    await using _worker = await cluster.addWorker({ security });
+    using notes = await cluster.client.actor(Notes);
+    return await cluster.client.submit(addOne, notes).result();
+  };
+  assertEquals(await callAs("users"), 1);
+  await assertRejects(() => callAs("workers"), Error, "is a worker");
+  await assertRejects(() => callAs("watchers"), Error, 'refuses "actor_execute"');
+});
+
+Deno.test("Tasks call no actor without the permission net, or if the worker blocks that", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  const config = new Config().with({ "distributed.worker.blocked-handlers": ["actor_execute"] }, "a test");
+  await cluster.addWorker({ executor: "processes", config });
+  using notes = await cluster.client.actor(Notes);
+  const call = (permissions: string) => cluster.client.with({ permissions }).submit(addOne, notes).result();
+  await assertRejects(() => call("none"), Error, "Requires net access");
+  await assertRejects(() => call("net"), Error, "actor_execute");
+});

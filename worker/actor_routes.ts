@@ -1,0 +1,140 @@
+/**
+ * Passes the calls of tasks on to their actors, on this worker or on others. A task may call what its client
+ * could (`task_links.ts`, `docs/decisions/0143-actors-as-arguments.md`).
+ *
+ * @module
+ */
+
+import { CommAuthError, isLinkFailure } from "../comm/errors.ts";
+import type { LinkOptions } from "../comm/link_options.ts";
+import type { Platform } from "../comm/platform.ts";
+import type { Scope } from "../internal/scope.ts";
+import { noteDropped } from "../internal/shared_memory.ts";
+import { type ActorReplies, type ActorReply, sizeOf } from "../messages/actors.ts";
+import type { Address } from "../messages/common.ts";
+import type { Permissions } from "../messages/permissions.ts";
+import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
+import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
+import { encodeError } from "../protocol/remote_error.ts";
+import { ConnectionPool } from "../rpc/pool.ts";
+import type { Actors } from "./actors.ts";
+import type { CallActor, TaskCalls } from "./executor/executor.ts";
+import { checkNet, type ClientLinks } from "./task_links.ts";
+
+const { actor_execute: EXECUTE } = WORKER_OPERATIONS;
+
+/** Parts of {@linkcode ActorRoutes}. */
+export interface ActorRoutesParts {
+  /** Time and links. */
+  readonly platform: Platform;
+  /** Owns the calls under way. */
+  readonly scope: Scope;
+  /** Address of this worker. */
+  readonly contact: Address;
+  /** Its actors. */
+  readonly actors: Pick<Actors, "call">;
+  /** Operations that it refuses. */
+  readonly blockedHandlers: readonly string[];
+  /** Options of its own links. */
+  readonly links: LinkOptions;
+  /** Has the certificate of its tasks. */
+  readonly taskLinks: Pick<ClientLinks, "options">;
+  /** Address of its scheduler. */
+  readonly scheduler: Address;
+  /** Its own links, by which it asks the scheduler. */
+  readonly pool: Pick<ConnectionPool, "call">;
+}
+
+type OnPart = (part: ActorReplies) => void;
+
+/** The routes from one worker to actors. */
+export class ActorRoutes {
+  readonly #parts: ActorRoutesParts;
+  /** Links by their certificates. A reload can give tasks others while calls are under way. */
+  readonly #pools = new Map<LinkOptions["context"], ConnectionPool>();
+  /** Workers that the scheduler has named, and that have neither left nor failed since. */
+  readonly #members = new Set<Address>();
+
+  constructor(parts: ActorRoutesParts) {
+    this.#parts = parts;
+  }
+
+  /** See {@linkcode CallActor}. */
+  readonly call: CallActor = (request, onPart, signal, permissions) => {
+    const { scope } = this.#parts;
+    if (!scope.signal.aborted) scope.add(() => this.#answer(request, onPart, signal, permissions));
+  };
+
+  async #answer(
+    request: TaskCalls,
+    onPart: OnPart,
+    signal: AbortSignal,
+    permissions?: Permissions,
+  ): Promise<void> {
+    let open = request.calls.length;
+    const pass: OnPart = (part) => {
+      onPart(part);
+      open -= part.replies.length;
+    };
+    try {
+      if (permissions !== undefined) checkNet(request.worker, permissions);
+      const { context } = await this.#parts.taskLinks.options();
+      if (!this.#isDirect(request.worker)) return await this.#callByLink(context, request, pass, signal);
+      for await (const part of this.#parts.actors.call(request.actor, request.calls, signal)) pass(part);
+    } catch (error) {
+      if (signal.aborted) return;
+      const isLost = isLinkFailure(error) && !(error instanceof CommAuthError);
+      if (isLost) this.#members.delete(request.worker);
+      const reply: ActorReply = { status: isLost ? "lost" : "error", exception: encodeError(error) };
+      onPart({ replies: Array.from({ length: open }, () => reply), hasMore: false });
+    }
+  }
+
+  /** Whether calls need no link. Those that this worker might refuse go through its server. */
+  #isDirect(worker: Address): boolean {
+    const { contact, links, blockedHandlers } = this.#parts;
+    return worker === contact && links.context?.trust.rules === undefined &&
+      !blockedHandlers.includes(EXECUTE.op);
+  }
+
+  async #callByLink(
+    context: LinkOptions["context"],
+    { worker, actor, calls }: TaskCalls,
+    onPart: OnPart,
+    signal: AbortSignal,
+  ): Promise<void> {
+    if (!this.#members.has(worker)) { // else each task would wait for a dial to a machine that is gone
+      const { pool, scheduler } = this.#parts;
+      const holders = await pool.call(scheduler, SCHEDULER_OPERATIONS.who_has, { keys: [actor] }, signal);
+      if (!Object.values(holders).flat().includes(worker)) return onPart({ replies: [], hasMore: false });
+      this.#members.add(worker);
+    }
+    this.#parts.scope.signal.throwIfAborted(); // nobody would close a new pool
+    const pass: OnPart = (part) => {
+      for (const reply of part.replies) if (reply.status === "OK") noteDropped(sizeOf(reply.result));
+      onPart(part);
+    };
+    pass(await this.#poolWith(context).call(worker, EXECUTE, { actor, calls }, signal, undefined, pass));
+  }
+
+  #poolWith(context: LinkOptions["context"]): ConnectionPool {
+    let pool = this.#pools.get(context);
+    if (pool === undefined) {
+      const { links, platform } = this.#parts;
+      pool = new ConnectionPool({ ...links, context, expect: "worker", platform });
+      this.#pools.set(context, pool);
+    }
+    return pool;
+  }
+
+  /** A worker has left. Calls that wait for it fail. */
+  remove(worker: Address): void {
+    this.#members.delete(worker);
+    for (const pool of this.#pools.values()) pool.remove(worker);
+  }
+
+  /** Ends all links, after the scope was aborted. Idempotent. */
+  async close(): Promise<void> {
+    await Promise.all(this.#pools.values().map((pool) => pool.close()));
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Carries the calls that tasks make of actors to the worker's main thread, and the answers back. They are
+ * packed like tasks, so threads share large frames.
+ *
+ * @module
+ */
+
+import { noteDropped } from "../../../internal/shared_memory.ts";
+import { sum } from "../../../internal/sum.ts";
+import type { ActorReplies, ActorReply } from "../../../messages/actors.ts";
+import type { Address, Key } from "../../../messages/common.ts";
+import type { Permissions } from "../../../messages/permissions.ts";
+import {
+  fromInline,
+  isMarked,
+  PayloadKind,
+  payloadOfKind,
+  toInline,
+} from "../../../protocol/payload_kinds.ts";
+import type { Serialized } from "../../../protocol/serialized.ts";
+import type { CallActor, TaskCalls } from "../executor.ts";
+import { Copied, type PackedBytes, type PackedCalls, Packer, unpackPayload } from "./packing.ts";
+
+/** A payload: the index of its header, then place and length of each frame. */
+type Row = [header: number, ...places: number[]];
+
+/** The text of calls. */
+type Request = readonly [id: number, worker: Address, actor: Key, calls: readonly Row[]];
+
+/** The text of a part of their answer. */
+type Part = readonly [id: number, hasMore: boolean, replies: readonly PackedReply[]];
+type PackedReply = readonly [status: ActorReply["status"], payload: Row | null];
+
+/** One end. */
+interface End<Large> {
+  /** Makes of a large frame what is sent. */
+  readonly large: (frame: Uint8Array) => Large;
+  /** Sends to the other end. */
+  readonly post: (message: PackedCalls<Large>) => void;
+}
+
+/** The end at which tasks run. */
+export class CallSender<Large> {
+  readonly #end: End<Large>;
+  readonly #packer: Packer<Large>;
+  readonly #open = new Map<number, (part: ActorReplies) => void>();
+  #count = 0;
+
+  constructor(end: End<Large>) {
+    this.#end = end;
+    this.#packer = new Packer(end.large);
+  }
+
+  /** Sends calls. Their memory is not looked at afterwards, unless it is shared. */
+  send({ worker, actor, calls }: TaskCalls, onPart: (part: ActorReplies) => void): void {
+    const request: Request = [++this.#count, worker, actor, calls.map((args) => pack(this.#packer, args))];
+    this.#open.set(this.#count, onPart);
+    this.#end.post({ op: "calls", text: JSON.stringify(request), bytes: this.#packer.take() });
+  }
+
+  /** Takes a part of an answer. */
+  handle({ text, bytes }: PackedCalls): void {
+    const [id, hasMore, replies] = JSON.parse(text) as Part;
+    const onPart = this.#open.get(id);
+    if (!hasMore) this.#open.delete(id);
+    onPart?.({ replies: replies.map((reply) => unpackReply(bytes, reply)), hasMore });
+    notePassed(bytes);
+  }
+}
+
+/** The worker's end, for one thread or process. */
+export class CallServer<Large> {
+  readonly #end: End<Large>;
+  readonly #callActor: CallActor;
+  readonly #permissions: Permissions | undefined;
+  readonly #closed = new AbortController();
+  #packer: Packer<Large> | undefined = undefined;
+
+  /** @param permissions Those of the tasks. Default: the worker's. */
+  constructor(end: End<Large>, callActor: CallActor = findNone, permissions?: Permissions) {
+    this.#end = end;
+    this.#callActor = callActor;
+    this.#permissions = permissions;
+  }
+
+  /** Takes calls. Those of a process must have been checked. */
+  handle({ text, bytes }: PackedCalls): void {
+    const [id, worker, actor, rows] = JSON.parse(text) as Request;
+    const calls = rows.map((row) => { // hot: per call
+      const args = unpackPayload(bytes, row[0], row, 1, Copied.small);
+      return toInline(args) ?? args;
+    });
+    const onPart = (part: ActorReplies) => this.#answer(id, part);
+    this.#callActor({ worker, actor, calls }, onPart, this.#closed.signal, this.#permissions);
+    notePassed(bytes);
+  }
+
+  #answer(id: number, { replies, hasMore }: ActorReplies): void {
+    if (this.#closed.signal.aborted) return;
+    const packer = this.#packer ??= new Packer(this.#end.large);
+    const part: Part = [id, hasMore, replies.map((reply) => packReply(packer, reply))];
+    this.#end.post({ op: "calls", text: JSON.stringify(part), bytes: packer.take() });
+  }
+
+  /** Gives up all calls, as the thread or process has ended. */
+  close(): void {
+    this.#closed.abort();
+  }
+}
+
+const findNone: CallActor = (_request, onPart) => onPart({ replies: [], hasMore: false });
+
+function pack<Large>(packer: Packer<Large>, value: Uint8Array | Serialized): Row { // hot: per call
+  const row: Row = [0];
+  row[0] = packer.payload(value instanceof Uint8Array ? payloadOf(value) : value, row);
+  return row;
+}
+
+/** Plain arguments can be large, so they are not copied. */
+function payloadOf(inline: Uint8Array): Serialized {
+  return isMarked(inline) ? fromInline(inline) : payloadOfKind(PayloadKind.plain, inline);
+}
+
+function packReply<Large>(packer: Packer<Large>, reply: ActorReply): PackedReply { // hot: per call
+  const payload = reply.status === "OK" ? reply.result : reply.exception;
+  return [reply.status, payload === undefined ? null : pack(packer, payload)];
+}
+
+function unpackReply(bytes: PackedBytes, [status, row]: PackedReply): ActorReply { // hot: per call
+  if (row === null) return { status: "lost" };
+  const payload = unpackPayload(bytes, row[0], row, 1, Copied.shared);
+  return status === "OK" ? { status, result: payload } : { status, exception: payload };
+}
+
+/** Nobody keeps the large frames of a message. */
+function notePassed({ buffers }: PackedBytes): void {
+  noteDropped(sum(buffers, ({ byteLength }) => byteLength));
+}

@@ -1,0 +1,152 @@
+/**
+ * The actors that tasks get as arguments. Their calls need no client: the worker passes them on
+ * (`docs/decisions/0143-actors-as-arguments.md`).
+ *
+ * @module
+ */
+
+import { DistributedError } from "../../../internal/errors.ts";
+import { Fifo } from "../../../internal/fifo.ts";
+import {
+  ActorLostError,
+  deserializeResult,
+  handleOf,
+  shareActor,
+  takeCalls,
+} from "../../../messages/actor_handles.ts";
+import type { ActorReplies, ActorReply } from "../../../messages/actors.ts";
+import type { Address, Key } from "../../../messages/common.ts";
+import type { TaskArguments } from "../../../messages/run_spec.ts";
+import type { ActorAt } from "../../../protocol/clone_format.ts";
+import { ErrorBuilder } from "../../../protocol/error_builder.ts";
+import { decodeError } from "../../../protocol/remote_error.ts";
+import { Serialized } from "../../../protocol/serialized.ts";
+import { serializeArguments } from "../../../protocol/values.ts";
+import type { TaskCalls } from "../executor.ts";
+
+const ERRORS = new ErrorBuilder();
+
+/** Parts of {@linkcode TaskActors}. */
+export interface TaskActorsParts {
+  /** Sends calls, and copies their arguments at once. `onPart` gets the answer, in later turns. */
+  readonly send: (request: TaskCalls, onPart: (part: ActorReplies) => void) => void;
+  /** Resolves if the calling task is to end at once. It is one promise for each task; undefined outside. */
+  readonly stopOfCaller: () => Promise<void> | undefined;
+}
+
+/** The actor that calls are for. */
+type Target = Omit<TaskCalls, "calls">;
+
+/** A call that was not answered yet. */
+interface Call {
+  readonly method: string;
+  readonly args: TaskArguments;
+  readonly answer: PromiseWithResolvers<unknown>;
+  /** The calls that its task waits for. One that is not among them was given up. */
+  readonly awaited: Set<Call> | undefined;
+}
+
+/** Calls actors for the tasks of one thread. */
+export class TaskActors {
+  readonly #parts: TaskActorsParts;
+  /** For each actor with calls under way: those that wait for their answer. That keeps the order. */
+  readonly #queues = new Map<string, Fifo<Call>>();
+  /** The calls that each task waits for, by the promise of its stop. */
+  readonly #awaited = new WeakMap<Promise<void>, Set<Call>>();
+
+  constructor(parts: TaskActorsParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether calls are under way. */
+  get isBusy(): boolean {
+    return this.#queues.size > 0;
+  }
+
+  /** Returns the handle of an actor. It does not keep the actor, so to dispose of it does nothing. */
+  readonly at: ActorAt = (address) => {
+    const target = { worker: address.worker as Address, actor: address.key as Key };
+    const name = `${target.worker} ${target.actor}`;
+    return handleOf({
+      key: target.actor,
+      call: (method, args) => this.#call(name, target, method, args),
+      share: () => address,
+      release: () => {},
+    });
+  };
+
+  #call(name: string, target: Target, method: string, given: readonly unknown[]): Promise<unknown> {
+    const args = serializeArguments([method, ...given], shareActor);
+    const queue = this.#queues.get(name);
+    const call: Call = {
+      method,
+      args: queue === undefined ? args : snapshotOf(args),
+      answer: Promise.withResolvers(),
+      awaited: this.#awaitedByCaller(),
+    };
+    call.awaited?.add(call);
+    if (queue !== undefined) queue.push(call);
+    else {
+      this.#send(name, target, [call]);
+      this.#queues.set(name, new Fifo());
+    }
+    return call.answer.promise;
+  }
+
+  /** A task that is stopped gets an error for these. Else its thread would have to be replaced. */
+  #awaitedByCaller(): Set<Call> | undefined {
+    const stop = this.#parts.stopOfCaller();
+    if (stop === undefined) return undefined;
+    const known = this.#awaited.get(stop);
+    if (known !== undefined) return known;
+    const calls = new Set<Call>();
+    this.#awaited.set(stop, calls);
+    void stop.then(() => giveUp(calls));
+    return calls;
+  }
+
+  #send(name: string, target: Target, calls: Call[]): void {
+    this.#parts.send({ ...target, calls: calls.map(({ args }) => args) }, ({ replies, hasMore }) => {
+      const ended = calls.splice(0, hasMore ? replies.length : Infinity);
+      ended.forEach((call, i) => settle(target, call, replies[i]));
+      if (!hasMore) this.#sendNext(name, target);
+    });
+  }
+
+  #sendNext(name: string, target: Target): void {
+    const queue = this.#queues.get(name) as Fifo<Call>;
+    while (queue.size > 0) {
+      const calls = takeCalls(queue).filter((call) => call.awaited?.has(call) !== false);
+      if (calls.length > 0) return this.#send(name, target, calls);
+    }
+    this.#queues.delete(name);
+  }
+}
+
+/** The task may change its arrays while the call waits. */
+function snapshotOf(args: TaskArguments): TaskArguments {
+  if (args instanceof Uint8Array || args.frames.length === 1) return args; // the encoder's own memory
+  return new Serialized(args.header, args.frames.map((frame) => frame.slice()));
+}
+
+function giveUp(calls: Set<Call>): void {
+  for (const { method, answer } of calls) {
+    answer.promise.catch(() => {}); // the task may end before it has awaited them all
+    answer.reject(new DistributedError("CANCELLED", `Gave up waiting for "${method}": the task was stopped`));
+  }
+  calls.clear();
+}
+
+/** @param reply Undefined if the actor was lost before the call began. */
+function settle({ actor, worker }: Target, call: Call, reply: ActorReply | undefined): void { // hot: per call
+  const { method, answer, awaited } = call;
+  if (awaited?.delete(call) === false) return;
+  try {
+    if (reply?.status === "OK") return answer.resolve(deserializeResult(reply.result));
+    const cause = reply?.exception && ERRORS.buildToPassOn(decodeError(reply.exception));
+    if (reply?.status === "error") return answer.reject(cause);
+    answer.reject(new ActorLostError(actor, worker, reply && method, cause && { cause }));
+  } catch (error) {
+    answer.reject(error); // the answer can't be read
+  }
+}
