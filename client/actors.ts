@@ -15,7 +15,7 @@ import {
   ActorLostError,
   deserializeResult,
   handleOf,
-  shareActor,
+  serializeCall,
   takeCalls,
 } from "../messages/actor_handles.ts";
 import { type ActorReplies, type ActorReply, OUT_OF_REACH, type RelayedCalls } from "../messages/actors.ts";
@@ -48,7 +48,7 @@ const RETRY_MS = 50;
 const PROBE = serializeArguments([null]);
 
 /** Keeps actors that were sent. Tasks may call them when the program no longer refers to them. */
-const sharedActors = new WeakMap<Session, Set<RemoteActor>>();
+const sentActors = new WeakMap<Session, Set<RemoteActor>>();
 
 /** What makes an actor: a class, or a function that returns the object. */
 export type ActorMaker<P extends readonly unknown[], T extends object> =
@@ -58,6 +58,7 @@ export type ActorMaker<P extends readonly unknown[], T extends object> =
 /**
  * The methods of an object that lives on a worker. Each returns a promise. It is made by
  * {@linkcode Client.actor}. A method `toJSON` is left out: `JSON.stringify` shows the key of an actor.
+ * It can be an argument of tasks and of other actors, which call it in the same way.
  *
  * ```ts
  * import { type Actor, Client } from "jsr:@dask/distributed";
@@ -175,18 +176,18 @@ export class RemoteActor implements ActorCaller {
     return keyOfFuture(this.#future);
   }
 
-  /** See {@linkcode ActorCaller.share}. */
-  share(): ActorAddress {
+  /** See {@linkcode ActorCaller.addressToSend}. */
+  addressToSend(): ActorAddress {
     const { key } = this;
     if (isReleased(this.#future)) throw wrongArgument(`Cannot send actor "${key}": it was disposed of`);
-    sharedActors.set(this.#session, (sharedActors.get(this.#session) ?? new Set<RemoteActor>()).add(this));
+    sentActors.set(this.#session, (sentActors.get(this.#session) ?? new Set<RemoteActor>()).add(this));
     // Another program may have had it made again.
     return { key, worker: stateOf(this.#future).workers[0] ?? this.#worker as Address };
   }
 
   /** Gives the actor up. Calls that wait fail. */
   release(): void {
-    sharedActors.get(this.#session)?.delete(this);
+    sentActors.get(this.#session)?.delete(this);
     this.#future.release();
     this.#session.changes.tell([stateOf(this.#future)]); // the machine does not report its own releases
   }
@@ -195,8 +196,7 @@ export class RemoteActor implements ActorCaller {
   call(method: string, given: readonly unknown[]): Promise<unknown> {
     this.#session.checkOpen();
     extractFutures(given, () => "actors take values: await its result() first");
-    const serialized = serializeArguments([method, ...given], shareActor);
-    const args = argumentsToSend(serialized, this.#session.sharesMemory);
+    const args = argumentsToSend(serializeCall(method, given), this.#session.sharesMemory);
     const { signal, timeout } = this.#limits;
     if (signal === undefined && timeout === undefined) return this.#enqueue(method, args, undefined);
     return this.#callWithinLimits(method, args);

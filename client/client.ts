@@ -399,9 +399,10 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    * {@linkcode Client.submit}. The object has a thread of its own on the worker. The calls of one program
    * begin in their order, each when the one before has ended; those of several programs take turns.
    *
-   * The object is released when the program disposes of the actor, or loses it. If its worker is lost, calls
-   * fail with {@linkcode ActorLostError}. With `client.with({ retries: 3 })` the next call has it made anew,
-   * up to three times: with the same arguments, and without what it remembered.
+   * The object is released when the program disposes of the actor, or loses one that it never passed to a
+   * task or to another actor. If its worker is lost, calls fail with {@linkcode ActorLostError}. With
+   * `client.with({ retries: 3 })` the next call has it made anew, up to three times: with the same arguments,
+   * and without what it remembered.
    *
    * ```ts
    * import { Client } from "jsr:@dask/distributed";

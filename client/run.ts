@@ -8,7 +8,7 @@ import type { Deadline } from "../internal/deadline.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
 import { FUNCTION } from "../internal/kinds.ts";
 import { checkArgument } from "../internal/options.ts";
-import { shareActor } from "../messages/actor_handles.ts";
+import { sendActor } from "../messages/actor_handles.ts";
 import { type Address, isRecord, type Key } from "../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { decodeError } from "../protocol/remote_error.ts";
@@ -79,7 +79,7 @@ export async function runOnWorkers(
   session.checkOpen();
   const { name, body } = functionBody(fn);
   extractFutures(args, () => "run takes values: await its result() first");
-  const serialized = serializeArguments(args, shareActor);
+  const serialized = serializeArguments(args, sendActor);
   const msg = { op: "run", body, args: argumentsToSend(serialized, session.sharesMemory) };
   const what = `"${name}" on workers`;
   using deadline = session.deadline(options, what);

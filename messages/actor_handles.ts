@@ -11,7 +11,7 @@ import { showAs } from "../internal/inspect.ts";
 import type { ActorAddress } from "../protocol/clone_format.ts";
 import type { Serialized } from "../protocol/serialized.ts";
 import { adviseAgainstSending } from "../protocol/unsendable.ts";
-import { deserializeInline, deserializeValue } from "../protocol/values.ts";
+import { deserializeInline, deserializeValue, serializeArguments } from "../protocol/values.ts";
 import { sizeOf } from "./actors.ts";
 import type { Address, Key } from "./common.ts";
 import type { TaskArguments } from "./run_spec.ts";
@@ -21,7 +21,7 @@ export const CALLS_MAX = 1000;
 /** Their bytes. */
 const BYTES_MAX = 2 ** 20;
 
-/** Codes of the errors of links. */
+/** Codes of what `isLinkFailure` in `comm/` takes: a task gets such an error without its class. */
 const LINK_FAILURES = ["COMM_AUTH", "COMM_CLOSED", "TIMEOUT"];
 
 /** A global symbol, as a task's module can import another copy of this package than its worker runs. */
@@ -29,7 +29,8 @@ const ADDRESS = Symbol.for("@dask/distributed/actorAddress");
 
 /**
  * An actor is gone: its worker was lost, or its thread ended. Its state is gone with it. If a call saw why,
- * that is the `cause`. A call whose link breaks fails so, too, though the actor may still be there.
+ * that is the `cause`. A call whose link breaks fails so, too, though the actor may still be there. So
+ * does the call of a task when the program has disposed of the actor.
  *
  * ```ts
  * import { ActorLostError, Client } from "jsr:@dask/distributed";
@@ -66,8 +67,8 @@ export interface ActorCaller {
   readonly key: Key;
   /** Calls a method after all earlier calls. The arguments are taken as they are now. */
   call(method: string, args: readonly unknown[]): Promise<unknown>;
-  /** The handle is about to be sent. Returns where the actor lives. */
-  share(): ActorAddress;
+  /** Returns where the actor lives, and keeps it for those who get that. Throws if it was disposed of. */
+  addressToSend(): ActorAddress;
   /** The handle was disposed of. */
   release(): void;
 }
@@ -88,14 +89,15 @@ class Actor {
 showAs(Actor.prototype, ({ key }) => ({ key }));
 adviseAgainstSending(
   Actor.prototype,
-  "an actor can only be an argument of a task in TypeScript, or of an actor; else send its key, for getActor()",
+  "an actor can only be an argument of a task in TypeScript, or of an actor; others find it by getActor(key), " +
+    "if client.with({ key }) made it",
 );
 
 /** Returns an object that has a method of any name, which calls that of the actor. */
 export function handleOf(caller: ActorCaller): object {
   const methods = new Map<string | symbol, unknown>([
     [Symbol.dispose, () => caller.release()],
-    [ADDRESS, () => caller.share()],
+    [ADDRESS, () => caller.addressToSend()],
     // JavaScript calls these by itself, and nobody would await such a call of the actor.
     [Symbol.toPrimitive, () => `Actor "${caller.key}"`],
     ["toJSON", () => ({ key: caller.key })],
@@ -115,9 +117,19 @@ export function handleOf(caller: ActorCaller): object {
   });
 }
 
-/** If an object that is about to be sent is a handle, returns where its actor lives. */
-export function shareActor(object: object): ActorAddress | undefined {
+/** Calls {@linkcode ActorCaller.addressToSend} if an object is a handle. */
+export function sendActor(object: object): ActorAddress | undefined {
   return (object as { readonly [ADDRESS]?: () => ActorAddress })[ADDRESS]?.();
+}
+
+/** Serializes a call. It may have the memory of typed arrays among `args`. */
+export function serializeCall(method: string, args: readonly unknown[]): TaskArguments { // hot: per call
+  try {
+    return serializeArguments([method, ...args], sendActor);
+  } catch (error) {
+    serializeArguments(args, sendActor); // its error counts the arguments as the program does
+    throw error;
+  }
 }
 
 /** Removes and returns the first calls of a queue: as many as are sent together. */

@@ -55,6 +55,9 @@ export interface ActorReplies {
   readonly hasMore: boolean;
 }
 
+/** The answer if the actor was lost before any call began. */
+export const NONE_BEGUN: ActorReplies = { replies: [], hasMore: false };
+
 /** Checks a request. Throws {@linkcode MessageError}. */
 export function parseActorExecute(message: RawMessage): ActorExecute {
   const actor = checkKey(message, "actor");

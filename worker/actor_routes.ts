@@ -10,7 +10,7 @@ import type { LinkOptions } from "../comm/link_options.ts";
 import type { Platform } from "../comm/platform.ts";
 import type { Scope } from "../internal/scope.ts";
 import { noteDropped } from "../internal/shared_memory.ts";
-import { type ActorReplies, type ActorReply, sizeOf } from "../messages/actors.ts";
+import { type ActorReplies, type ActorReply, NONE_BEGUN, sizeOf } from "../messages/actors.ts";
 import type { Address } from "../messages/common.ts";
 import type { Permissions } from "../messages/permissions.ts";
 import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
@@ -18,7 +18,7 @@ import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
 import { encodeError } from "../protocol/remote_error.ts";
 import { ConnectionPool } from "../rpc/pool.ts";
 import type { Actors } from "./actors.ts";
-import type { CallActor, TaskCalls } from "./executor/executor.ts";
+import type { CallActor, TakeReplies, TaskCalls } from "./executor/executor.ts";
 import { checkNet, type ClientLinks } from "./task_links.ts";
 
 const { actor_execute: EXECUTE } = WORKER_OPERATIONS;
@@ -45,13 +45,14 @@ export interface ActorRoutesParts {
   readonly pool: Pick<ConnectionPool, "call">;
 }
 
-type OnPart = (part: ActorReplies) => void;
+/** Passes a part on. Rejects if the rest is not wanted, so that no more calls begin. */
+type OnPart = (part: ActorReplies) => Promise<void>;
 
 /** The routes from one worker to actors. */
 export class ActorRoutes {
   readonly #parts: ActorRoutesParts;
   /** Links by their certificates. A reload can give tasks others while calls are under way. */
-  readonly #pools = new Map<LinkOptions["context"], ConnectionPool>();
+  readonly #taskPools = new Map<LinkOptions["context"], ConnectionPool>();
   /** Workers that the scheduler has named, and that have neither left nor failed since. */
   readonly #members = new Set<Address>();
 
@@ -67,26 +68,28 @@ export class ActorRoutes {
 
   async #answer(
     request: TaskCalls,
-    onPart: OnPart,
+    take: TakeReplies,
     signal: AbortSignal,
     permissions?: Permissions,
   ): Promise<void> {
     let open = request.calls.length;
-    const pass: OnPart = (part) => {
-      onPart(part);
+    const pass: OnPart = async (part) => {
+      const wantsMore = await take(part);
       open -= part.replies.length;
+      if (part.hasMore && !wantsMore) throw new Error("No task waits for these calls");
     };
     try {
       if (permissions !== undefined) checkNet(request.worker, permissions);
-      const { context } = await this.#parts.taskLinks.options();
-      if (!this.#isDirect(request.worker)) return await this.#callByLink(context, request, pass, signal);
-      for await (const part of this.#parts.actors.call(request.actor, request.calls, signal)) pass(part);
+      if (!this.#isDirect(request.worker)) return await this.#callByLink(request, pass, signal);
+      for await (const part of this.#parts.actors.call(request.actor, request.calls, signal)) {
+        await pass(part);
+      }
     } catch (error) {
       if (signal.aborted) return;
       const isLost = isLinkFailure(error) && !(error instanceof CommAuthError);
       if (isLost) this.#members.delete(request.worker);
       const reply: ActorReply = { status: isLost ? "lost" : "error", exception: encodeError(error) };
-      onPart({ replies: Array.from({ length: open }, () => reply), hasMore: false });
+      await take({ replies: Array.from({ length: open }, () => reply), hasMore: false });
     }
   }
 
@@ -98,31 +101,34 @@ export class ActorRoutes {
   }
 
   async #callByLink(
-    context: LinkOptions["context"],
     { worker, actor, calls }: TaskCalls,
     onPart: OnPart,
     signal: AbortSignal,
   ): Promise<void> {
+    const { context } = await this.#parts.taskLinks.options();
     if (!this.#members.has(worker)) { // else each task would wait for a dial to a machine that is gone
       const { pool, scheduler } = this.#parts;
       const holders = await pool.call(scheduler, SCHEDULER_OPERATIONS.who_has, { keys: [actor] }, signal);
-      if (!Object.values(holders).flat().includes(worker)) return onPart({ replies: [], hasMore: false });
+      if (!Object.values(holders).flat().includes(worker)) return await onPart(NONE_BEGUN);
       this.#members.add(worker);
     }
     this.#parts.scope.signal.throwIfAborted(); // nobody would close a new pool
     const pass: OnPart = (part) => {
       for (const reply of part.replies) if (reply.status === "OK") noteDropped(sizeOf(reply.result));
-      onPart(part);
+      return onPart(part);
     };
-    pass(await this.#poolWith(context).call(worker, EXECUTE, { actor, calls }, signal, undefined, pass));
+    await pass(
+      await this.#poolWith(context).call(worker, EXECUTE, { actor, calls }, signal, undefined, pass),
+    );
   }
 
   #poolWith(context: LinkOptions["context"]): ConnectionPool {
-    let pool = this.#pools.get(context);
+    let pool = this.#taskPools.get(context);
     if (pool === undefined) {
       const { links, platform } = this.#parts;
-      pool = new ConnectionPool({ ...links, context, expect: "worker", platform });
-      this.#pools.set(context, pool);
+      // No limit: the calls that have the links may all wait for one that an actor makes.
+      pool = new ConnectionPool({ ...links, context, expect: "worker", platform, limit: Infinity });
+      this.#taskPools.set(context, pool);
     }
     return pool;
   }
@@ -130,11 +136,11 @@ export class ActorRoutes {
   /** A worker has left. Calls that wait for it fail. */
   remove(worker: Address): void {
     this.#members.delete(worker);
-    for (const pool of this.#pools.values()) pool.remove(worker);
+    for (const pool of this.#taskPools.values()) pool.remove(worker);
   }
 
   /** Ends all links, after the scope was aborted. Idempotent. */
   async close(): Promise<void> {
-    await Promise.all(this.#pools.values().map((pool) => pool.close()));
+    await Promise.all(this.#taskPools.values().map((pool) => pool.close()));
   }
 }

@@ -9,7 +9,7 @@ import { FUNCTION } from "../../internal/kinds.ts";
 import { checkArgument, checkOptions } from "../../internal/options.ts";
 import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
 import type { Platform } from "../../comm/platform.ts";
-import { shareActor } from "../../messages/actor_handles.ts";
+import { sendActor } from "../../messages/actor_handles.ts";
 import type { GraphAnnotations, TaskRow } from "../../messages/client_scheduler.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
@@ -126,8 +126,8 @@ export class TaskSubmitter {
   #refusal: Refusal;
   /** Number of actors in all arguments so far. */
   #actors = 0;
-  readonly #shareActor: AddressOf = (object) => {
-    const address = shareActor(object);
+  readonly #sendActor: AddressOf = (object) => {
+    const address = sendActor(object);
     if (address !== undefined) this.#actors++;
     return address;
   };
@@ -272,8 +272,9 @@ export class TaskSubmitter {
     impureToken?: string,
   ): PreparedTask {
     const actorsBefore = this.#actors;
-    const serialized = serializeArguments(args, this.#shareActor);
-    const isPure = this.#isPure ?? this.#actors === actorsBefore; // an actor has a state
+    const serialized = serializeArguments(args, this.#sendActor);
+    const hasActor = this.#actors > actorsBefore;
+    const isPure = this.#isPure ?? !hasActor;
     const packed = serialized instanceof Uint8Array ? serialized : toInline(serialized) ?? serialized;
     this.#host.largeArguments.note(fn, packed instanceof Uint8Array ? packed.byteLength : packed.nbytes);
     if (fn.impurity !== undefined && isPure && this.#warnsOfImpurity) warnOfImpurity(fn, fn.impurity);

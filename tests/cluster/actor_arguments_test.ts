@@ -29,6 +29,12 @@ class Notes {
   fail() {
     throw Object.assign(new (class NotesFull extends RangeError {})("full"), { size: 3 });
   }
+  has(note: unknown) {
+    return this.#all.includes(note);
+  }
+  large() {
+    return new Uint8Array(2 ** 20).fill(this.add("large"));
+  }
   hang() {
     return new Promise((resolve) => setTimeout(resolve, 3_600_000));
   }
@@ -100,6 +106,10 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
 
     await t.step("actors, clients of tasks and Client.run take it, too", async () => {
       using keeper = await client.actor((kept: Actor<Notes>) => ({ add: () => kept.add(1) }), notes);
+      await notes.add(keeper);
+      assert(await notes.has(keeper)); // it is the same object in each call
+      await assertRejects(() => notes.take(), Error, "only be an argument");
+      assertThrows(() => notes.add(() => 1), Error, '"args[0]"');
       assertEquals(await keeper.add(), 1);
       const passOn = async (notes: Actor<Notes>) =>
         await (await workerClient()).submit((notes) => notes.add(1), notes).result();
@@ -199,4 +209,24 @@ Deno.test("Tasks call no actor without the permission net, or if the worker bloc
   const call = (permissions: string) => cluster.client.with({ permissions }).submit(addOne, notes).result();
   await assertRejects(() => call("none"), Error, "Requires net access");
   await assertRejects(() => call("net"), Error, "actor_execute");
+});
+
+Deno.test("An actor runs few calls ahead of a task that computes, and no more once that is cancelled", async () => {
+  await using cluster = await startWith("threads");
+  const place = on(cluster.client, "w0");
+  using notes = await place.actor(Notes);
+  using signs = await place.actor(Notes);
+  const task = place.submit(
+    async (notes: Actor<Notes>, signs: Actor<Notes>) => {
+      await Array.from({ length: 100 }, () => notes.large())[1];
+      void signs.add("computes");
+      for (;;);
+    },
+    notes,
+    signs,
+  );
+  while (!await signs.has("computes"));
+  for (let turn = 0; turn < 100; turn++) await notes.has(turn); // callers take turns
+  await task.cancel();
+  assert(await place.submit(addOne, notes).result() < 10);
 });

@@ -17,13 +17,16 @@ import type { ServeLinks } from "./links.ts";
 /** Calls of one actor by tasks. */
 export type TaskCalls = Omit<RelayedCalls, "op">;
 
+/** Takes a part of an answer. Returns whether the rest is wanted; the next part waits for that. */
+export type TakeReplies = (part: ActorReplies) => boolean | Promise<boolean>;
+
 /**
- * Calls an actor for tasks. `onPart` gets the answer, also if it failed; its last part says so. `permissions`
+ * Calls an actor for tasks. `onPart` gets the answer, with a last part even if it failed. `permissions`
  * are those of the tasks; absent: the worker's.
  */
 export type CallActor = (
   request: TaskCalls,
-  onPart: (part: ActorReplies) => void,
+  onPart: TakeReplies,
   signal: AbortSignal,
   permissions?: Permissions,
 ) => void;

@@ -104,7 +104,7 @@ export function beginTasks<Large>(
   const calls = new CallSender({ large, post });
   const { at: actorAt } = new TaskActors({
     send: (request, onPart) => calls.send(request, onPart),
-    stopOfCaller: () => loop.caller() && loop.noteClient().stopped,
+    stopOfCaller: () => loop.caller() && loop.noteClient().stopped, // it is told as one with a client is
   });
   const parts = { slots, rules, post, large, onAwait, pauses, operands, actorAt, builtins, takeWithin };
   const loop: TaskLoop<Large> = new TaskLoop(parts);

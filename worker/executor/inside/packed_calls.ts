@@ -7,7 +7,7 @@
 
 import { noteDropped } from "../../../internal/shared_memory.ts";
 import { sum } from "../../../internal/sum.ts";
-import type { ActorReplies, ActorReply } from "../../../messages/actors.ts";
+import { type ActorReplies, type ActorReply, NONE_BEGUN } from "../../../messages/actors.ts";
 import type { Address, Key } from "../../../messages/common.ts";
 import type { Permissions } from "../../../messages/permissions.ts";
 import {
@@ -19,7 +19,14 @@ import {
 } from "../../../protocol/payload_kinds.ts";
 import type { Serialized } from "../../../protocol/serialized.ts";
 import type { CallActor, TaskCalls } from "../executor.ts";
-import { Copied, type PackedBytes, type PackedCalls, Packer, unpackPayload } from "./packing.ts";
+import {
+  Copied,
+  type PackedBytes,
+  type PackedCalls,
+  Packer,
+  type PartTaken,
+  unpackPayload,
+} from "./packing.ts";
 
 /** A payload: the index of its header, then place and length of each frame. */
 type Row = [header: number, ...places: number[]];
@@ -32,27 +39,27 @@ type Part = readonly [id: number, hasMore: boolean, replies: readonly PackedRepl
 type PackedReply = readonly [status: ActorReply["status"], payload: Row | null];
 
 /** One end. */
-interface End<Large> {
+interface End<Large, Other = never> {
   /** Makes of a large frame what is sent. */
   readonly large: (frame: Uint8Array) => Large;
   /** Sends to the other end. */
-  readonly post: (message: PackedCalls<Large>) => void;
+  readonly post: (message: PackedCalls<Large> | Other) => void;
 }
 
 /** The end at which tasks run. */
 export class CallSender<Large> {
-  readonly #end: End<Large>;
+  readonly #end: End<Large, PartTaken>;
   readonly #packer: Packer<Large>;
-  readonly #open = new Map<number, (part: ActorReplies) => void>();
+  readonly #open = new Map<number, (part: ActorReplies) => boolean>();
   #count = 0;
 
-  constructor(end: End<Large>) {
+  constructor(end: End<Large, PartTaken>) {
     this.#end = end;
     this.#packer = new Packer(end.large);
   }
 
   /** Sends calls. Their memory is not looked at afterwards, unless it is shared. */
-  send({ worker, actor, calls }: TaskCalls, onPart: (part: ActorReplies) => void): void {
+  send({ worker, actor, calls }: TaskCalls, onPart: (part: ActorReplies) => boolean): void {
     const request: Request = [++this.#count, worker, actor, calls.map((args) => pack(this.#packer, args))];
     this.#open.set(this.#count, onPart);
     this.#end.post({ op: "calls", text: JSON.stringify(request), bytes: this.#packer.take() });
@@ -63,7 +70,9 @@ export class CallSender<Large> {
     const [id, hasMore, replies] = JSON.parse(text) as Part;
     const onPart = this.#open.get(id);
     if (!hasMore) this.#open.delete(id);
-    onPart?.({ replies: replies.map((reply) => unpackReply(bytes, reply)), hasMore });
+    const part = { replies: replies.map((reply) => unpackReply(bytes, reply)), hasMore };
+    const wantsMore = onPart?.(part) === true;
+    if (hasMore) this.#end.post({ op: "part-taken", id, wantsMore });
     notePassed(bytes);
   }
 }
@@ -74,6 +83,8 @@ export class CallServer<Large> {
   readonly #callActor: CallActor;
   readonly #permissions: Permissions | undefined;
   readonly #closed = new AbortController();
+  /** Requests under way, each with what waits for the receipt of its latest part. */
+  readonly #open = new Map<number, ((wantsMore: boolean) => void) | undefined>();
   #packer: Packer<Large> | undefined = undefined;
 
   /** @param permissions Those of the tasks. Default: the worker's. */
@@ -83,9 +94,16 @@ export class CallServer<Large> {
     this.#permissions = permissions;
   }
 
-  /** Takes calls. Those of a process must have been checked. */
-  handle({ text, bytes }: PackedCalls): void {
+  /** Takes a message. That of a process must have been checked; if it was forged, this may still throw. */
+  handle(message: PackedCalls | PartTaken): void {
+    if (message.op === "calls") this.#call(message);
+    else this.#open.get(message.id)?.(message.wantsMore);
+  }
+
+  #call({ text, bytes }: PackedCalls): void {
     const [id, worker, actor, rows] = JSON.parse(text) as Request;
+    if (this.#open.has(id)) throw new TypeError(`Two requests to actors have the number ${id}`);
+    this.#open.set(id, undefined);
     const calls = rows.map((row) => { // hot: per call
       const args = unpackPayload(bytes, row[0], row, 1, Copied.small);
       return toInline(args) ?? args;
@@ -95,20 +113,31 @@ export class CallServer<Large> {
     notePassed(bytes);
   }
 
-  #answer(id: number, { replies, hasMore }: ActorReplies): void {
-    if (this.#closed.signal.aborted) return;
+  #answer(id: number, { replies, hasMore }: ActorReplies): boolean | Promise<boolean> {
+    if (this.#closed.signal.aborted) return false;
     const packer = this.#packer ??= new Packer(this.#end.large);
-    const part: Part = [id, hasMore, replies.map((reply) => packReply(packer, reply))];
+    const packed: PackedReply[] = [];
+    replies.forEach((reply, i) => { // hot: per call
+      // All calls of a request that failed have one reply.
+      packed.push(
+        i > 0 && reply === replies[i - 1] ? packed[i - 1] as PackedReply : packReply(packer, reply),
+      );
+    });
+    const part: Part = [id, hasMore, packed];
     this.#end.post({ op: "calls", text: JSON.stringify(part), bytes: packer.take() });
+    if (hasMore) return new Promise((resolve) => this.#open.set(id, resolve));
+    this.#open.delete(id);
+    return false;
   }
 
   /** Gives up all calls, as the thread or process has ended. */
   close(): void {
     this.#closed.abort();
+    for (const onReceipt of this.#open.values()) onReceipt?.(false);
   }
 }
 
-const findNone: CallActor = (_request, onPart) => onPart({ replies: [], hasMore: false });
+const findNone: CallActor = (_request, onPart) => void onPart(NONE_BEGUN);
 
 function pack<Large>(packer: Packer<Large>, value: Uint8Array | Serialized): Row { // hot: per call
   const row: Row = [0];

@@ -153,6 +153,16 @@ export interface PackedCalls<Large = ArrayBufferLike> extends Omit<RunTasks<Larg
   readonly op: "calls";
 }
 
+/** The receipt for any but the last part of an answer. Else they would pile up while a task computes. */
+export interface PartTaken {
+  /** Operation. */
+  readonly op: "part-taken";
+  /** Number of the request. */
+  readonly id: number;
+  /** Whether a task still waits for one of its calls. */
+  readonly wantsMore: boolean;
+}
+
 /** Main thread → executor thread. */
 export type ThreadCommand =
   | RunTasks
@@ -181,6 +191,7 @@ export type ThreadCommand =
 /** Executor thread → main thread. */
 export type ThreadReport<Large = ArrayBufferLike> =
   | PackedCalls<Large>
+  | PartTaken
   | {
     /** The thread runs. */
     readonly op: "ready";

@@ -11,7 +11,7 @@ import {
   ActorLostError,
   deserializeResult,
   handleOf,
-  shareActor,
+  serializeCall,
   takeCalls,
 } from "../../../messages/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../../../messages/actors.ts";
@@ -21,15 +21,17 @@ import type { ActorAt } from "../../../protocol/clone_format.ts";
 import { ErrorBuilder } from "../../../protocol/error_builder.ts";
 import { decodeError } from "../../../protocol/remote_error.ts";
 import { Serialized } from "../../../protocol/serialized.ts";
-import { serializeArguments } from "../../../protocol/values.ts";
 import type { TaskCalls } from "../executor.ts";
 
 const ERRORS = new ErrorBuilder();
 
+/** A task can't tell these apart. */
+const WHY_LOST = "it failed, or its program disposed of it before the tasks that call it had ended";
+
 /** Parts of {@linkcode TaskActors}. */
 export interface TaskActorsParts {
-  /** Sends calls, and copies their arguments at once. `onPart` gets the answer, in later turns. */
-  readonly send: (request: TaskCalls, onPart: (part: ActorReplies) => void) => void;
+  /** Sends calls, and copies their arguments at once. `onPart` is a `TakeReplies`, for later turns. */
+  readonly send: (request: TaskCalls, onPart: (part: ActorReplies) => boolean) => void;
   /** Resolves if the calling task is to end at once. It is one promise for each task; undefined outside. */
   readonly stopOfCaller: () => Promise<void> | undefined;
 }
@@ -42,17 +44,22 @@ interface Call {
   readonly method: string;
   readonly args: TaskArguments;
   readonly answer: PromiseWithResolvers<unknown>;
-  /** The calls that its task waits for. One that is not among them was given up. */
+  /** The calls that its task waits for. Undefined if no task made it. */
   readonly awaited: Set<Call> | undefined;
 }
 
 /** Calls actors for the tasks of one thread. */
 export class TaskActors {
   readonly #parts: TaskActorsParts;
-  /** For each actor with calls under way: those that wait for their answer. That keeps the order. */
+  /** For each actor with calls under way: the calls that are sent after their answer, to keep the order. */
   readonly #queues = new Map<string, Fifo<Call>>();
   /** The calls that each task waits for, by the promise of its stop. */
   readonly #awaited = new WeakMap<Promise<void>, Set<Call>>();
+  /** One for each actor, so that handles can be compared, as in a `Set`. */
+  readonly #handles = new Map<string, WeakRef<object>>();
+  readonly #collected = new FinalizationRegistry((name: string) => {
+    if (this.#handles.get(name)?.deref() === undefined) this.#handles.delete(name);
+  });
 
   constructor(parts: TaskActorsParts) {
     this.#parts = parts;
@@ -67,16 +74,21 @@ export class TaskActors {
   readonly at: ActorAt = (address) => {
     const target = { worker: address.worker as Address, actor: address.key as Key };
     const name = `${target.worker} ${target.actor}`;
-    return handleOf({
+    const known = this.#handles.get(name)?.deref();
+    if (known !== undefined) return known;
+    const handle = handleOf({
       key: target.actor,
       call: (method, args) => this.#call(name, target, method, args),
-      share: () => address,
+      addressToSend: () => address,
       release: () => {},
     });
+    this.#handles.set(name, new WeakRef(handle));
+    this.#collected.register(handle, name);
+    return handle;
   };
 
   #call(name: string, target: Target, method: string, given: readonly unknown[]): Promise<unknown> {
-    const args = serializeArguments([method, ...given], shareActor);
+    const args = serializeCall(method, given);
     const queue = this.#queues.get(name);
     const call: Call = {
       method,
@@ -110,13 +122,14 @@ export class TaskActors {
       const ended = calls.splice(0, hasMore ? replies.length : Infinity);
       ended.forEach((call, i) => settle(target, call, replies[i]));
       if (!hasMore) this.#sendNext(name, target);
+      return calls.some(isWanted);
     });
   }
 
   #sendNext(name: string, target: Target): void {
     const queue = this.#queues.get(name) as Fifo<Call>;
     while (queue.size > 0) {
-      const calls = takeCalls(queue).filter((call) => call.awaited?.has(call) !== false);
+      const calls = takeCalls(queue).filter(isWanted);
       if (calls.length > 0) return this.#send(name, target, calls);
     }
     this.#queues.delete(name);
@@ -127,6 +140,10 @@ export class TaskActors {
 function snapshotOf(args: TaskArguments): TaskArguments {
   if (args instanceof Uint8Array || args.frames.length === 1) return args; // the encoder's own memory
   return new Serialized(args.header, args.frames.map((frame) => frame.slice()));
+}
+
+function isWanted(call: Call): boolean {
+  return call.awaited === undefined || call.awaited.has(call);
 }
 
 function giveUp(calls: Set<Call>): void {
@@ -140,12 +157,15 @@ function giveUp(calls: Set<Call>): void {
 /** @param reply Undefined if the actor was lost before the call began. */
 function settle({ actor, worker }: Target, call: Call, reply: ActorReply | undefined): void { // hot: per call
   const { method, answer, awaited } = call;
-  if (awaited?.delete(call) === false) return;
+  if (!isWanted(call)) return;
+  awaited?.delete(call);
   try {
     if (reply?.status === "OK") return answer.resolve(deserializeResult(reply.result));
     const cause = reply?.exception && ERRORS.buildToPassOn(decodeError(reply.exception));
     if (reply?.status === "error") return answer.reject(cause);
-    answer.reject(new ActorLostError(actor, worker, reply && method, cause && { cause }));
+    answer.reject(
+      new ActorLostError(actor, worker, reply && method, { cause: cause ?? new Error(WHY_LOST) }),
+    );
   } catch (error) {
     answer.reject(error); // the answer can't be read
   }

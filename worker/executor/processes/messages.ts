@@ -121,7 +121,7 @@ export function reportParcel(
     const { record, buffers } = linkParts(report.message);
     return parcel(ParcelKind.tasks, record, buffers);
   }
-  if (report.op !== "outcomes" && report.op !== "calls") return parcel(ParcelKind.tasks, report, []);
+  if (report.op !== "outcomes" && report.op !== "calls") return parcel(ParcelKind.tasks, { ...report }, []);
   const { op, text, bytes: { arena, buffers, headers } } = report;
   return parcel(ParcelKind.tasks, { op, text, headers }, [arena, ...buffers]);
 }
@@ -155,13 +155,16 @@ function taskReport(
   record: Readonly<Record<string, unknown>>,
   [arena = new ArrayBuffer(0), ...buffers]: readonly ArrayBuffer[],
 ): ProcessReport {
-  const { op, text, level, slot, timeOrigin, reason, functionHash, headers } = record;
+  const { op, text, level, slot, timeOrigin, reason, functionHash, headers, id, wantsMore } = record;
   switch (op) {
     case "outcomes":
     case "calls":
       check(typeof text === "string" && Array.isArray(headers) && headers.every(isRecord));
       if (op === "calls") checkCalls(text, sum([arena, ...buffers], ({ byteLength }) => byteLength));
       return { op, text, bytes: { arena, buffers, headers } };
+    case "part-taken":
+      check(isInteger(id) && typeof wantsMore === "boolean");
+      return { op, id, wantsMore };
     case "log":
       check(isText(text) && isLevel(level) && typeof slot === "number");
       return { op, text, level, slot };
@@ -216,7 +219,7 @@ function checkCalls(text: string, bytes: number): void {
   const request: unknown = JSON.parse(text);
   check(Array.isArray(request));
   const [id, worker, actor, rows] = request as readonly unknown[];
-  check(isInteger(id) && isText(worker) && isText(actor) && Array.isArray(rows) && rows.length <= CALLS_MAX);
+  check(isInteger(id) && isName(worker) && isText(actor) && Array.isArray(rows) && rows.length <= CALLS_MAX);
   for (const row of rows as readonly unknown[]) {
     check(Array.isArray(row) && row.length % 2 === 1 && row.every(isInteger));
     for (let at = 2; at < row.length; at += 2) {

@@ -164,7 +164,14 @@ Deno.test("reportFrom takes only calls of actors whose frames have come", async 
     [[-1, 0, "1"]],
     Array(1001).fill([-1]),
   ];
-  for (const request of [{}, [1, 2, "a", []], ...wrongRows.map((rows) => [1, "w", "a", rows])]) {
+  for (
+    const request of [
+      {},
+      [1, 2, "a", []],
+      [1, "w".repeat(1001), "a", []],
+      ...wrongRows.map((rows) => [1, "w", "a", rows]),
+    ]
+  ) {
     const given = await parcelOf(request);
     assertThrows(() => reportFrom(given), TypeError, "wrong fields");
   }

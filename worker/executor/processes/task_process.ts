@@ -498,7 +498,8 @@ export class TaskProcess {
         return () => listener.onSecede(this, entry.request, seconds);
       }
       case "calls":
-        this.#calls.handle(report); // it throws if a frame is missing
+      case "part-taken":
+        this.#calls.handle(report); // here, as a forged one may throw
         return () => {};
       case "link":
         return () => this.#onLink(report.message);

@@ -406,6 +406,7 @@ export class ExecutorThread {
       case "link":
         return this.#onLink(report.message);
       case "calls":
+      case "part-taken":
         return this.#calls.handle(report);
       case "unusable":
         this.#reason ??= report.reason;
