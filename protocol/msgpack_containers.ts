@@ -7,6 +7,7 @@
 import { isLongNumber } from "../internal/text_map.ts";
 import { keepSpecimen } from "../internal/specimens.ts";
 import { MsgpackError } from "./msgpack_encode.ts";
+import { define, isIndex } from "./plain_data.ts";
 
 /** What was rare about the keys of a record so far. */
 export type Rare = number;
@@ -49,11 +50,6 @@ export function putRare(record: Record<string, unknown>, key: string, value: unk
   return seen;
 }
 
-/** Sets an own property, also `__proto__`, for which an assignment would set the prototype. */
-export function define(record: object, key: string, value: unknown): void {
-  Object.defineProperty(record, key, { value, writable: true, enumerable: true, configurable: true });
-}
-
 /** The place of a payload in a message: the value of its placeholder. */
 export interface Placeholder {
   /** Number of its first frame. */
@@ -70,16 +66,6 @@ export function placeholderIn(record: Record<string, unknown>, count: number): P
   const pickled = record["__Pickled__"];
   if (typeof pickled === "number" && pickled > 0) return { index: pickled, pickled: true };
   return undefined;
-}
-
-/** Whether a property with this name is an element of an array. */
-export function isIndex(key: string): boolean {
-  if (key.length > 10) return false;
-  for (let i = 0; i < key.length; i++) {
-    const unit = key.charCodeAt(i);
-    if (unit < 0x30 || unit > 0x39) return false;
-  }
-  return key === "0" || (key !== "" && key.charCodeAt(0) !== 0x30 && Number(key) < 2 ** 32 - 1);
 }
 
 /** V8 takes the length of a longer text for its hash. */

@@ -33,6 +33,7 @@ import {
 } from "./msgpack_containers.ts";
 import { MsgpackError } from "./msgpack_encode.ts";
 import { bytesBehind, endOfNumbers, readNumber, readNumbers } from "./msgpack_numbers.ts";
+import { kindsWith, type PackedName, type RecordKind, type RecordKinds } from "./record_kinds.ts";
 import { EnumMember } from "./serialized.ts";
 import {
   REPEATED_FIELDS,
@@ -58,6 +59,8 @@ export interface PayloadSource {
 const PREALLOCATED_ENTRIES = 4096;
 /** Shorter arrays of numbers are read as all others. */
 const NUMBER_ENTRIES = 8;
+/** Minimum bytes of a value whose records are read by their kinds. */
+const ROWS_BYTES_MIN = 256;
 
 /**
  * Work between two pauses of {@linkcode Decoder.decodeInSlices}: bytes that were read, and 64 for each value.
@@ -280,6 +283,8 @@ export class Decoder implements ValueReader {
         return this.#binary(this.#uint16());
       case 0xc6:
         return this.#binary(this.#uint32());
+      case 0xcb:
+        return this.#view().getFloat64(this.#take(8));
       case 0xd9:
         return this.#string(this.#uint8());
       case 0xda:
@@ -337,7 +342,6 @@ export class Decoder implements ValueReader {
     if (tag === 0xcc) return this.#uint8(); // these need no view
     if (tag === 0xcd) return this.#uint16();
     if (tag === 0xce) return this.#uint32();
-    if (tag === 0xcb) return this.#view().getFloat64(this.#take(8));
     return this.#rareNumber(tag);
   }
 
@@ -372,9 +376,39 @@ export class Decoder implements ValueReader {
 
   #map(count: number): unknown {
     this.#enterMap(count);
+    const kind = this.#kindsWith(count)?.beginningAt(this.#view(), this.#at, this.#bytes.length);
+    return kind === undefined ? this.#entries({}, 0, count) : this.#entriesOfKind(kind);
+  }
+
+  /** Values have rows, messages none. For few bytes, the view would take longer than a kind saves. */
+  #kindsWith(count: number): RecordKinds | undefined {
+    return this === shared && this.#bytes.length >= ROWS_BYTES_MIN ? kindsWith(count) : undefined;
+  }
+
+  /** Reads a map that may be of a kind, as far as it is. */
+  #entriesOfKind({ names, packed, fill }: RecordKind): unknown { // hot: per record
+    const view = this.#view();
+    const end = this.#bytes.length;
     const record: Record<string, unknown> = {};
+    const values: unknown[] = names.slice(); // the quickest way to an array that takes any value
+    for (let i = 0; i < packed.length; i++) {
+      const name = packed[i] as PackedName;
+      if (!name.isAt(view, this.#at, end)) {
+        for (let done = 0; done < i; done++) record[names[done] as string] = values[done];
+        return this.#entries(record, i, packed.length);
+      }
+      this.#at += name.nbytes;
+      values[i] = this.#value();
+    }
+    this.#depth--;
+    fill(record, values);
+    return record;
+  }
+
+  /** Reads the entries of a map after the first `done`, which `record` has. */
+  #entries(record: Record<string, unknown>, done: number, count: number): unknown {
     let rare: Rare = 0;
-    for (let i = 0; i < count; i++) {
+    for (let i = done; i < count; i++) {
       const key = this.#value();
       if (typeof key !== "string") return this.#mapFrom(record, i, count, key);
       this.#longKeys.add(key);
@@ -384,7 +418,8 @@ export class Decoder implements ValueReader {
     }
     this.#depth--;
     specimens.note(record, count);
-    if (isWide(count) && this === shared) return wideRecords.adopt(record); // values have rows, messages none
+    this.#kindsWith(count)?.noteMiss(record, count);
+    if (isWide(count) && this === shared) return wideRecords.adopt(record);
     if ((rare & MARKED) === 0) return record;
     const placeholder = this.#payloads && placeholderIn(record, count);
     return placeholder === undefined ? this.#unmark(record, count) : this.#payload(placeholder);

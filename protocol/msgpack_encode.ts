@@ -12,6 +12,7 @@ import { mayBeFloatList } from "../internal/float_lists.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { NUMBER_BYTES, writeFloat, writeNumber } from "./msgpack_numbers.ts";
 import { isBareArray, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
+import { kindsWith, type PackedName, type RecordKind } from "./record_kinds.ts";
 import {
   EnumMember,
   Float,
@@ -261,14 +262,14 @@ export class Encoder implements ValueWriter {
     const length = value.length;
     this.#head(length, 0x90, 0xdc);
     for (let i = mayBeFloatList(value) ? this.#floats(value, length) : 0; i < length; i++) {
-      if (typeof value[i] === "number") i = this.#numbers(value, i);
+      if (typeof value[i] === "number") i = this.numbers(value, i);
       if (i < length) this.value(value[i]);
     }
     this.#open.pop();
   }
 
   /** Writes numbers from a position on. Returns the position of the next value, which mostly is none. */
-  #numbers(values: readonly unknown[], from: number): number { // hot: per value
+  numbers(values: readonly unknown[], from: number): number { // hot: per value
     const end = Math.min(values.length, from + NUMBERS_AT_ONCE);
     this.#room(NUMBER_BYTES * (end - from));
     const view = this.#view;
@@ -283,7 +284,7 @@ export class Encoder implements ValueWriter {
     return i;
   }
 
-  /** As {@linkcode Encoder.#numbers} from the start, but reads by `at`: see `internal/float_lists.ts`. */
+  /** As {@linkcode Encoder.numbers} from the start, but reads by `at`: see `internal/float_lists.ts`. */
   #floats(values: readonly unknown[], length: number): number { // hot: per value
     for (let i = 0; i < length; i++) {
       const value = values.at(i);
@@ -303,6 +304,13 @@ export class Encoder implements ValueWriter {
       for (let i = 0; i < keys.length; i++) if (record[keys[i] as string] === undefined) count--;
     }
     this.#head(count, 0x80, 0xde);
+    const kind = this.#plain ? kindsWith(count)?.named(keys) : undefined;
+    if (kind === undefined) this.#entries(record, keys);
+    else this.#entriesOfKind(record, kind);
+    this.#open.pop();
+  }
+
+  #entries(record: Readonly<Record<string, unknown>>, keys: readonly string[]): void {
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as string;
       const field = record[key];
@@ -311,7 +319,18 @@ export class Encoder implements ValueWriter {
       this.#string(key);
       this.value(field);
     }
-    this.#open.pop();
+  }
+
+  #entriesOfKind(record: object, { read, packed }: RecordKind): void { // hot: per record
+    const values = read(record);
+    for (let i = 0; i < packed.length; i++) {
+      const name = packed[i] as PackedName;
+      const value = values[i];
+      this.#room(name.nbytes + NUMBER_BYTES);
+      this.#length = name.write(this.#view, this.#length);
+      if (typeof value === "number") this.#length = writeNumber(this.#view, this.#length, value);
+      else this.value(value);
+    }
   }
 
   #map(value: ReadonlyMap<unknown, unknown>): void {

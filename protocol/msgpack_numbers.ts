@@ -9,8 +9,9 @@ export const NUMBER_BYTES = 9;
 
 /** Writes a number in its shortest form. */
 export function writeNumber(view: DataView, at: number, value: number): number { // hot: per value
-  if (value >>> 0 !== value || Object.is(value, -0)) {
-    return Number.isSafeInteger(value) && value !== 0
+  // Until V8 has fully optimized this, arithmetic is faster than `Object.is` and `isSafeInteger`.
+  if (value >>> 0 !== value || (value === 0 && 1 / value < 0)) {
+    return Math.floor(value) === value && Number.isSafeInteger(value) && value !== 0
       ? writeNegativeOrWide(view, at, value)
       : writeFloat(view, at, value);
   }

@@ -45,3 +45,18 @@ export function areSameNames(names: readonly string[], others: readonly string[]
   for (let i = 0; i < names.length; i++) if (names[i] !== others[i]) return false;
   return true;
 }
+
+/** Whether a property with this name is an element of an array. */
+export function isIndex(key: string): boolean {
+  if (key.length > 10) return false;
+  for (let i = 0; i < key.length; i++) {
+    const unit = key.charCodeAt(i);
+    if (unit < 0x30 || unit > 0x39) return false;
+  }
+  return key === "0" || (key !== "" && key.charCodeAt(0) !== 0x30 && Number(key) < 2 ** 32 - 1);
+}
+
+/** Sets an own property, also `__proto__`, for which an assignment would set the prototype. */
+export function define(record: object, key: string, value: unknown): void {
+  Object.defineProperty(record, key, { value, writable: true, enumerable: true, configurable: true });
+}

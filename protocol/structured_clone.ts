@@ -22,9 +22,9 @@ import {
 } from "./clone_format.ts";
 import { isLent, memoryOf } from "./lent_arrays.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
-import { isIndex } from "./msgpack_containers.ts";
 import { Encoder } from "./msgpack_encode.ts";
-import { areSameNames, isBareArray, isPlainPrototype } from "./plain_data.ts";
+import { areSameNames, isBareArray, isIndex, isPlainPrototype } from "./plain_data.ts";
+import { kindsWith, type RecordKind } from "./record_kinds.ts";
 import { SerializationError, shownPath, Written } from "./serialized.ts";
 import { adviceFor } from "./unsendable.ts";
 
@@ -68,6 +68,7 @@ type Step = PropertyKey | undefined;
 interface Shape {
   readonly number: number;
   readonly names: readonly string[];
+  kind: RecordKind | undefined;
 }
 
 /** What was found when an array got its slot. */
@@ -311,41 +312,56 @@ class CloneWriter {
   #contents(id: number): void { // hot: per object
     const object = this.#objects[id] as object;
     const kind = this.#layouts[id];
-    if (typeof kind === "object") this.#elements(object as readonly unknown[], kind, id);
-    else if (kind === CloneKind.Object || kind === CloneKind.Bare) this.#fields(object, id);
+    if (typeof kind === "object") {
+      this.#elements(object as readonly unknown[], kind, id);
+      this.#properties(object, kind.names, id); // not in there: V8 would deoptimize behind the loop
+    } else if (kind === CloneKind.Object || kind === CloneKind.Bare) this.#fields(object, id);
     else if (kind === CloneKind.Map) this.#entries(object as ReadonlyMap<unknown, unknown>, id);
     else if (kind === CloneKind.Set) this.#members(object as ReadonlySet<unknown>, id);
     else if (kind === CloneKind.Error) this.#errorFields(object as Error, id);
   }
 
-  #elements(array: readonly unknown[], { length, hasHoles, names }: ArrayParts, id: number): void {
+  #elements(array: readonly unknown[], { length, hasHoles }: ArrayParts, id: number): void {
     for (let i = 0; i < length; i++) {
       if (hasHoles && !(i in array)) this.#begin(CloneKind.Nothing);
       else this.#slot(array[i], id, i);
     }
-    this.#properties(array, names, id);
   }
 
   #fields(object: object, id: number): void { // hot: per object
     const names = Object.keys(object);
-    const shape = this.#shapeFor(names);
-    this.#out.value(shape);
-    if (shape === null) return this.#properties(object, names, id);
+    const shape = this.#writeShape(names);
+    if (shape === undefined) return this.#properties(object, names, id);
+    shape.kind ??= kindsWith(names.length)?.named(names);
+    if (shape.kind !== undefined) return this.#fieldsOfKind(object, shape.kind, id);
     for (let i = 0; i < names.length; i++) {
       const name = names[i] as string;
       this.#slot((object as Readonly<Record<string, unknown>>)[name], id, name);
     }
   }
 
-  /** Returns the number of a known shape, the names of a new one, or null for none. */
-  #shapeFor(names: readonly string[]): number | readonly string[] | null { // hot: per object
-    const similar = this.#shapes.get(names[0]) ?? [];
-    for (const shape of similar) if (areSameNames(shape.names, names)) return shape.number;
-    if (similar.length >= SIMILAR_SHAPES_MAX || this.#shapeCount >= SHAPES_MAX || !isShape(names)) {
-      return null;
+  #fieldsOfKind(object: object, { names, read }: RecordKind, id: number): void { // hot: per object
+    const values = read(object);
+    for (let i = 0; i < names.length; i++) {
+      if (typeof values[i] === "number") i = this.#out.numbers(values, i);
+      if (i < names.length) this.#slot(values[i], id, names[i]);
     }
-    this.#shapes.set(names[0], [{ number: this.#shapeCount++, names }, ...similar]);
-    return names;
+  }
+
+  /** Writes the number of a known shape, the names of a new one, or nil for none. */
+  #writeShape(names: readonly string[]): Shape | undefined { // hot: per object
+    const similar = this.#shapes.get(names[0]) ?? [];
+    for (const shape of similar) {
+      if (!areSameNames(shape.names, names)) continue;
+      this.#out.value(shape.number);
+      return shape;
+    }
+    const isNew = similar.length < SIMILAR_SHAPES_MAX && this.#shapeCount < SHAPES_MAX && isShape(names);
+    this.#out.value(isNew ? names : null);
+    if (!isNew) return undefined;
+    const shape = { number: this.#shapeCount++, names, kind: undefined };
+    this.#shapes.set(names[0], [shape, ...similar]);
+    return shape;
   }
 
   #properties(object: object, names: readonly string[], id: number): void {
@@ -425,9 +441,18 @@ class CloneWriter {
 
 keepSpecimen(new CloneWriter(spare, ""));
 
+/** To copy a property into it throws. That is found out sooner than the keys of a date are listed. */
+const FULL: object = Object.freeze(Object.create(null));
+
 /** A short way for the dates of many rows. */
-function isBareDate(object: object): object is Date {
-  return Reflect.ownKeys(object).length === 0 && Object.prototype.toString.call(object) === "[object Date]";
+function isBareDate(object: object): object is Date { // hot: per date
+  try {
+    Date.prototype.getTime.call(object); // throws if it only has the prototype
+    Object.assign(FULL, object);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Libraries return such subclasses, as D3 does. */

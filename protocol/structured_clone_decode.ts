@@ -11,9 +11,11 @@ import { keepSpecimen } from "../internal/specimens.ts";
 import { type ActorAt, CloneKind, DECIMALS_MAX, DENO_ERRORS, ERROR_FIELDS, isShape } from "./clone_format.ts";
 import { lend } from "./lent_arrays.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
-import { define, expectElements, isIndex } from "./msgpack_containers.ts";
+import { expectElements } from "./msgpack_containers.ts";
+import { define, isIndex } from "./plain_data.ts";
 import { decodeSeries } from "./msgpack_decode.ts";
 import { ownBytes, sharedBytes } from "./payload.ts";
+import { kindsWith, type RecordKind } from "./record_kinds.ts";
 import { SerializationError } from "./serialized.ts";
 import type { ValueReader } from "./short_forms.ts";
 import { isWide, wideRecords } from "./wide_records.ts";
@@ -103,6 +105,7 @@ interface Shape {
   readonly hasIndex: boolean;
   /** Whether objects inherit one of them. */
   readonly hasInherited: boolean;
+  kind: RecordKind | undefined;
 }
 
 class CloneReader {
@@ -113,6 +116,7 @@ class CloneReader {
   readonly #objects: object[] = [];
   readonly #kinds: unknown[] = [];
   readonly #shapes: Shape[] = [];
+  readonly #scratch: unknown[] = [null];
   #texts: LongTexts | undefined = undefined;
   #buffers: readonly ArrayBufferLike[] = [];
   #offsets: readonly unknown[] = [];
@@ -288,11 +292,14 @@ class CloneReader {
   }
 
   #fields(object: Record<string, unknown>): void { // hot: per object
-    const shape = this.#input.next();
-    if (shape === null) return this.#properties(object);
-    const { names, hasIndex, hasInherited } = typeof shape === "number"
-      ? this.#shapes[shape] ?? missing(`shape ${shape}`)
-      : this.#newShape(listOf(shape));
+    const given = this.#input.next();
+    if (given === null) return this.#properties(object);
+    const shape = typeof given === "number"
+      ? this.#shapes[given] ?? missing(`shape ${given}`)
+      : this.#newShape(listOf(given));
+    const { names, hasIndex, hasInherited } = shape;
+    if (!hasInherited) shape.kind ??= kindsWith(names.length)?.named(names);
+    if (shape.kind !== undefined) return shape.kind.fill(object, this.#values(names.length));
     if (hasIndex) expectElements(object);
     else if (isWide(names.length)) wideRecords.expect(names);
     for (let i = 0; i < names.length; i++) {
@@ -301,10 +308,17 @@ class CloneReader {
     }
   }
 
+  /** Reads slots into an array that the next call uses again. */
+  #values(count: number): readonly unknown[] { // hot: per object
+    const values = this.#scratch;
+    for (let i = 0; i < count; i++) values[i] = this.#value();
+    return values;
+  }
+
   #newShape(names: readonly unknown[]): Shape {
     if (!isShape(names)) throw damaged("a shape that is none");
     const hasInherited = names.some((name) => name in Object.prototype);
-    const shape = { names, hasIndex: names.some(isIndex), hasInherited };
+    const shape = { names, hasIndex: names.some(isIndex), hasInherited, kind: undefined };
     this.#shapes.push(shape);
     return shape;
   }

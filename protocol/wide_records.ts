@@ -9,12 +9,11 @@
  */
 
 import { sum } from "../internal/sum.ts";
-import { define, isIndex } from "./msgpack_containers.ts";
-import { areSameNames } from "./plain_data.ts";
+import { areSameNames, define, isIndex } from "./plain_data.ts";
 
 const FIELDS_MIN = 20;
 /** Of an object with more, V8 makes a dictionary in any case. */
-const FIELDS_MAX = 128;
+export const FIELDS_MAX = 128;
 
 /** Peers choose the names, so kinds are limited, and the characters of each. The oldest kind goes. */
 export const KINDS_MAX = 64;
@@ -48,7 +47,7 @@ export class WideRecords {
   adopt(record: Record<string, unknown>): Record<string, unknown> { // hot: per record
     if (!this.#earn()) return record;
     const names = Object.keys(record);
-    return this.#learn(names) ? defined(names, record) : record;
+    return this.#learn(names) ? specimenOf(names, record) : record;
   }
 
   /** Returns whether there are credits for a new kind. */
@@ -62,7 +61,7 @@ export class WideRecords {
     for (const kind of this.#kinds) if (areSameNames(kind.names, names)) return false;
     this.#credits -= KIND_CREDITS;
     if (names.some(isIndex) || sum(names, ({ length }) => length) > NAMES_LENGTH_MAX) return false;
-    if (this.#kinds.unshift({ names, specimen: defined(names) }) > KINDS_MAX) this.#kinds.pop();
+    if (this.#kinds.unshift({ names, specimen: specimenOf(names) }) > KINDS_MAX) this.#kinds.pop();
     return true;
   }
 }
@@ -70,8 +69,8 @@ export class WideRecords {
 /** Those of all decoders of this thread. */
 export const wideRecords: WideRecords = new WideRecords();
 
-/** Without `values` all fields are null: such a field later takes any value, in the same hidden class. */
-function defined(
+/** Returns a fast record. Without `values` its fields are null, so its hidden class suits any values. */
+export function specimenOf(
   names: readonly string[],
   values?: Readonly<Record<string, unknown>>,
 ): Record<string, unknown> {

@@ -8,8 +8,7 @@ import { wrongArgument } from "../../internal/errors.ts";
 import { isFloatList } from "../../internal/float_lists.ts";
 import { keepSpecimen } from "../../internal/specimens.ts";
 import { MessageTooLarge } from "../../protocol/message_limits.ts";
-import { isIndex } from "../../protocol/msgpack_containers.ts";
-import { isPlainPrototype } from "../../protocol/plain_data.ts";
+import { isIndex, isPlainPrototype } from "../../protocol/plain_data.ts";
 import { type Future, isFuture } from "../futures/future.ts";
 
 /** Index in an array, name of a property, or index of an entry in a Map. */
