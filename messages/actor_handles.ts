@@ -1,6 +1,7 @@
 /**
  * What all callers of actors have in common: programs (`client/actors.ts`) and tasks
- * (`worker/executor/inside/task_actors.ts`).
+ * (`worker/executor/inside/task_actors.ts`). Each thread loads this, so it takes only types from its
+ * neighbours.
  *
  * @module
  */
@@ -12,7 +13,7 @@ import type { ActorAddress } from "../protocol/clone_format.ts";
 import type { Serialized } from "../protocol/serialized.ts";
 import { adviseAgainstSending } from "../protocol/unsendable.ts";
 import { deserializeInline, deserializeValue, serializeArguments } from "../protocol/values.ts";
-import { sizeOf } from "./actors.ts";
+import type { ActorReplies } from "./actors.ts";
 import type { Address, Key } from "./common.ts";
 import type { TaskArguments } from "./run_spec.ts";
 
@@ -20,6 +21,9 @@ import type { TaskArguments } from "./run_spec.ts";
 export const CALLS_MAX = 1000;
 /** Their bytes. */
 const BYTES_MAX = 2 ** 20;
+
+/** The answer if the actor was lost before any call began. */
+export const NONE_BEGUN: ActorReplies = { replies: [], hasMore: false };
 
 /** Codes of what `isLinkFailure` in `comm/` takes: a task gets such an error without its class. */
 const LINK_FAILURES = ["COMM_AUTH", "COMM_CLOSED", "TIMEOUT"];
@@ -148,4 +152,9 @@ export function takeCalls<Call extends { readonly args: TaskArguments }>(waiting
 /** Returns what a call has returned. */
 export function deserializeResult(result: Uint8Array | Serialized): unknown { // hot: per call
   return result instanceof Uint8Array ? deserializeInline(result) : deserializeValue(result);
+}
+
+/** Returns the bytes of the arguments of a call, or of its result. */
+export function sizeOf(value: Uint8Array | Serialized): number {
+  return value instanceof Uint8Array ? value.byteLength : value.nbytes;
 }

@@ -55,9 +55,6 @@ export interface ActorReplies {
   readonly hasMore: boolean;
 }
 
-/** The answer if the actor was lost before any call began. */
-export const NONE_BEGUN: ActorReplies = { replies: [], hasMore: false };
-
 /** Checks a request. Throws {@linkcode MessageError}. */
 export function parseActorExecute(message: RawMessage): ActorExecute {
   const actor = checkKey(message, "actor");
@@ -79,9 +76,4 @@ export function parseRelayedCalls(message: RawMessage): RelayedCalls {
 export function isActorReplies(value: unknown): value is ActorReplies {
   return isRecord(value) && Array.isArray(value["replies"]) && value["replies"].every(isRecord) &&
     typeof value["hasMore"] === "boolean";
-}
-
-/** Returns the bytes of the arguments of a call, or of its result. */
-export function sizeOf(value: Uint8Array | Serialized): number {
-  return value instanceof Uint8Array ? value.byteLength : value.nbytes;
 }

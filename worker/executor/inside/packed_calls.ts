@@ -7,7 +7,8 @@
 
 import { noteDropped } from "../../../internal/shared_memory.ts";
 import { sum } from "../../../internal/sum.ts";
-import { type ActorReplies, type ActorReply, NONE_BEGUN } from "../../../messages/actors.ts";
+import { NONE_BEGUN } from "../../../messages/actor_handles.ts";
+import type { ActorReplies, ActorReply } from "../../../messages/actors.ts";
 import type { Address, Key } from "../../../messages/common.ts";
 import type { Permissions } from "../../../messages/permissions.ts";
 import {
