@@ -18,8 +18,10 @@ import { type Traffic, VirtualComm } from "./virtual_comm.ts";
 /** Ports that are given to who does not ask for one. */
 const FIRST_PORT = 30_000;
 
-/** Milliseconds until a machine has answered, and between two tries. */
+/** Milliseconds until a machine has answered. */
 const KNOCK_MS = 10;
+/** The pause before the next try doubles up to this, as each is an event. TCP waits at least as long. */
+const KNOCK_AGAIN_MS = 1000;
 
 /** What goes wrong. */
 export interface Faults extends Traffic {
@@ -87,8 +89,8 @@ export class VirtualNetwork {
   /** Resolves when there is somebody whose answer arrives. */
   async #askUntil(role: Role, signal: AbortSignal, find: () => Role | undefined): Promise<void> {
     const { clock } = role.platform;
-    for (;;) {
-      await clock.sleep(KNOCK_MS, signal);
+    for (let ms = KNOCK_MS;; ms = Math.min(2 * ms, KNOCK_AGAIN_MS)) {
+      await clock.sleep(ms, signal);
       const there = find();
       if (there !== undefined && !this.#faults.isCut(role, there)) return;
     }
