@@ -9,8 +9,7 @@ import { CommAuthError, isLinkFailure } from "../comm/errors.ts";
 import type { LinkOptions } from "../comm/link_options.ts";
 import type { Platform } from "../comm/platform.ts";
 import type { Scope } from "../internal/scope.ts";
-import { noteDropped } from "../internal/shared_memory.ts";
-import { NONE_BEGUN, sizeOf } from "../messages/actor_handles.ts";
+import { NONE_BEGUN } from "../messages/actor_handles.ts";
 import type { ActorReplies, ActorReply } from "../messages/actors.ts";
 import type { Address } from "../messages/common.ts";
 import type { Permissions } from "../messages/permissions.ts";
@@ -114,21 +113,22 @@ export class ActorRoutes {
       this.#members.add(worker);
     }
     this.#parts.scope.signal.throwIfAborted(); // nobody would close a new pool
-    const pass: OnPart = (part) => {
-      for (const reply of part.replies) if (reply.status === "OK") noteDropped(sizeOf(reply.result));
-      return onPart(part);
-    };
-    await pass(
-      await this.#poolWith(context).call(worker, EXECUTE, { actor, calls }, signal, undefined, pass),
-    );
+    const taskPool = this.#poolWith(context);
+    await onPart(await taskPool.call(worker, EXECUTE, { actor, calls }, signal, undefined, onPart));
   }
 
   #poolWith(context: LinkOptions["context"]): ConnectionPool {
     let pool = this.#taskPools.get(context);
     if (pool === undefined) {
       const { links, platform } = this.#parts;
-      // No limit: the calls that have the links may all wait for one that an actor makes.
-      pool = new ConnectionPool({ ...links, context, expect: "worker", platform, limit: Infinity });
+      pool = new ConnectionPool({
+        ...links,
+        context,
+        expect: "worker",
+        platform,
+        limit: Infinity, // the calls that have the links may all wait for one that an actor makes
+        memory: undefined, // results are moved to their thread, not shared
+      });
       this.#taskPools.set(context, pool);
     }
     return pool;

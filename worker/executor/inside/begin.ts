@@ -39,6 +39,8 @@ export interface Surroundings<Large> {
   readonly post: (report: ThreadReport<Large>) => void;
   /** Makes of a large frame of a result what is reported. */
   readonly large: (frame: Uint8Array) => Large;
+  /** The same for arguments with which tasks call actors. Default: `large`. */
+  readonly largeArgument?: (frame: Uint8Array) => Large;
   /** Ends this thread or process at once. */
   readonly exit: () => void;
   /** Called when it begins or stops waiting for a promise. */
@@ -77,7 +79,7 @@ function noteClient<Large>(loop: TaskLoop<Large>): ClientTask {
 
 /** Begins. */
 export function beginTasks<Large>(
-  { slots, rules, post, large, exit, onAwait = () => {}, takeWithin }: Surroundings<Large>,
+  { slots, rules, post, large, largeArgument, exit, onAwait = () => {}, takeWithin }: Surroundings<Large>,
 ): RunningTasks {
   let isEnding = false;
   // A thread is told to end in two ways, as a task can block either. Listeners of the exit must run once.
@@ -101,7 +103,7 @@ export function beginTasks<Large>(
   );
   rehearse(rules, builtins, operands); // before the loop, which announces itself to tasks
   const pauses = new LinkPauses();
-  const calls = new CallSender({ large, post });
+  const calls = new CallSender({ large: largeArgument ?? large, post });
   const { at: actorAt } = new TaskActors({
     send: (request, onPart) => calls.send(request, onPart),
     stopOfCaller: () => loop.caller() && loop.noteClient().stopped, // it is told as one with a client is

@@ -74,11 +74,14 @@ function onAwait(is: boolean): void {
   if (is) heapTimer ??= setInterval(checkHeap, HEAP_CHECK_MS);
 }
 
-/** A result is the worker's as soon as it is reported. */
-function large(frame: Uint8Array): SharedArrayBuffer {
+/** A frame is the worker's as soon as it is reported. */
+function share(frame: Uint8Array): ArrayBufferLike {
   noteDropped(frame.byteLength);
   return shared(frame);
 }
+
+/** What an actor returns has one reader. So it is moved, and that reader needs no copy. */
+const large = rules.keepsState ? (frame: Uint8Array) => frame.slice().buffer : share;
 
 // Threads of Node have no such name, which modules for Web Workers use.
 Object.defineProperty(globalThis, "self", { value: globalThis, writable: true, configurable: true });
@@ -130,7 +133,16 @@ globalThis.close = final(close);
 // Samples of stacks would take the wait for work.
 const takeWithin = rules.sampling === undefined ? line.takeWithin.bind(line) : undefined;
 const slots = new Slots(memory);
-const { handle, end } = beginTasks({ slots, rules, post, large, exit, onAwait, takeWithin });
+const { handle, end } = beginTasks({
+  slots,
+  rules,
+  post,
+  large,
+  largeArgument: share,
+  exit,
+  onAwait,
+  takeWithin,
+});
 line.listen(handle);
 void slots.onClosing(end);
 if (rules.sampling !== undefined) {

@@ -1,6 +1,6 @@
 /**
  * Carries the calls that tasks make of actors to the worker's main thread, and the answers back. They are
- * packed like tasks, so threads share large frames.
+ * packed like tasks, so threads share large frames, or move them.
  *
  * @module
  */
@@ -22,6 +22,7 @@ import type { Serialized } from "../../../protocol/serialized.ts";
 import type { CallActor, TaskCalls } from "../executor.ts";
 import {
   Copied,
+  isShared,
   type PackedBytes,
   type PackedCalls,
   Packer,
@@ -162,7 +163,7 @@ function unpackReply(bytes: PackedBytes, [status, row]: PackedReply): ActorReply
   return status === "OK" ? { status, result: payload } : { status, exception: payload };
 }
 
-/** Nobody keeps the large frames of a message. */
+/** Nobody keeps the shared frames of a message. */
 function notePassed({ buffers }: PackedBytes): void {
-  noteDropped(sum(buffers, ({ byteLength }) => byteLength));
+  noteDropped(sum(buffers, (buffer) => isShared(buffer) ? buffer.byteLength : 0));
 }

@@ -307,6 +307,11 @@ export function shared(frame: Uint8Array): SharedArrayBuffer {
   return isShared(buffer) && buffer.byteLength === byteLength ? buffer : sharedCopy(frame).buffer;
 }
 
+/** Returns the memory of a large frame that nobody else needs; a copy if its buffer has more. */
+export function movable(frame: Uint8Array): ArrayBufferLike {
+  return frame.buffer.byteLength === frame.byteLength ? frame.buffer : frame.slice().buffer;
+}
+
 /** Gathers the bytes of a batch. Reused from batch to batch. */
 export class Packer<Large = ArrayBuffer> {
   readonly #large: (frame: Uint8Array) => Large;
@@ -373,9 +378,10 @@ export function movedWith(message: LinkMessage): ArrayBuffer[] {
   return message.kind === "bytes" && message.bytes.byteLength >= MOVED_BYTES_MIN ? [message.bytes] : [];
 }
 
-/** Buffers that are moved with a batch; its large frames are shared. */
+/** Buffers that are moved with a batch; large frames that are shared stay. */
 export function transferList(bytes: PackedBytes): ArrayBuffer[] {
-  return [bytes.arena];
+  if (bytes.buffers.length === 0) return [bytes.arena]; // hot: per batch
+  return [bytes.arena, ...bytes.buffers.filter((buffer): buffer is ArrayBuffer => !isShared(buffer))];
 }
 
 /** Which frames are copied when a payload is unpacked. */

@@ -15,6 +15,7 @@ import { TaskPacker, unpackOutcome } from "../inside/handover.ts";
 import { Line } from "../inside/line.ts";
 import { CallServer } from "../inside/packed_calls.ts";
 import {
+  movable,
   movedWith,
   OutcomeKind,
   type PackedOutcome,
@@ -109,7 +110,7 @@ export class ExecutorThread {
   #isHeld = false;
   readonly #serveLinks: ServeLinks | undefined;
   #links: LinkServer | undefined = undefined;
-  readonly #calls: CallServer<SharedArrayBuffer>;
+  readonly #calls: CallServer<ArrayBufferLike>;
   readonly #ended = Promise.withResolvers<void>();
   /** Exit code, once it has exited; its last reports may still be on their way. */
   #code: number | undefined = undefined;
@@ -143,7 +144,10 @@ export class ExecutorThread {
     this.#overlaps = options.rules.tasksPerThread > 1;
     this.#keepsState = options.rules.keepsState;
     this.#serveLinks = options.serveLinks;
-    this.#calls = new CallServer({ large: shared, post: (part) => this.#line.post(part) }, options.callActor);
+    this.#calls = new CallServer({
+      large: movable,
+      post: (part) => this.#line.post(part, transferList(part.bytes)),
+    }, options.callActor);
     this.#freeSlots = Int32Array.from({ length: SLOTS }, (_, i) => SLOTS - 1 - i);
     const { worker, port, mail, slots, startedAt } = launchThread(
       options.entry,
