@@ -230,3 +230,14 @@ Deno.test("An actor runs few calls ahead of a task that computes, and no more on
   await task.cancel();
   assert(await place.submit(addOne, notes).result() < 10);
 });
+
+Deno.test("A task that garbles its calls by changing built-ins fails, and its worker goes on", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  using notes = await cluster.client.actor(Notes);
+  const garble = (notes: Actor<Notes>) => {
+    Reflect.set(Array.prototype, "toJSON", () => 1);
+    return notes.add(1);
+  };
+  await assertRejects(() => cluster.client.submit(garble, notes).result(), Error, "can't be read");
+  assertEquals(await cluster.client.submit(addOne, notes).result(), 1);
+});

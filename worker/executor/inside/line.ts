@@ -11,8 +11,10 @@ import { keepSpecimen } from "../../../internal/specimens.ts";
 
 /** Bytes of batches that the shared memory takes. */
 const ROOM = 32 * 1024;
-/** Each batch begins with two numbers: the bytes of its frames, and of the text behind them. */
-const SIZES = 8;
+/** Each batch begins with three numbers: the bytes of its frames, of the text behind them, and its op. */
+const SIZES = 12;
+/** The ops of batches, by these numbers. */
+const OPS = ["run", "outcomes", "calls"] as const;
 
 /** Counters in the head of a tray. */
 const Cell = {
@@ -28,8 +30,8 @@ const Cell = {
   sent: 4,
   /** Where the first batch is that was not taken. */
   first: 5,
-  /** Never changes: the reader waits for that while it naps. */
-  never: 6,
+  /** Batches of calls so far. A task waits for each, so a change ends the nap of the reader. */
+  urgent: 6,
 } as const;
 const HEAD = 4 * 7;
 
@@ -45,6 +47,7 @@ const decode = decoder.decode.bind(decoder);
 
 /** A message that the shared memory can take, if it is small. */
 interface Batch {
+  readonly op: string;
   readonly text: string;
   readonly bytes: PackedBytes;
 }
@@ -76,7 +79,7 @@ class Tray {
   }
 
   /** Leaves a batch behind those that wait, if it fits. */
-  leave({ text, bytes: { arena, buffers, headers } }: Batch): boolean { // hot: per batch
+  leave({ text, bytes: { arena, buffers, headers } }: Batch, op: number): boolean { // hot: per batch
     const { cells } = this;
     if (this.waiting === 0) this.#end = cells[Cell.first] = 0;
     const frames = arena.byteLength;
@@ -87,6 +90,7 @@ class Tray {
     if (read < text.length || at + frames + written > ROOM) return false;
     this.#sizes[this.#end / 4] = frames;
     this.#sizes[this.#end / 4 + 1] = written;
+    this.#sizes[this.#end / 4 + 2] = op;
     this.#room.set(new Uint8Array(arena), at);
     this.#room.set(this.#scratch.subarray(0, written), at + frames);
     this.#end = aligned(at + frames + written);
@@ -94,9 +98,14 @@ class Tray {
     return true;
   }
 
-  /** Takes the first of the batches that wait. */
+  /** Op of the first of the batches that wait. */
+  get nextOp(): string {
+    return OPS[this.#sizes[this.cells[Cell.first] as number / 4 + 2] as number] as string;
+  }
+
+  /** Takes that batch. */
   take(): Batch { // hot: per batch
-    const { cells } = this;
+    const { cells, nextOp: op } = this;
     const first = cells[Cell.first] as number;
     const frames = this.#sizes[first / 4] as number;
     const end = first + SIZES + frames + (this.#sizes[first / 4 + 1] as number);
@@ -104,8 +113,14 @@ class Tray {
     cells[Cell.first] = aligned(end);
     add(cells, Cell.taken, 1); // from now on the writer may begin at the front again
     const text = decode(copy.subarray(frames));
-    return { text, bytes: { arena: copy.buffer, buffers: [], headers: [] } };
+    return { op, text, bytes: { arena: copy.buffer, buffers: [], headers: [] } };
   }
+}
+
+/** As `OPS.indexOf`, which a task may have replaced. */
+function numberOf(op: string): number { // hot: per batch
+  for (let i = 0; i < OPS.length; i++) if (OPS[i] === op) return i;
+  return -1;
 }
 
 /** Returns the next place at which a number can be. */
@@ -113,7 +128,7 @@ function aligned(at: number): number {
   return at + 3 & ~3;
 }
 
-/** Gets a message. If another batch comes with it, in the same turn, `isLast` is false. */
+/** Gets a message. If a batch of the same op follows in this turn, `isLast` is false. */
 type OnMessage<Heard> = (message: Heard, isLast: boolean) => void;
 
 /** One end of a line. */
@@ -121,7 +136,6 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   readonly #port: MessagePort;
   readonly #out: Tray;
   readonly #in: Tray;
-  readonly #batchOps: readonly [sent: string, heard: string];
   readonly #postMessage: MessagePort["postMessage"];
   #onMessage: OnMessage<Heard> = () => {};
   /** Milliseconds before the next look at the shared memory. */
@@ -138,15 +152,14 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     this.#postMessage = port.postMessage.bind(port);
     const trays = [new Tray(memory, 0), new Tray(memory, LINE_BYTES / 2)] as const;
     [this.#out, this.#in] = isMain ? trays : [trays[1], trays[0]];
-    this.#batchOps = isMain ? ["run", "outcomes"] : ["outcomes", "run"];
   }
 
   /** Sends a message; `moved` buffers are no longer ours. */
   post(message: Sent, moved: ArrayBuffer[] = []): void {
     // A batch must not overtake what is still on its way through the port.
     const out = this.#out;
-    const isLeft = message.op === this.#batchOps[0] && out.isPortEmpty &&
-      out.leave(message as unknown as Batch);
+    const op = numberOf(message.op);
+    const isLeft = op >= 0 && out.isPortEmpty && out.leave(message as unknown as Batch, op);
     if (!isLeft) {
       add(out.cells, Cell.posted, 1);
       this.#postMessage(message, moved);
@@ -154,6 +167,9 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     add(out.cells, Cell.sent, 1);
     // The reader is woken once. It may run at once, on this core; a second call would end its next wait.
     if (notify(out.cells, Cell.sent) === 0 && isLeft) notify(out.cells, Cell.left);
+    if (message.op !== "calls") return;
+    add(out.cells, Cell.urgent, 1);
+    notify(out.cells, Cell.urgent);
   }
 
   /**
@@ -185,14 +201,15 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
       const change = waitAsync(cells, Cell.left, load(cells, Cell.taken));
       if (change.async) await change.value;
       this.#napMs = 0;
+      const urgent = load(cells, Cell.urgent);
       this.take();
-      if (this.#napMs > 0 && !this.#isClosed) await waitAsync(cells, Cell.never, 0, this.#napMs).value;
+      if (this.#napMs > 0 && !this.#isClosed) await waitAsync(cells, Cell.urgent, urgent, this.#napMs).value;
     }
   }
 
   /**
    * Has the next batches wait in the shared memory for so long, so that they wake this end once. To be called
-   * when a batch is heard. What comes by the port does not wait, nor does anything before it.
+   * when a batch is heard. Calls, and what comes by the port, don't wait, nor does anything before them.
    */
   nap(ms: number): void {
     this.#napMs = ms;
@@ -201,8 +218,8 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   /** Hands on all batches that wait. To be called once more when the other end is gone. */
   take(): void {
     for (let count = this.#in.waiting; count > 0; count--) {
-      const { text, bytes } = this.#in.take(); // no spread: see `internal/specimens.ts`
-      this.#onMessage({ op: this.#batchOps[1], text, bytes } as unknown as Heard, count === 1);
+      const batch = this.#in.take();
+      this.#onMessage(batch as unknown as Heard, count === 1 || this.#in.nextOp !== batch.op);
     }
   }
 
@@ -210,7 +227,7 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   close(): void {
     this.#isClosed = true;
     notify(this.#in.cells, Cell.left);
-    notify(this.#in.cells, Cell.never);
+    notify(this.#in.cells, Cell.urgent);
   }
 }
 

@@ -162,3 +162,21 @@ Deno.test("Line.takeWithin takes a batch without a turn of the event loop, and d
   await promise;
   assertEquals(seen, ["run", "interrupt", "run"]);
 });
+
+Deno.test("Line ends a nap for calls of an actor, and outcomes before them are the last of theirs", async () => {
+  await using line = makeLine();
+  const seen: string[] = [];
+  let next = Promise.withResolvers<void>();
+  line.thread.listen(() => {}); // else its port never tells that it is closed
+  line.main.listen(({ op }, isLast) => {
+    seen.push(`${op} ${isLast}`);
+    line.main.nap(Infinity);
+    next.resolve();
+  });
+  for (const ops of [["outcomes"], ["outcomes", "outcomes", "calls"]] as const) {
+    for (const op of ops) line.thread.post({ op, text: "[]", bytes: batch("").bytes as never });
+    await next.promise;
+    next = Promise.withResolvers();
+  }
+  assertEquals(seen, ["outcomes true", "outcomes false", "outcomes true", "calls true"]);
+});

@@ -18,7 +18,9 @@ import {
   movable,
   movedWith,
   OutcomeKind,
+  type PackedCalls,
   type PackedOutcome,
+  type PartTaken,
   shared,
   SLOTS,
   SlotState,
@@ -411,7 +413,7 @@ export class ExecutorThread {
         return this.#onLink(report.message);
       case "calls":
       case "part-taken":
-        return this.#calls.handle(report);
+        return this.#onCalls(report);
       case "unusable":
         this.#reason ??= report.reason;
         this.#functionHash = report.functionHash;
@@ -430,6 +432,16 @@ export class ExecutorThread {
     entry.hasSeceded = true;
     this.#isHeld = false;
     this.#listener.onSecede(this, entry.request, seconds);
+  }
+
+  /** Unlike outcomes, calls are packed while their task runs, with the built-ins that it may have changed. */
+  #onCalls(message: PackedCalls | PartTaken): void {
+    try {
+      this.#calls.handle(message);
+    } catch (error) {
+      this.#reason ??= `its calls of an actor can't be read (${String(error)}); did a task change built-ins?`;
+      void this.terminate();
+    }
   }
 
   /** The worker opens links for the clients of tasks. */
