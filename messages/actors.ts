@@ -10,6 +10,7 @@ import {
   checkAddress,
   checkKey,
   isRecord,
+  isSize,
   type Key,
   type RawMessage,
   refuse,
@@ -24,6 +25,8 @@ export interface ActorExecute {
   readonly actor: Key;
   /** Not in Dask, which sends one pickle: for each call the method's name and its arguments, serialized. */
   readonly calls: readonly TaskArguments[];
+  /** Not in Dask: the answer ends soon after its results have so many bytes. Default: no limit. */
+  readonly result_bytes?: number;
 }
 
 /** Client → scheduler, not in Dask: passes calls on to the worker. The answer is the worker's. */
@@ -58,8 +61,12 @@ export interface ActorReplies {
 /** Checks a request. Throws {@linkcode MessageError}. */
 export function parseActorExecute(message: RawMessage): ActorExecute {
   const actor = checkKey(message, "actor");
-  const { calls } = message as { readonly calls?: unknown };
-  if (Array.isArray(calls) && calls.every(isTaskArguments)) return { op: "actor_execute", actor, calls };
+  const { calls, result_bytes: bytes } = message;
+  if (Array.isArray(calls) && calls.every(isTaskArguments)) {
+    if (bytes === undefined || bytes === null) return { op: "actor_execute", actor, calls };
+    if (!isSize(bytes) || bytes < 0) return refuse(message, "result_bytes", "a number of bytes");
+    return { op: "actor_execute", actor, calls, result_bytes: bytes };
+  }
   return refuse(
     message,
     "calls",

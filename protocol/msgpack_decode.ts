@@ -380,7 +380,7 @@ export class Decoder implements ValueReader {
     return kind === undefined ? this.#entries({}, 0, count) : this.#entriesOfKind(kind);
   }
 
-  /** Values have rows, messages none. For few bytes, the view would take longer than a kind saves. */
+  /** Only values have rows, and `shared` decodes those. For few bytes, a view costs more than kinds save. */
   #kindsWith(count: number): RecordKinds | undefined {
     return this === shared && this.#bytes.length >= ROWS_BYTES_MIN ? kindsWith(count) : undefined;
   }

@@ -1,6 +1,7 @@
 /**
  * Quick ways for records that have the same names again and again, such as the rows of a table
- * (`docs/decisions/0144-kinds-of-records.md`). They change no bytes and no values.
+ * (`docs/decisions/0144-kinds-of-records.md`). Bytes and values are the same as without them, except that all
+ * getters of a record run before any of its values is encoded.
  *
  * V8 looks `record[name]` up in a hash table once that place in the code has seen two names. So each kind
  * gets functions of its own, with a place for each field.
@@ -9,7 +10,7 @@
  */
 
 import { areSameNames, isIndex, isMarker } from "./plain_data.ts";
-import { FIELDS_MAX, specimenOf } from "./wide_records.ts";
+import { FIELDS_MAX, isWide, specimenOf } from "./wide_records.ts";
 
 /** Fewer fields gain nothing. */
 const FIELDS_MIN = 3;
@@ -77,7 +78,7 @@ export interface RecordKind extends Access {
   /** The same in MessagePack. */
   readonly packed: readonly PackedName[];
   /** Keeps their hidden class, without which a wide one would be a dictionary (`wide_records.ts`). */
-  readonly specimen: object;
+  readonly specimen: object | undefined;
 }
 
 /** The known kinds with one number of fields. */
@@ -87,7 +88,7 @@ export class RecordKinds {
   #interval = MISSES_FIRST;
   #misses = 0;
 
-  /** Returns the kind of a record with these names. If there is none, that counts as a miss. */
+  /** Returns the kind of a record with these names. After many misses it learns one. */
   named(names: readonly string[]): RecordKind | undefined { // hot: per record
     for (const kind of this.#kinds) if (areSameNames(kind.names, names)) return kind;
     if (++this.#misses >= this.#interval) this.#learn(names);
@@ -127,11 +128,14 @@ export function kindsWith(fields: number): RecordKinds | undefined { // hot: per
 
 function newKind(given: readonly string[]): RecordKind | undefined {
   if (!given.every(isUsual)) return undefined;
-  const specimen = specimenOf(given);
   // As keys they are the very strings that V8 compares with, and no slices of a longer one.
-  const names = Object.keys(specimen);
+  const dictionary = Object.create(null) as Fields;
+  for (const name of given) dictionary[name] = null;
+  const names = Object.keys(dictionary);
   const access = names.length === given.length ? accessorsFor(names.length)?.(...names) : undefined;
   if (access === undefined) return undefined;
+  // Not for others: its nulls would make V8 allocate for each float that a program stores in such a record.
+  const specimen = isWide(names.length) ? specimenOf(names) : undefined;
   const packed = names.map((name) => new PackedName(name));
   return { read: access.read, fill: access.fill, names, packed, specimen };
 }

@@ -68,7 +68,7 @@ type Step = PropertyKey | undefined;
 interface Shape {
   readonly number: number;
   readonly names: readonly string[];
-  kind: RecordKind | undefined;
+  recordKind: RecordKind | undefined;
 }
 
 /** What was found when an array got its slot. */
@@ -314,7 +314,7 @@ class CloneWriter {
     const kind = this.#layouts[id];
     if (typeof kind === "object") {
       this.#elements(object as readonly unknown[], kind, id);
-      this.#properties(object, kind.names, id); // not in there: V8 would deoptimize behind the loop
+      this.#properties(object, kind.names, id); // in `#elements`, V8 would deoptimize after the loop
     } else if (kind === CloneKind.Object || kind === CloneKind.Bare) this.#fields(object, id);
     else if (kind === CloneKind.Map) this.#entries(object as ReadonlyMap<unknown, unknown>, id);
     else if (kind === CloneKind.Set) this.#members(object as ReadonlySet<unknown>, id);
@@ -332,8 +332,8 @@ class CloneWriter {
     const names = Object.keys(object);
     const shape = this.#writeShape(names);
     if (shape === undefined) return this.#properties(object, names, id);
-    shape.kind ??= kindsWith(names.length)?.named(names);
-    if (shape.kind !== undefined) return this.#fieldsOfKind(object, shape.kind, id);
+    shape.recordKind ??= kindsWith(names.length)?.named(names);
+    if (shape.recordKind !== undefined) return this.#fieldsOfKind(object, shape.recordKind, id);
     for (let i = 0; i < names.length; i++) {
       const name = names[i] as string;
       this.#slot((object as Readonly<Record<string, unknown>>)[name], id, name);
@@ -359,7 +359,7 @@ class CloneWriter {
     const isNew = similar.length < SIMILAR_SHAPES_MAX && this.#shapeCount < SHAPES_MAX && isShape(names);
     this.#out.value(isNew ? names : null);
     if (!isNew) return undefined;
-    const shape = { number: this.#shapeCount++, names, kind: undefined };
+    const shape = { number: this.#shapeCount++, names, recordKind: undefined };
     this.#shapes.set(names[0], [shape, ...similar]);
     return shape;
   }
@@ -442,13 +442,13 @@ class CloneWriter {
 keepSpecimen(new CloneWriter(spare, ""));
 
 /** To copy a property into it throws. That is found out sooner than the keys of a date are listed. */
-const FULL: object = Object.freeze(Object.create(null));
+const REJECTS_WRITES: object = Object.freeze(Object.create(null));
 
 /** A short way for the dates of many rows. */
 function isBareDate(object: object): object is Date { // hot: per date
   try {
     Date.prototype.getTime.call(object); // throws if it only has the prototype
-    Object.assign(FULL, object);
+    Object.assign(REJECTS_WRITES, object);
     return true;
   } catch {
     return false;

@@ -105,7 +105,7 @@ interface Shape {
   readonly hasIndex: boolean;
   /** Whether objects inherit one of them. */
   readonly hasInherited: boolean;
-  kind: RecordKind | undefined;
+  recordKind: RecordKind | undefined;
 }
 
 class CloneReader {
@@ -298,8 +298,8 @@ class CloneReader {
       ? this.#shapes[given] ?? missing(`shape ${given}`)
       : this.#newShape(listOf(given));
     const { names, hasIndex, hasInherited } = shape;
-    if (!hasInherited) shape.kind ??= kindsWith(names.length)?.named(names);
-    if (shape.kind !== undefined) return shape.kind.fill(object, this.#values(names.length));
+    if (!hasInherited) shape.recordKind ??= kindsWith(names.length)?.named(names);
+    if (shape.recordKind !== undefined) return shape.recordKind.fill(object, this.#values(names.length));
     if (hasIndex) expectElements(object);
     else if (isWide(names.length)) wideRecords.expect(names);
     for (let i = 0; i < names.length; i++) {
@@ -318,7 +318,7 @@ class CloneReader {
   #newShape(names: readonly unknown[]): Shape {
     if (!isShape(names)) throw damaged("a shape that is none");
     const hasInherited = names.some((name) => name in Object.prototype);
-    const shape = { names, hasIndex: names.some(isIndex), hasInherited, kind: undefined };
+    const shape = { names, hasIndex: names.some(isIndex), hasInherited, recordKind: undefined };
     this.#shapes.push(shape);
     return shape;
   }

@@ -20,11 +20,11 @@ interface RelayHost {
 /** Yields the parts of the worker's answer. It reads the next when one was sent on, so none pile up here. */
 export async function* relayCalls(
   { pool, state }: RelayHost,
-  { worker, actor, calls }: RelayedCalls,
+  { op: _, worker, ...request }: RelayedCalls,
   signal: AbortSignal,
 ): AsyncGenerator<ActorReplies> {
   // A client must not make the scheduler dial whom it likes.
-  if (!state.holdersOf(actor).includes(worker)) {
+  if (!state.holdersOf(request.actor).includes(worker)) {
     return yield { replies: [{ status: "lost" }], hasMore: false };
   }
   const over = new AbortController();
@@ -39,7 +39,7 @@ export async function* relayCalls(
   const calling = pool.call(
     worker,
     WORKER_OPERATIONS.actor_execute,
-    { actor, calls },
+    request,
     given,
     undefined,
     onPart,

@@ -5,6 +5,7 @@
  */
 
 import { isPromiseLike } from "../internal/promise_like.ts";
+import type { ActorReplies } from "../messages/actors.ts";
 import type { FunctionHash, Key } from "../messages/common.ts";
 import { isolated } from "../client/submit/isolate.ts";
 import type { ActorAt } from "../protocol/clone_format.ts";
@@ -46,7 +47,12 @@ export class TaskRunner implements Executor {
   readonly #called = new TaskActors({
     send: (request, onPart) => {
       const calls = request.calls.map((args) => isolated(args));
-      this.#later(0, () => this.#options.callActor?.({ ...request, calls }, onPart, this.#closed.signal));
+      const dropped = new AbortController();
+      const signal = AbortSignal.any([dropped.signal, this.#closed.signal]);
+      const take = (part: ActorReplies) => {
+        if (!signal.aborted && !onPart(part) && part.hasMore) dropped.abort();
+      };
+      this.#later(0, () => this.#options.callActor?.({ ...request, calls }, take, signal));
     },
     stopOfCaller: () => currentRun()?.stopped,
   });

@@ -18,10 +18,16 @@ import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
 import { encodeError } from "../protocol/remote_error.ts";
 import { ConnectionPool } from "../rpc/pool.ts";
 import type { Actors } from "./actors.ts";
-import type { CallActor, TakeReplies, TaskCalls } from "./executor/executor.ts";
+import type { CallActor, TaskCalls } from "./executor/executor.ts";
 import { checkNet, type ClientLinks } from "./task_links.ts";
 
 const { actor_execute: EXECUTE } = WORKER_OPERATIONS;
+
+/**
+ * Bytes of results after which an answer ends. The thread sends the other calls again when it has read them.
+ * Else results would pile up while a task computes.
+ */
+const RESULT_BYTES = 4 * 2 ** 20;
 
 /** Parts of {@linkcode ActorRoutes}. */
 export interface ActorRoutesParts {
@@ -45,8 +51,7 @@ export interface ActorRoutesParts {
   readonly pool: Pick<ConnectionPool, "call">;
 }
 
-/** Passes a part on. Rejects if the rest is not wanted, so that no more calls begin. */
-type OnPart = (part: ActorReplies) => Promise<void>;
+type OnPart = (part: ActorReplies) => void;
 
 /** The routes from one worker to actors. */
 export class ActorRoutes {
@@ -68,28 +73,26 @@ export class ActorRoutes {
 
   async #answer(
     request: TaskCalls,
-    take: TakeReplies,
+    onPart: OnPart,
     signal: AbortSignal,
     permissions?: Permissions,
   ): Promise<void> {
     let open = request.calls.length;
-    const pass: OnPart = async (part) => {
-      const wantsMore = await take(part);
+    const pass: OnPart = (part) => {
+      onPart(part);
       open -= part.replies.length;
-      if (part.hasMore && !wantsMore) throw new Error("No task waits for these calls");
     };
     try {
       if (permissions !== undefined) checkNet(request.worker, permissions);
       if (!this.#isDirect(request.worker)) return await this.#callByLink(request, pass, signal);
-      for await (const part of this.#parts.actors.call(request.actor, request.calls, signal)) {
-        await pass(part);
-      }
+      const answer = this.#parts.actors.call(request.actor, request.calls, signal, RESULT_BYTES);
+      for await (const part of answer) pass(part);
     } catch (error) {
       if (signal.aborted) return;
       const isLost = isLinkFailure(error) && !(error instanceof CommAuthError);
       if (isLost) this.#members.delete(request.worker);
       const reply: ActorReply = { status: isLost ? "lost" : "error", exception: encodeError(error) };
-      await take({ replies: Array.from({ length: open }, () => reply), hasMore: false });
+      onPart({ replies: Array.from({ length: open }, () => reply), hasMore: false });
     }
   }
 
@@ -109,12 +112,12 @@ export class ActorRoutes {
     if (!this.#members.has(worker)) { // else each task would wait for a dial to a machine that is gone
       const { pool, scheduler } = this.#parts;
       const holders = await pool.call(scheduler, SCHEDULER_OPERATIONS.who_has, { keys: [actor] }, signal);
-      if (!Object.values(holders).flat().includes(worker)) return await onPart(NONE_BEGUN);
+      if (!Object.values(holders).flat().includes(worker)) return onPart(NONE_BEGUN);
       this.#members.add(worker);
     }
     this.#parts.scope.signal.throwIfAborted(); // nobody would close a new pool
-    const taskPool = this.#poolWith(context);
-    await onPart(await taskPool.call(worker, EXECUTE, { actor, calls }, signal, undefined, onPart));
+    const request = { actor, calls, result_bytes: RESULT_BYTES };
+    onPart(await this.#poolWith(context).call(worker, EXECUTE, request, signal, undefined, onPart));
   }
 
   #poolWith(context: LinkOptions["context"]): ConnectionPool {
@@ -126,7 +129,7 @@ export class ActorRoutes {
         context,
         expect: "worker",
         platform,
-        limit: Infinity, // the calls that have the links may all wait for one that an actor makes
+        limit: Infinity, // a limit could deadlock nested calls
         memory: undefined, // results are moved to their thread, not shared
       });
       this.#taskPools.set(context, pool);

@@ -122,9 +122,14 @@ export class Actors implements AsyncDisposable {
 
   /**
    * Calls methods one after the other, and yields what came of them: at the end, and earlier if a call takes
-   * its time. None begins after one that finds the actor lost.
+   * its time. None begins after one that finds the actor lost, and no series after `resultBytes`.
    */
-  async *call(key: Key, calls: readonly TaskArguments[], signal: AbortSignal): AsyncGenerator<ActorReplies> {
+  async *call(
+    key: Key,
+    calls: readonly TaskArguments[],
+    signal: AbortSignal,
+    resultBytes = Infinity,
+  ): AsyncGenerator<ActorReplies> {
     const actor = this.#actors.get(key);
     // A worker that closes ends its actors before it drops their keys.
     if (actor === undefined && !this.#isClosed && this.#parts.hasResult(key)) {
@@ -140,6 +145,7 @@ export class Actors implements AsyncDisposable {
     while (answered < calls.length && replies.at(-1)?.status !== "lost") {
       signal.throwIfAborted();
       if (series.length === 0) {
+        if (bytes > resultBytes) break;
         // Calls that a series does not reach are packed in vain, so its length follows that of the last one.
         const count = answered === 0 ? SERIES_FIRST : Math.min(2 * (answered - first), SERIES_MAX);
         first = answered;
@@ -150,6 +156,7 @@ export class Actors implements AsyncDisposable {
         next.catch(() => {}); // it is looked at below
         yield { replies, hasMore: true };
         replies = [];
+        resultBytes -= bytes;
         bytes = 0;
       }
       for (const reply of await next) {

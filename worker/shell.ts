@@ -403,8 +403,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   }
 
   /** See {@linkcode ServedWorker.callActor}. */
-  callActor({ actor, calls }: ActorExecute, signal: AbortSignal): AsyncIterable<ActorReplies> {
-    return this.#actors.call(actor, calls, signal);
+  callActor(request: ActorExecute, signal: AbortSignal): AsyncIterable<ActorReplies> {
+    return this.#actors.call(request.actor, request.calls, signal, request.result_bytes);
   }
 
   /** Same as {@linkcode WorkerShell.close}, for callers that `close` waits for. */

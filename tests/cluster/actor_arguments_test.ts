@@ -35,6 +35,10 @@ class Notes {
   large() {
     return new Uint8Array(2 ** 20).fill(this.add("large"));
   }
+  async slow() {
+    await new Promise((resolve) => setTimeout(resolve, 50));
+    return this.add(this.#all.length);
+  }
   hang() {
     return new Promise((resolve) => setTimeout(resolve, 3_600_000));
   }
@@ -80,6 +84,15 @@ for (const [name, start] of Object.entries(CLUSTERS)) {
       for (const place of places) {
         const expected = [1, 2, 3, ...Array(1100).keys(), "x".repeat(100_000)];
         assertEquals(await place.submit(write, { notes }).result(), expected);
+      }
+    });
+
+    await t.step("calls with large results run once each", async () => {
+      const pull = (notes: Actor<Notes>) =>
+        Promise.all(Array.from({ length: 12 }, async () => (await notes.large())[0]));
+      for (const place of places) {
+        assertEquals(await place.submit(pull, notes).result(), [...Array(13).keys()].slice(1));
+        await notes.take();
       }
     });
 
@@ -211,24 +224,26 @@ Deno.test("Tasks call no actor without the permission net, or if the worker bloc
   await assertRejects(() => call("net"), Error, "actor_execute");
 });
 
-Deno.test("An actor runs few calls ahead of a task that computes, and no more once that is cancelled", async () => {
+Deno.test("An actor runs ahead of a task that computes as long as results are small, and the task is wanted", async () => {
   await using cluster = await startWith("threads");
-  const place = on(cluster.client, "w0");
-  using notes = await place.actor(Notes);
-  using signs = await place.actor(Notes);
-  const task = place.submit(
-    async (notes: Actor<Notes>, signs: Actor<Notes>) => {
-      await Array.from({ length: 100 }, () => notes.large())[1];
-      void signs.add("computes");
-      for (;;);
-    },
-    notes,
-    signs,
-  );
-  while (!await signs.has("computes"));
-  for (let turn = 0; turn < 100; turn++) await notes.has(turn); // callers take turns
+  const { client } = cluster;
+  using notes = await on(client, "w0").actor(Notes);
+  const prefetch = async (notes: Actor<Notes>, method: "slow" | "large") => {
+    await Array.from({ length: 1000 }, () => notes[method]())[0]; // the others are sent now
+    for (;;);
+  };
+  for (const place of [on(client, "w0"), on(client, "w1")]) {
+    const task = place.submit(prefetch, notes, "large");
+    while (!await notes.has("large"));
+    for (let turn = 0; turn < 100; turn++) await notes.has(turn); // callers take turns
+    await task.cancel();
+    assert(await place.submit(addOne, notes).result() < 20);
+    await notes.take();
+  }
+  const task = on(client, "w0").submit(prefetch, notes, "slow");
+  while (!await notes.has(10));
   await task.cancel();
-  assert(await place.submit(addOne, notes).result() < 10);
+  assert(await on(client, "w0").submit(addOne, notes).result() < 1000);
 });
 
 Deno.test("A task that garbles its calls by changing built-ins fails, and its worker goes on", async () => {

@@ -15,18 +15,15 @@ import type { Serialized } from "../../protocol/serialized.ts";
 import type { ServeLinks } from "./links.ts";
 
 /** Calls of one actor by tasks. */
-export type TaskCalls = Omit<RelayedCalls, "op">;
-
-/** Takes a part of an answer. Returns whether the rest is wanted; the next part waits for that. */
-export type TakeReplies = (part: ActorReplies) => boolean | Promise<boolean>;
+export type TaskCalls = Pick<RelayedCalls, "worker" | "actor" | "calls">;
 
 /**
- * Calls an actor for tasks. `onPart` gets the answer, with a last part even if it failed. `permissions`
- * are those of the tasks; absent: the worker's.
+ * Calls an actor for tasks. `onPart` gets the answer, with a last part even if it failed. Calls without a
+ * reply did not begin. `permissions` are those of the tasks; absent: the worker's.
  */
 export type CallActor = (
   request: TaskCalls,
-  onPart: TakeReplies,
+  onPart: (part: ActorReplies) => void,
   signal: AbortSignal,
   permissions?: Permissions,
 ) => void;

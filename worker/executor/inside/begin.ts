@@ -106,7 +106,7 @@ export function beginTasks<Large>(
   const calls = new CallSender({ large: largeArgument ?? large, post });
   const { at: actorAt } = new TaskActors({
     send: (request, onPart) => calls.send(request, onPart),
-    stopOfCaller: () => loop.caller() && loop.noteClient().stopped, // it is told as one with a client is
+    stopOfCaller: () => loop.caller() && loop.noteClient().stopped, // the same notice as for a client
   });
   const parts = { slots, rules, post, large, onAwait, pauses, operands, actorAt, builtins, takeWithin };
   const loop: TaskLoop<Large> = new TaskLoop(parts);

@@ -75,13 +75,13 @@ function onAwait(is: boolean): void {
 }
 
 /** A frame is the worker's as soon as it is reported. */
-function share(frame: Uint8Array): ArrayBufferLike {
+function toShared(frame: Uint8Array): ArrayBufferLike {
   noteDropped(frame.byteLength);
   return shared(frame);
 }
 
 /** What an actor returns has one reader. So it is moved, and that reader needs no copy. */
-const large = rules.keepsState ? (frame: Uint8Array) => frame.slice().buffer : share;
+const large = rules.keepsState ? (frame: Uint8Array) => frame.slice().buffer : toShared;
 
 // Threads of Node have no such name, which modules for Web Workers use.
 Object.defineProperty(globalThis, "self", { value: globalThis, writable: true, configurable: true });
@@ -138,7 +138,7 @@ const { handle, end } = beginTasks({
   rules,
   post,
   large,
-  largeArgument: share,
+  largeArgument: toShared,
   exit,
   onAwait,
   takeWithin,

@@ -22,11 +22,11 @@ import type { Serialized } from "../../../protocol/serialized.ts";
 import type { CallActor, TaskCalls } from "../executor.ts";
 import {
   Copied,
+  type DroppedCalls,
   isShared,
   type PackedBytes,
   type PackedCalls,
   Packer,
-  type PartTaken,
   unpackPayload,
 } from "./packing.ts";
 
@@ -50,17 +50,17 @@ interface End<Large, Other = never> {
 
 /** The end at which tasks run. */
 export class CallSender<Large> {
-  readonly #end: End<Large, PartTaken>;
+  readonly #end: End<Large, DroppedCalls>;
   readonly #packer: Packer<Large>;
   readonly #open = new Map<number, (part: ActorReplies) => boolean>();
   #count = 0;
 
-  constructor(end: End<Large, PartTaken>) {
+  constructor(end: End<Large, DroppedCalls>) {
     this.#end = end;
     this.#packer = new Packer(end.large);
   }
 
-  /** Sends calls. Their memory is not looked at afterwards, unless it is shared. */
+  /** See `TaskActorsParts.send`. */
   send({ worker, actor, calls }: TaskCalls, onPart: (part: ActorReplies) => boolean): void {
     const request: Request = [++this.#count, worker, actor, calls.map((args) => pack(this.#packer, args))];
     this.#open.set(this.#count, onPart);
@@ -70,12 +70,12 @@ export class CallSender<Large> {
   /** Takes a part of an answer. */
   handle({ text, bytes }: PackedCalls): void {
     const [id, hasMore, replies] = JSON.parse(text) as Part;
-    const onPart = this.#open.get(id);
-    if (!hasMore) this.#open.delete(id);
-    const part = { replies: replies.map((reply) => unpackReply(bytes, reply)), hasMore };
-    const wantsMore = onPart?.(part) === true;
-    if (hasMore) this.#end.post({ op: "part-taken", id, wantsMore });
     notePassed(bytes);
+    const onPart = this.#open.get(id);
+    if (onPart === undefined) return; // it was under way when they were dropped
+    if (onPart({ replies: replies.map((reply) => unpackReply(bytes, reply)), hasMore })) return;
+    this.#open.delete(id);
+    if (hasMore) this.#end.post({ op: "calls-dropped", id });
   }
 }
 
@@ -84,9 +84,9 @@ export class CallServer<Large> {
   readonly #end: End<Large>;
   readonly #callActor: CallActor;
   readonly #permissions: Permissions | undefined;
-  readonly #closed = new AbortController();
-  /** Requests under way, each with what waits for the receipt of its latest part. */
-  readonly #open = new Map<number, ((wantsMore: boolean) => void) | undefined>();
+  /** Requests under way, by their numbers. */
+  readonly #open = new Map<number, AbortController>();
+  #isClosed = false;
   #packer: Packer<Large> | undefined = undefined;
 
   /** @param permissions Those of the tasks. Default: the worker's. */
@@ -97,26 +97,28 @@ export class CallServer<Large> {
   }
 
   /** Takes a message. That of a process must have been checked; if it was forged, this may still throw. */
-  handle(message: PackedCalls | PartTaken): void {
-    if (message.op === "calls") this.#call(message);
-    else this.#open.get(message.id)?.(message.wantsMore);
+  handle(message: PackedCalls | DroppedCalls): void {
+    if (this.#isClosed) return;
+    if (message.op === "calls") return this.#call(message);
+    this.#open.get(message.id)?.abort();
+    this.#open.delete(message.id);
   }
 
   #call({ text, bytes }: PackedCalls): void {
     const [id, worker, actor, rows] = JSON.parse(text) as Request;
     if (this.#open.has(id)) throw new TypeError(`Two requests to actors have the number ${id}`);
-    this.#open.set(id, undefined);
+    const dropped = new AbortController();
+    this.#open.set(id, dropped);
     const calls = rows.map((row) => { // hot: per call
       const args = unpackPayload(bytes, row[0], row, 1, Copied.small);
       return toInline(args) ?? args;
     });
-    const onPart = (part: ActorReplies) => this.#answer(id, part);
-    this.#callActor({ worker, actor, calls }, onPart, this.#closed.signal, this.#permissions);
+    const onPart = (part: ActorReplies) => dropped.signal.aborted || this.#answer(id, part);
+    this.#callActor({ worker, actor, calls }, onPart, dropped.signal, this.#permissions);
     notePassed(bytes);
   }
 
-  #answer(id: number, { replies, hasMore }: ActorReplies): boolean | Promise<boolean> {
-    if (this.#closed.signal.aborted) return false;
+  #answer(id: number, { replies, hasMore }: ActorReplies): void {
     const packer = this.#packer ??= new Packer(this.#end.large);
     const packed: PackedReply[] = [];
     replies.forEach((reply, i) => { // hot: per call
@@ -127,19 +129,17 @@ export class CallServer<Large> {
     });
     const part: Part = [id, hasMore, packed];
     this.#end.post({ op: "calls", text: JSON.stringify(part), bytes: packer.take() });
-    if (hasMore) return new Promise((resolve) => this.#open.set(id, resolve));
-    this.#open.delete(id);
-    return false;
+    if (!hasMore) this.#open.delete(id);
   }
 
   /** Gives up all calls, as the thread or process has ended. */
   close(): void {
-    this.#closed.abort();
-    for (const onReceipt of this.#open.values()) onReceipt?.(false);
+    this.#isClosed = true;
+    for (const dropped of this.#open.values()) dropped.abort();
   }
 }
 
-const findNone: CallActor = (_request, onPart) => void onPart(NONE_BEGUN);
+const findNone: CallActor = (_request, onPart) => onPart(NONE_BEGUN);
 
 function pack<Large>(packer: Packer<Large>, value: Uint8Array | Serialized): Row { // hot: per call
   const row: Row = [0];

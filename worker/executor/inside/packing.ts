@@ -153,14 +153,12 @@ export interface PackedCalls<Large = ArrayBufferLike> extends Omit<RunTasks<Larg
   readonly op: "calls";
 }
 
-/** The receipt for any but the last part of an answer. Else they would pile up while a task computes. */
-export interface PartTaken {
+/** No task waits for the rest of some calls any more, so they need not begin. */
+export interface DroppedCalls {
   /** Operation. */
-  readonly op: "part-taken";
+  readonly op: "calls-dropped";
   /** Number of the request. */
   readonly id: number;
-  /** Whether a task still waits for one of its calls. */
-  readonly wantsMore: boolean;
 }
 
 /** Main thread → executor thread. */
@@ -191,7 +189,7 @@ export type ThreadCommand =
 /** Executor thread → main thread. */
 export type ThreadReport<Large = ArrayBufferLike> =
   | PackedCalls<Large>
-  | PartTaken
+  | DroppedCalls
   | {
     /** The thread runs. */
     readonly op: "ready";

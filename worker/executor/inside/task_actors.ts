@@ -25,12 +25,15 @@ import type { TaskCalls } from "../executor.ts";
 
 const ERRORS = new ErrorBuilder();
 
-/** A task can't tell these apart. */
+/** The cause of a loss, if the worker knows none. */
 const WHY_LOST = "it failed, or its program disposed of it before the tasks that call it had ended";
 
 /** Parts of {@linkcode TaskActors}. */
 export interface TaskActorsParts {
-  /** Sends calls, and copies their arguments at once. `onPart` is a `TakeReplies`, for later turns. */
+  /**
+   * Sends calls, and copies their arguments at once. `onPart` gets the parts of the answer, in later turns,
+   * until it returns false.
+   */
   readonly send: (request: TaskCalls, onPart: (part: ActorReplies) => boolean) => void;
   /** Resolves if the calling task is to end at once. It is one promise for each task; undefined outside. */
   readonly stopOfCaller: () => Promise<void> | undefined;
@@ -118,11 +121,15 @@ export class TaskActors {
   }
 
   #send(name: string, target: Target, calls: Call[]): void {
+    let isAlive = false;
     this.#parts.send({ ...target, calls: calls.map(({ args }) => args) }, ({ replies, hasMore }) => {
-      const ended = calls.splice(0, hasMore ? replies.length : Infinity);
+      if (replies.length > 0) isAlive = replies.at(-1)?.status !== "lost";
+      const ended = calls.splice(0, hasMore || isAlive ? replies.length : Infinity);
       ended.forEach((call, i) => settle(target, call, replies[i]));
-      if (!hasMore) this.#sendNext(name, target);
-      return calls.some(isWanted);
+      if (!calls.some(isWanted)) this.#sendNext(name, target);
+      else if (hasMore) return true;
+      else this.#send(name, target, calls.filter(isWanted)); // the results so far were too large for more
+      return false;
     });
   }
 

@@ -155,16 +155,16 @@ function taskReport(
   record: Readonly<Record<string, unknown>>,
   [arena = new ArrayBuffer(0), ...buffers]: readonly ArrayBuffer[],
 ): ProcessReport {
-  const { op, text, level, slot, timeOrigin, reason, functionHash, headers, id, wantsMore } = record;
+  const { op, text, level, slot, timeOrigin, reason, functionHash, headers, id } = record;
   switch (op) {
     case "outcomes":
     case "calls":
       check(typeof text === "string" && Array.isArray(headers) && headers.every(isRecord));
       if (op === "calls") checkCalls(text, sum([arena, ...buffers], ({ byteLength }) => byteLength));
       return { op, text, bytes: { arena, buffers, headers } };
-    case "part-taken":
-      check(isInteger(id) && typeof wantsMore === "boolean");
-      return { op, id, wantsMore };
+    case "calls-dropped":
+      check(isInteger(id));
+      return { op, id };
     case "log":
       check(isText(text) && isLevel(level) && typeof slot === "number");
       return { op, text, level, slot };

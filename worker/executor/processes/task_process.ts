@@ -498,7 +498,7 @@ export class TaskProcess {
         return () => listener.onSecede(this, entry.request, seconds);
       }
       case "calls":
-      case "part-taken":
+      case "calls-dropped":
         this.#calls.handle(report); // here, as a forged one may throw
         return () => {};
       case "link":

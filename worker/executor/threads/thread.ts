@@ -15,12 +15,12 @@ import { TaskPacker, unpackOutcome } from "../inside/handover.ts";
 import { Line } from "../inside/line.ts";
 import { CallServer } from "../inside/packed_calls.ts";
 import {
+  type DroppedCalls,
   movable,
   movedWith,
   OutcomeKind,
   type PackedCalls,
   type PackedOutcome,
-  type PartTaken,
   shared,
   SLOTS,
   SlotState,
@@ -412,7 +412,7 @@ export class ExecutorThread {
       case "link":
         return this.#onLink(report.message);
       case "calls":
-      case "part-taken":
+      case "calls-dropped":
         return this.#onCalls(report);
       case "unusable":
         this.#reason ??= report.reason;
@@ -435,7 +435,7 @@ export class ExecutorThread {
   }
 
   /** Unlike outcomes, calls are packed while their task runs, with the built-ins that it may have changed. */
-  #onCalls(message: PackedCalls | PartTaken): void {
+  #onCalls(message: PackedCalls | DroppedCalls): void {
     try {
       this.#calls.handle(message);
     } catch (error) {
