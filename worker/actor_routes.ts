@@ -17,6 +17,7 @@ import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
 import { encodeError } from "../protocol/remote_error.ts";
 import { ConnectionPool } from "../rpc/pool.ts";
+import { LocalCaller } from "../security/live/local_caller.ts";
 import type { Actors } from "./actors.ts";
 import type { CallActor, TaskCalls } from "./executor/executor.ts";
 import { checkNet, type ClientLinks } from "./task_links.ts";
@@ -60,6 +61,7 @@ export class ActorRoutes {
   readonly #taskPools = new Map<LinkOptions["context"], ConnectionPool>();
   /** Workers that the scheduler has named, and that have neither left nor failed since. */
   readonly #members = new Set<Address>();
+  readonly #caller = new LocalCaller();
 
   constructor(parts: ActorRoutesParts) {
     this.#parts = parts;
@@ -84,7 +86,10 @@ export class ActorRoutes {
     };
     try {
       if (permissions !== undefined) checkNet(request.worker, permissions);
-      if (!this.#isDirect(request.worker)) return await this.#callByLink(request, pass, signal);
+      const { context } = await this.#parts.taskLinks.options();
+      if (!this.#isDirect(request.worker, context)) {
+        return await this.#callByLink(request, context, pass, signal);
+      }
       const answer = this.#parts.actors.call(request.actor, request.calls, signal, RESULT_BYTES);
       for await (const part of answer) pass(part);
     } catch (error) {
@@ -96,19 +101,24 @@ export class ActorRoutes {
     }
   }
 
-  /** Whether calls need no link. Those that this worker might refuse go through its server. */
-  #isDirect(worker: Address): boolean {
-    const { contact, links, blockedHandlers } = this.#parts;
-    return worker === contact && links.context?.trust.rules === undefined &&
-      !blockedHandlers.includes(EXECUTE.op);
+  /**
+   * Whether calls need no link. Those that this worker would refuse go to its server, which logs and counts
+   * that.
+   */
+  #isDirect(worker: Address, ofTasks: LinkOptions["context"]): boolean {
+    const { contact, links: { context }, blockedHandlers, platform } = this.#parts;
+    if (worker !== contact || blockedHandlers.includes(EXECUTE.op)) return false;
+    if (context === undefined) return true;
+    const now = new Date(1000 * platform.clock.time());
+    return ofTasks !== undefined && this.#caller.may(EXECUTE.access, context.trust, ofTasks, now);
   }
 
   async #callByLink(
     { worker, actor, calls }: TaskCalls,
+    context: LinkOptions["context"],
     onPart: OnPart,
     signal: AbortSignal,
   ): Promise<void> {
-    const { context } = await this.#parts.taskLinks.options();
     if (!this.#members.has(worker)) { // else each task would wait for a dial to a machine that is gone
       const { pool, scheduler } = this.#parts;
       const holders = await pool.call(scheduler, SCHEDULER_OPERATIONS.who_has, { keys: [actor] }, signal);

@@ -154,7 +154,8 @@ export class ClientLinks implements AsyncDisposable {
   #config: Config;
   readonly #own: LinkOptions;
   #security: Security | undefined;
-  #client: LinkOptions | undefined;
+  /** Undefined until a task needs them. Those of the worker are chosen anew after a reload. */
+  #chosen: LinkOptions | undefined;
   #credentials: Credentials | undefined;
   #wasAsked = false;
   #closed = false;
@@ -193,14 +194,14 @@ export class ClientLinks implements AsyncDisposable {
   }
 
   async #load(): Promise<LinkOptions> {
-    if (this.#client !== undefined) return this.#client;
+    if (this.#chosen !== undefined) return this.#chosen; // hot: per request to an actor
     if (this.#own.context === undefined) return this.#own;
     if (!this.#wasAsked) this.#config = freshConfig(this.#config); // it may have changed since the start
     this.#wasAsked = true;
-    if (!this.#hasClient) return this.#own;
+    if (!this.#hasClient) return this.#chosen = this.#own;
     const { schedulerSni, route } = this.#own;
     const own = await linkOptions(this.#security, "client", this.#config);
-    const links = this.#client = { ...own, schedulerSni, route };
+    const links = this.#chosen = { ...own, schedulerSni, route };
     if (!this.#closed) this.#credentials = new Credentials(links.context);
     return links;
   }
@@ -208,11 +209,12 @@ export class ClientLinks implements AsyncDisposable {
   /** As {@linkcode Credentials.reload}. */
   async reload(security: Security | undefined): Promise<void> {
     await this.#loading;
+    if (this.#chosen === this.#own) this.#chosen = undefined;
     this.#security = security ?? this.#security;
     if (this.#own.context !== undefined) this.#config = freshConfig(this.#config);
     if (this.#hasClient) return await this.#credentials?.reload(security);
     await this.#credentials?.close();
-    this.#client = this.#credentials = undefined;
+    this.#chosen = this.#credentials = undefined;
   }
 
   /** Stops checking files. */
