@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
+import { printedWithNatives } from "../testing/natives.ts";
 import { encodeMsgpack } from "./msgpack.ts";
 import { decodeMsgpack } from "./msgpack_decode.ts";
 import { MsgpackError } from "./msgpack_encode.ts";
@@ -115,4 +116,17 @@ Deno.test("Rows are sent where no code may be made from texts", async () => {
   const args = ["eval", "--v8-flags=--disallow-code-generation-from-strings", program];
   const { stdout } = await new Deno.Command(Deno.execPath(), { args, stderr: "inherit" }).output();
   assertEquals(new TextDecoder().decode(stdout), '{"a":2999,"b":1,"c":2}\n');
+});
+
+Deno.test("RecordKinds leaves the floats of narrow rows in the form that V8 updates in place", async () => {
+  const program = `
+    import { deserializeValue, serializeValue } from "${import.meta.resolve("./values.ts")}";
+    const made = Array.from({ length: 20_000 }, (_, i) => ({ x: i + 0.5, y: 0.5, z: 0.5, m: 0.5 }));
+    const rows = deserializeValue(serializeValue(made));
+    const move = (rows) => rows.forEach((row) => void (row.x += row.y));
+    for (let i = 0; i < 100; i++) move(rows); // until it is optimized
+    const before = Deno.memoryUsage().heapUsed;
+    for (let i = 0; i < 10; i++) move(rows); // V8 counts its heap in large steps
+    console.log(Math.abs(Deno.memoryUsage().heapUsed - before) < rows.length);`;
+  assertEquals(await printedWithNatives(program), "true\n");
 });

@@ -198,6 +198,18 @@ Deno.test("Tasks wait for an actor whose machine has vanished only until the sch
   assert(cluster.now - known < 1000); // virtual time
 });
 
+Deno.test("Nested calls of actors end, also if more are open than a pool has links by default", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 2, threadsPerWorker: 1 });
+  const [here = "", there = ""] = cluster.workers.keys();
+  type Relay = { pass(): Promise<number> };
+  const relay = (next?: Relay): Relay => ({ pass: async () => await next?.pass() ?? 1 });
+  const make = (worker: string, next?: Relay) => on(cluster.client, worker).actor(relay, next);
+  const middle = await make(here, await make(there));
+  const firsts = await Promise.all(Array.from({ length: 600 }, () => make(there, middle)));
+  const callAll = async (all: Relay[]) => (await Promise.all(all.map((first) => first.pass()))).length;
+  assertEquals(await on(cluster.client, here).submit(callAll, firsts).result({ timeout: "5m" }), 600);
+});
+
 Deno.test("Tasks call an actor of their own worker only if their client could", async () => {
   const pki = await RuledPki.make();
   const units = { scheduler: "schedulers", worker: "workers", client: "users" };
