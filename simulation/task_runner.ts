@@ -7,8 +7,8 @@
 import { isPromiseLike } from "../internal/promise_like.ts";
 import type { ActorReplies } from "../messages/actors.ts";
 import type { FunctionHash, Key } from "../messages/common.ts";
-import { isolated } from "../client/submit/isolate.ts";
 import type { ActorAt } from "../protocol/clone_format.ts";
+import { isolated } from "../protocol/payload_copies.ts";
 import { encodeError, exceptionText, tracebackText } from "../protocol/remote_error.ts";
 import { deserializeArguments, deserializeValue, serializeValue, typenameOf } from "../protocol/values.ts";
 import { ActorPlace } from "../worker/executor/inside/actor.ts";

@@ -9,9 +9,9 @@ import { CommTimeoutError } from "../../comm/errors.ts";
 import { orAborted } from "../../internal/deadline.ts";
 import { TextMap } from "../../internal/text_map.ts";
 import type { Address, Key } from "../../messages/common.ts";
+import { isolated } from "../../protocol/payload_copies.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import type { KeyState } from "../state/key_state.ts";
-import { isolated } from "../submit/isolate.ts";
 
 /** Up to this many fetches run alone, so that a small result does not wait for a large one. */
 const ALONE_MAX = 8;

@@ -17,6 +17,7 @@ import { PLACES } from "../../messages/names.ts";
 import type { Scatter, UpdateWorkerDataReply } from "../../messages/results.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
+import { isBorrowed } from "../../protocol/payload_copies.ts";
 import {
   COPIES_SENT,
   copiesOf,
@@ -40,7 +41,6 @@ import {
 } from "../../protocol/values.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
-import { isBorrowed } from "../submit/isolate.ts";
 import { keyOf, valueToken, valueTokenInTurns } from "../submit/token.ts";
 import { JointScatters } from "./joint_scatters.ts";
 import { JointStores } from "./joint_stores.ts";

@@ -117,7 +117,6 @@ export class TaskSubmitter {
   #host: SubmitHost;
   #key: string | undefined;
   #isPure: boolean | undefined;
-  #warnsOfImpurity: boolean;
   #hasOptions: boolean;
   #annotations: GraphAnnotations;
   /** For the tokens of pure tasks; empty if none were given. */
@@ -142,7 +141,6 @@ export class TaskSubmitter {
     this.#refusal = refusalBy(host);
     this.#key = options.key;
     this.#isPure = options.pure;
-    this.#warnsOfImpurity = options.pure === undefined && options.key === undefined;
     this.#annotations = { ...annotationsOf(options), ...isActor && { actor: true } };
     this.#permissionsText = JSON.stringify(this.#annotations.permissions) ?? "";
     this.#hasOptions = Object.keys(this.#annotations).length > 0;
@@ -277,7 +275,8 @@ export class TaskSubmitter {
     const isPure = this.#isPure ?? !hasActor;
     const packed = serialized instanceof Uint8Array ? serialized : toInline(serialized) ?? serialized;
     this.#host.largeArguments.note(fn, packed instanceof Uint8Array ? packed.byteLength : packed.nbytes);
-    if (fn.impurity !== undefined && isPure && this.#warnsOfImpurity) warnOfImpurity(fn, fn.impurity);
+    const isPureByDefault = isPure && this.#isPure === undefined && this.#key === undefined;
+    if (fn.impurity !== undefined && isPureByDefault) warnOfImpurity(fn, fn.impurity);
     const name = this.#key ?? fn.name;
     const key = this.#key !== undefined && !isMapped ? keyOf(this.#key) : keyOf(
       name,

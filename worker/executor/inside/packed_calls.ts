@@ -51,20 +51,20 @@ interface End<Large, Other = never> {
 /** The end at which tasks run. */
 export class CallSender<Large> {
   readonly #end: End<Large, DroppedCalls>;
-  readonly #packer: Packer<Large>;
   readonly #open = new Map<number, (part: ActorReplies) => boolean>();
   #count = 0;
+  #packer: Packer<Large> | undefined = undefined;
 
   constructor(end: End<Large, DroppedCalls>) {
     this.#end = end;
-    this.#packer = new Packer(end.large);
   }
 
   /** See `TaskActorsParts.send`. */
   send({ worker, actor, calls }: TaskCalls, onPart: (part: ActorReplies) => boolean): void {
-    const request: Request = [++this.#count, worker, actor, calls.map((args) => pack(this.#packer, args))];
+    const packer = this.#packer ??= new Packer(this.#end.large);
+    const request: Request = [++this.#count, worker, actor, calls.map((args) => pack(packer, args))];
     this.#open.set(this.#count, onPart);
-    this.#end.post({ op: "calls", text: JSON.stringify(request), bytes: this.#packer.take() });
+    this.#end.post({ op: "calls", text: JSON.stringify(request), bytes: packer.take() });
   }
 
   /** Takes a part of an answer. */

@@ -19,6 +19,7 @@ import type { Address, Key } from "../../../messages/common.ts";
 import type { TaskArguments } from "../../../messages/run_spec.ts";
 import type { ActorAt } from "../../../protocol/clone_format.ts";
 import { ErrorBuilder } from "../../../protocol/error_builder.ts";
+import { isBorrowed, isolated } from "../../../protocol/payload_copies.ts";
 import { decodeError } from "../../../protocol/remote_error.ts";
 import { Serialized } from "../../../protocol/serialized.ts";
 import type { TaskCalls } from "../executor.ts";
@@ -145,8 +146,7 @@ export class TaskActors {
 
 /** The task may change its arrays while the call waits. */
 function snapshotOf(args: TaskArguments): TaskArguments {
-  if (args instanceof Uint8Array || args.frames.length === 1) return args; // the encoder's own memory
-  return new Serialized(args.header, args.frames.map((frame) => frame.slice()));
+  return args instanceof Serialized && isBorrowed(args) ? isolated(args) : args;
 }
 
 function isWanted(call: Call): boolean {
