@@ -32,7 +32,7 @@ import {
   type Rare,
 } from "./msgpack_containers.ts";
 import { MsgpackError } from "./msgpack_encode.ts";
-import { bytesBehind, endOfNumbers, readNumber, readNumbers } from "./msgpack_numbers.ts";
+import { bytesBehind, endOfNumbers, NUMBER_BYTES, readNumber, readNumbers } from "./msgpack_numbers.ts";
 import { kindsWith, type PackedName, type RecordKind, type RecordKinds } from "./record_kinds.ts";
 import { EnumMember } from "./serialized.ts";
 import {
@@ -54,6 +54,9 @@ export interface PayloadSource {
   /** Returns the payload for `{"__Serialized__": index}` or `{"__Pickled__": index}`. */
   payload(index: number, header: unknown, pickled: boolean): unknown;
 }
+
+/** Reads the values of a series. */
+export type SeriesReader = Pick<Decoder, "next" | "floats">;
 
 /** Larger arrays grow while their entries are read, because a length alone costs a peer nothing. */
 const PREALLOCATED_ENTRIES = 4096;
@@ -121,7 +124,7 @@ export class Decoder implements ValueReader {
   }
 
   /** Has `read` take all values in `bytes`, one after the other. */
-  decodeSeries<T>(bytes: Uint8Array, read: (input: ValueReader) => T): T {
+  decodeSeries<T>(bytes: Uint8Array, read: (input: SeriesReader) => T): T {
     this.#begin(bytes, undefined, NO_LIMITS);
     try {
       const value = read(this);
@@ -309,6 +312,14 @@ export class Decoder implements ValueReader {
   /** Returns the next value of a short form or a series. Only for its `read`. */
   next(): unknown { // hot: per value
     return this.#value();
+  }
+
+  /** Reads into `values` from `i` on, until `end` or a value that is no float. Returns the next index. */
+  floats(values: unknown[], i: number, end: number): number { // hot: per value
+    while (i < end && this.#bytes[this.#at] === 0xcb) {
+      values[i++] = this.#view().getFloat64(this.#take(NUMBER_BYTES) + 1);
+    }
+    return i;
   }
 
   /** Returns the next field of a short form, or what it was before. Only for its `read`. */
@@ -578,6 +589,6 @@ export function decodeMsgpack(bytes: Uint8Array): unknown { // hot: per task
 }
 
 /** See {@linkcode Decoder.decodeSeries}. `read` must decode nothing else. */
-export function decodeSeries<T>(bytes: Uint8Array, read: (input: ValueReader) => T): T {
+export function decodeSeries<T>(bytes: Uint8Array, read: (input: SeriesReader) => T): T {
   return shared.decodeSeries(bytes, read);
 }

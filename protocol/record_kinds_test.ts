@@ -6,6 +6,8 @@ import { decodeMsgpack } from "./msgpack_decode.ts";
 import { MsgpackError } from "./msgpack_encode.ts";
 import { encodePlain } from "./plain_encode.ts";
 import { kindsWith, MISSES_FIRST, RecordKinds } from "./record_kinds.ts";
+import { encodeClone } from "./structured_clone.ts";
+import { decodeClone } from "./structured_clone_decode.ts";
 import { deserializeValue, SerializationError, serializeValue } from "./values.ts";
 
 const SEED = 20270101;
@@ -129,4 +131,15 @@ Deno.test("RecordKinds leaves the floats of narrow rows in the form that V8 upda
     for (let i = 0; i < 10; i++) move(rows); // V8 counts its heap in large steps
     console.log(Math.abs(Deno.memoryUsage().heapUsed - before) < rows.length);`;
   assertEquals(await printedWithNatives(program), "true\n");
+});
+
+Deno.test("decodeClone reads the floats of a row to its end and no further, and refuses them if cut short", () => {
+  const row = { first: 0.5, odd: NaN, whole: 1, zero: -0, last: Infinity };
+  teach(Object.keys(row));
+  const value = [row, new Set([1.5]), { ...row }]; // the member follows the first row directly
+  const { body } = encodeClone(value, "");
+  assertEquals(decodeClone(body, []), value);
+  for (let cut = 1; cut < 20; cut++) {
+    assertThrows(() => decodeClone(body.subarray(0, -cut), []), MsgpackError);
+  }
 });

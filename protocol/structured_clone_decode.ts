@@ -13,11 +13,10 @@ import { lend } from "./lent_arrays.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { expectElements } from "./msgpack_containers.ts";
 import { define, isIndex } from "./plain_data.ts";
-import { decodeSeries } from "./msgpack_decode.ts";
+import { decodeSeries, type SeriesReader } from "./msgpack_decode.ts";
 import { ownBytes, sharedBytes } from "./payload.ts";
 import { kindsWith, type RecordKind } from "./record_kinds.ts";
 import { SerializationError } from "./serialized.ts";
-import type { ValueReader } from "./short_forms.ts";
 import { isWide, wideRecords } from "./wide_records.ts";
 
 /** What is read for a slot of the kind `Nothing`. */
@@ -111,7 +110,7 @@ interface Shape {
 class CloneReader {
   /** Whether the value has shared memory other than in lent arrays. */
   exposesShared = false;
-  readonly #input: Pick<ValueReader, "next">;
+  readonly #input: SeriesReader;
   readonly #actorAt: ActorAt | undefined;
   readonly #objects: object[] = [];
   readonly #kinds: unknown[] = [];
@@ -124,7 +123,7 @@ class CloneReader {
   /** Elements that further arrays may have. Each takes a byte: a length alone must not take memory. */
   #elementsLeft: number;
 
-  constructor(input: Pick<ValueReader, "next">, bodyBytes: number, actorAt?: ActorAt) {
+  constructor(input: SeriesReader, bodyBytes: number, actorAt?: ActorAt) {
     this.#input = input;
     this.#actorAt = actorAt;
     this.#elementsLeft = bodyBytes;
@@ -311,7 +310,10 @@ class CloneReader {
   /** Reads slots into an array that the next call uses again. */
   #values(count: number): readonly unknown[] { // hot: per object
     const values = this.#scratch;
-    for (let i = 0; i < count; i++) values[i] = this.#value();
+    for (let i = 0; i < count; i++) {
+      i = this.#input.floats(values, i, count); // a float is its own slot
+      if (i < count) values[i] = this.#value();
+    }
     return values;
   }
 
@@ -355,7 +357,7 @@ class CloneReader {
   }
 }
 
-keepSpecimen(new CloneReader({ next: () => null }, 0));
+keepSpecimen(new CloneReader({ next: () => null, floats: () => 0 }, 0));
 
 /** Returns the buffers of a table. */
 function buffersOf(
