@@ -175,9 +175,7 @@ export class ClientLinks implements AsyncDisposable {
    * tasks would speak as the worker.
    */
   async options(): Promise<LinkOptions> {
-    const loaded = this.#loading.then(() => this.#load());
-    this.#loading = loaded.catch(() => {}); // whoever asked sees it
-    const links = await loaded;
+    const links = this.#chosen ?? await this.#loadInTurn(); // hot: per request to an actor
     const { trust, certificate } = links.context ?? {};
     const grant = certificate && trust?.rules?.grant(certificate);
     if (certificate === undefined || grant === undefined || grant.role === "client") return links;
@@ -193,8 +191,14 @@ export class ClientLinks implements AsyncDisposable {
     return withConfigured(this.#security, this.#config).tlsClientCert !== undefined;
   }
 
+  #loadInTurn(): Promise<LinkOptions> {
+    const loaded = this.#loading.then(() => this.#load());
+    this.#loading = loaded.catch(() => {}); // whoever asked sees it
+    return loaded;
+  }
+
   async #load(): Promise<LinkOptions> {
-    if (this.#chosen !== undefined) return this.#chosen; // hot: per request to an actor
+    if (this.#chosen !== undefined) return this.#chosen;
     if (this.#own.context === undefined) return this.#own;
     if (!this.#wasAsked) this.#config = freshConfig(this.#config); // it may have changed since the start
     this.#wasAsked = true;
