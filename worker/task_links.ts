@@ -154,10 +154,9 @@ export class ClientLinks implements AsyncDisposable {
   #config: Config;
   readonly #own: LinkOptions;
   #security: Security | undefined;
-  /** Undefined until a task needs them. Those of the worker are chosen anew after a reload. */
+  /** Undefined until a task needs them. */
   #chosen: LinkOptions | undefined;
   #credentials: Credentials | undefined;
-  #wasAsked = false;
   #closed = false;
   #loading: Promise<unknown> = Promise.resolve();
 
@@ -166,6 +165,7 @@ export class ClientLinks implements AsyncDisposable {
     this.#security = security;
     this.#config = config;
     this.#own = own;
+    own.context?.onChange(() => this.#forgetOwn());
   }
 
   /**
@@ -180,15 +180,19 @@ export class ClientLinks implements AsyncDisposable {
     const grant = certificate && trust?.rules?.grant(certificate);
     if (certificate === undefined || grant === undefined || grant.role === "client") return links;
     throw new SecurityError(
-      `By "authorization" the certificate "${certificateName(certificate)}" is ${
-        grantText(grant)
-      }. For clients ` +
-        'of tasks, give the worker that of a client ("tlsClientCert", or distributed.comm.tls.client.cert)',
+      `By "authorization" the certificate "${certificateName(certificate)}" is ${grantText(grant)}, so ` +
+        "tasks may not use it. Give the worker a certificate for its tasks that a rule lets submit " +
+        "(distributed.comm.tls.client.cert and .key)",
     );
   }
 
   get #hasClient(): boolean {
     return withConfigured(this.#security, this.#config).tlsClientCert !== undefined;
+  }
+
+  /** A reload may have given tasks a certificate, in place of the worker's. */
+  #forgetOwn(): void {
+    if (this.#chosen === this.#own) this.#chosen = undefined;
   }
 
   #loadInTurn(): Promise<LinkOptions> {
@@ -199,9 +203,8 @@ export class ClientLinks implements AsyncDisposable {
 
   async #load(): Promise<LinkOptions> {
     if (this.#chosen !== undefined) return this.#chosen;
-    if (this.#own.context === undefined) return this.#own;
-    if (!this.#wasAsked) this.#config = freshConfig(this.#config); // it may have changed since the start
-    this.#wasAsked = true;
+    if (this.#own.context === undefined) return this.#chosen = this.#own;
+    this.#config = freshConfig(this.#config); // it may have changed since the start
     if (!this.#hasClient) return this.#chosen = this.#own;
     const { schedulerSni, route } = this.#own;
     const own = await linkOptions(this.#security, "client", this.#config);
@@ -213,7 +216,7 @@ export class ClientLinks implements AsyncDisposable {
   /** As {@linkcode Credentials.reload}. */
   async reload(security: Security | undefined): Promise<void> {
     await this.#loading;
-    if (this.#chosen === this.#own) this.#chosen = undefined;
+    this.#forgetOwn();
     this.#security = security ?? this.#security;
     if (this.#own.context !== undefined) this.#config = freshConfig(this.#config);
     if (this.#hasClient) return await this.#credentials?.reload(security);

@@ -9,6 +9,7 @@ import { TestCa } from "../testing/pki/pki.ts";
 import { RuledPki } from "../testing/pki/rules.ts";
 import type { LinkMessage } from "./executor/links.ts";
 import { TaskLinks } from "./executor/inside/task_links.ts";
+import { loadConfig } from "../config/load.ts";
 import { type Permissions, permissionsFrom } from "../messages/permissions.ts";
 import { ClientLinks, TaskLinkServer } from "./task_links.ts";
 
@@ -186,6 +187,25 @@ Deno.test("ClientLinks shows the latest certificate of a client, and never that 
   assertEquals(await shown(), "ann");
   await links.reload(await record("bob"));
   assertEquals(await shown(), "bob");
+});
+
+Deno.test("ClientLinks takes a certificate that was added to a file of the worker's configuration", async () => {
+  const pki = await RuledPki.make();
+  const file = await Deno.makeTempFile({ suffix: ".json" });
+  await using _file = { [Symbol.asyncDispose]: () => Deno.remove(file) };
+  await Deno.writeTextFile(file, "{}");
+  const config = loadConfig({ path: file, env: {} });
+  const { tlsClientCert: _, tlsClientKey: __, ...own } = await pki.security("workers");
+  const ownLinks = await linkOptions(own, "worker", config);
+  await using links = new ClientLinks(own, config, ownLinks);
+  await assertRejects(() => links.options(), SecurityError, "is a worker");
+  const { cert, key } = await pki.pair("users");
+  await Deno.writeTextFile(
+    file,
+    JSON.stringify({ distributed: { comm: { tls: { client: { cert, key } } } } }),
+  );
+  await ownLinks.context?.reload(); // as the worker does when it sees the change
+  assertEquals((await links.options()).context?.role, "client");
 });
 
 Deno.test({
