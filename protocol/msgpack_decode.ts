@@ -314,7 +314,7 @@ export class Decoder implements ValueReader {
     return this.#value();
   }
 
-  /** Reads into `values` from `i` on, until `end` or a value that is no float. Returns the next index. */
+  /** Reads into `values` from `i` on, until `end` or a value that is no float64. Returns the next index. */
   floats(values: unknown[], i: number, end: number): number { // hot: per value
     while (i < end && this.#bytes[this.#at] === 0xcb) {
       values[i++] = this.#view().getFloat64(this.#take(NUMBER_BYTES) + 1);

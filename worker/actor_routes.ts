@@ -61,10 +61,12 @@ export class ActorRoutes {
   readonly #taskPools = new Map<LinkOptions["context"], ConnectionPool>();
   /** Workers that the scheduler has named, and that have neither left nor failed since. */
   readonly #members = new Set<Address>();
-  readonly #caller = new LocalCaller();
+  /** Its tasks, as its server would see them. Undefined without certificates. */
+  readonly #caller: LocalCaller | undefined;
 
   constructor(parts: ActorRoutesParts) {
     this.#parts = parts;
+    this.#caller = parts.links.context && new LocalCaller(parts.links.context);
   }
 
   /** See {@linkcode CallActor}. */
@@ -86,10 +88,7 @@ export class ActorRoutes {
     };
     try {
       if (permissions !== undefined) checkNet(request.worker, permissions);
-      const { context } = await this.#parts.taskLinks.options();
-      if (!this.#isDirect(request.worker, context)) {
-        return await this.#callByLink(request, context, pass, signal);
-      }
+      if (!await this.#isDirect(request.worker)) return await this.#callByLink(request, pass, signal);
       const answer = this.#parts.actors.call(request.actor, request.calls, signal, RESULT_BYTES);
       for await (const part of answer) pass(part);
     } catch (error) {
@@ -105,20 +104,22 @@ export class ActorRoutes {
    * Whether calls need no link. Those that this worker would refuse go to its server, which logs and counts
    * that.
    */
-  #isDirect(worker: Address, ofTasks: LinkOptions["context"]): boolean {
-    const { contact, links: { context }, blockedHandlers, platform } = this.#parts;
+  async #isDirect(worker: Address): Promise<boolean> {
+    const { contact, links, taskLinks, blockedHandlers, platform } = this.#parts;
     if (worker !== contact || blockedHandlers.includes(EXECUTE.op)) return false;
-    if (context === undefined) return true;
+    const needsCertificate = contact.startsWith("tls://") || links.context?.trust.rules !== undefined;
+    if (this.#caller === undefined || !needsCertificate) return true;
+    const { context } = await taskLinks.options();
     const now = new Date(1000 * platform.clock.time());
-    return ofTasks !== undefined && this.#caller.may(EXECUTE.access, context.trust, ofTasks, now);
+    return context !== undefined && this.#caller.admit(context, EXECUTE.access, now);
   }
 
   async #callByLink(
     { worker, actor, calls }: TaskCalls,
-    context: LinkOptions["context"],
     onPart: OnPart,
     signal: AbortSignal,
   ): Promise<void> {
+    const { context } = await this.#parts.taskLinks.options();
     if (!this.#members.has(worker)) { // else each task would wait for a dial to a machine that is gone
       const { pool, scheduler } = this.#parts;
       const holders = await pool.call(scheduler, SCHEDULER_OPERATIONS.who_has, { keys: [actor] }, signal);
@@ -155,6 +156,7 @@ export class ActorRoutes {
 
   /** Ends all links, after the scope was aborted. Idempotent. */
   async close(): Promise<void> {
+    this.#caller?.[Symbol.dispose]();
     await Promise.all(this.#taskPools.values().map((pool) => pool.close()));
   }
 }

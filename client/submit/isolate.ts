@@ -1,6 +1,6 @@
 /**
  * Links inside one program pass bytes by reference (`comm/inproc.ts`). A program may change the arguments
- * that it passed and the results that it received, so both are copied here.
+ * that it passed and the results that it received, so both are copied.
  *
  * @module
  */

@@ -5,25 +5,42 @@
  */
 
 import { type Access, mayUse } from "../../messages/operations.ts";
-import type { Admitted, Trust } from "../trust.ts";
-import { type Certificate, isSame } from "../x509/certificate.ts";
+import type { Admitted, Refused } from "../trust.ts";
+import { isSame } from "../x509/certificate.ts";
 import type { TlsContext } from "./context.ts";
 
 /** What a caller would show in a handshake. */
 type Shown = Pick<TlsContext, "certificate" | "chain">;
 
-/** It counts like a link that stays open: each reload judges it again, but its certificate may expire. */
-export class LocalCaller {
-  #last: Admitted & { readonly trust: Trust; readonly certificate: Certificate } | undefined = undefined;
+/** It counts like a link that stays open: each reload judges it again, but expiry does not lock it out. */
+export class LocalCaller implements Disposable {
+  readonly #server: TlsContext;
+  readonly #stopListening: () => void;
+  #admitted: Shown & Admitted | undefined = undefined;
 
-  /** Whether a server with `trust` would let it use an operation that needs `access`. */
-  may(access: Access, trust: Trust, { certificate, chain }: Shown, now: Date): boolean {
-    let last = this.#last;
-    if (last?.trust !== trust || last.certificate !== certificate) {
-      const isKnown = last !== undefined && isSame(last.certificate, certificate);
-      const verdict = isKnown ? trust.keep(chain) : trust.admit(chain, { now, purpose: "client" });
-      last = this.#last = "kind" in verdict ? undefined : { ...verdict, trust, certificate };
+  /** @param server Context of the server that it would dial. */
+  constructor(server: TlsContext) {
+    this.#server = server;
+    this.#stopListening = server.onChange(() => {
+      if (this.#admitted !== undefined) this.#note(this.#admitted, server.trust.keep(this.#admitted.chain));
+    });
+  }
+
+  /** Lets it in, if the server would. Returns whether it may then use an operation that needs `access`. */
+  admit(shown: Shown, access: Access, now: Date): boolean {
+    if (this.#admitted === undefined || !isSame(this.#admitted.certificate, shown.certificate)) {
+      this.#note(shown, this.#server.trust.admit(shown.chain, { now, purpose: "client" }));
     }
-    return last !== undefined && (last.grant === undefined || mayUse(access, last.grant));
+    if (this.#admitted === undefined) return false;
+    return this.#admitted.grant === undefined || mayUse(access, this.#admitted.grant);
+  }
+
+  #note({ certificate, chain }: Shown, verdict: Admitted | Refused): void {
+    this.#admitted = "kind" in verdict ? undefined : { ...verdict, certificate, chain };
+  }
+
+  /** Stops following reloads. Idempotent. */
+  [Symbol.dispose](): void {
+    this.#stopListening();
   }
 }

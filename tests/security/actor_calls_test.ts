@@ -69,3 +69,11 @@ for (const hasRules of [false, true]) {
     });
   });
 }
+
+Deno.test("Tasks need no certificate for an actor of their own worker, if that asks nobody for one", async () => {
+  const security = { ...await (await RuledPki.make()).lenient("all"), requireEncryption: false };
+  await using cluster = await startCluster({ nWorkers: 0, securityOf: () => Promise.resolve(security) });
+  await cluster.addWorker({ protocol: "tcp", security: { ...security, tlsClientCert: "missing.pem" } });
+  using counter = await cluster.client.actor(Counter);
+  assertEquals(await cluster.client.submit((actor) => actor.add(), counter).result(), 1);
+});
