@@ -1,28 +1,8 @@
 import { assertEquals } from "@std/assert";
 import { type Clock, systemClock } from "../../internal/clock.ts";
 import { collectGarbage, onCollected } from "../../internal/garbage.ts";
-import { makeRoom } from "../../internal/shared_memory.ts";
-import { MemoryGuard, type MemoryGuardParts } from "./memory_guard.ts";
-
-const THRESHOLDS = { target: 0.6, spill: 0.7, pause: 0.8, terminate: 0.95 };
-
-/** Returns the guard of a busy worker with 1,000 bytes and without results, unless `parts` say otherwise. */
-function guardWith(parts: Pick<MemoryGuardParts, "clock" | "used"> & Partial<MemoryGuardParts>): MemoryGuard {
-  return new MemoryGuard({
-    limit: 1000,
-    thresholds: THRESHOLDS,
-    intervalMs: 100,
-    dropped: () => 0,
-    collect: makeRoom,
-    evict: () => {},
-    isBusy: () => true,
-    results: () => ({ nbytes: 0, mayLeave: false }),
-    onScarce: () => {},
-    trim: () => {},
-    onPause: () => {},
-    ...parts,
-  });
-}
+import { guardWith, THRESHOLDS } from "../../testing/memory_guard.ts";
+import type { MemoryGuardParts } from "./memory_guard.ts";
 
 /** A clock that goes on when it is told to. */
 class Ticks {
@@ -235,34 +215,6 @@ Deno.test("MemoryGuard resumes above the limit, too, if there is no nanny that w
   });
   for (let i = 0; i < 100; i++) ticks.tick();
   assertEquals(seen, [true, false]);
-});
-
-Deno.test("MemoryGuard resumes when results are gone, although nothing else makes JavaScript return memory", async () => {
-  const used = () => Deno.memoryUsage().rss;
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
-  let results: Uint8Array[] = [];
-  let looks = 0;
-  using _guard = guardWith({
-    clock: systemClock,
-    limit: used() + 150e6,
-    thresholds: { target: Infinity, spill: Infinity, pause: 1, terminate: Infinity },
-    intervalMs: 10,
-    used: () => {
-      if (++looks > 20_000) reject(new Error("It is still paused"));
-      return used();
-    },
-    evict: undefined,
-    onPause: (isPaused) => {
-      results = [];
-      if (!isPaused) resolve();
-    },
-  });
-  const fill = () => { // on its own, so that this function's frame refers to nothing
-    results = Array.from({ length: 30 }, () => new Uint8Array(10e6).fill(1));
-  };
-  fill();
-  await promise;
-  assertEquals(results, []);
 });
 
 Deno.test("MemoryGuard trims after a collection of garbage, but only while memory is scarce, and changes", async () => {

@@ -1,0 +1,32 @@
+import { assertEquals } from "@std/assert";
+import { systemClock } from "../../internal/clock.ts";
+import { guardWith } from "../../testing/memory_guard.ts";
+
+Deno.test("MemoryGuard resumes when results are gone, although nothing else makes JavaScript return memory", async () => {
+  const used = () => Deno.memoryUsage().rss;
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  let results: Uint8Array[] = [];
+  let looks = 0;
+  using _guard = guardWith({
+    clock: systemClock,
+    limit: used() + 150e6,
+    thresholds: { target: Infinity, spill: Infinity, pause: 1, terminate: Infinity },
+    intervalMs: 10,
+    used: () => {
+      if (++looks > 20_000) reject(new Error("It is still paused"));
+      return used();
+    },
+    evict: undefined,
+    onPause: (isPaused) => {
+      results = [];
+      if (!isPaused) resolve();
+    },
+  });
+  const fill = () => { // on its own, so that this function's frame refers to nothing
+    // `malloc` keeps smaller blocks for later, and may have some of earlier tests.
+    results = Array.from({ length: 4 }, () => new Uint8Array(75e6).fill(1));
+  };
+  fill();
+  await promise;
+  assertEquals(results, []);
+});
