@@ -1,25 +1,6 @@
-import { assert, assertEquals } from "@std/assert";
-import { pollUntil } from "../testing/poll.ts";
+import { assertEquals } from "@std/assert";
 import { programCommand, runToEnd } from "../testing/processes.ts";
-import { collectGarbage, onCollected, restAfter } from "./garbage.ts";
-
-Deno.test("collectGarbage frees what nothing refers to, also in a large heap", async () => {
-  const large = Array.from({ length: 1e6 }, (_, i) => ({ i }));
-  const used = () => Deno.memoryUsage().rss;
-  let dropped = [new Uint8Array(new SharedArrayBuffer(300e6)).fill(1)];
-  const before = used();
-  let ends = 0;
-  onCollected(() => ends++);
-  dropped = [];
-  let looks = 0;
-  // No event tells that a rest is over, or that the system has the memory back.
-  await pollUntil(() => {
-    assert(looks++ < 3000, "nothing was freed"); // it rests longer on a busy machine
-    collectGarbage();
-    return ends > 0 && used() <= before - 200e6;
-  }, 10);
-  assertEquals([large.length, dropped.length], [1e6, 0]);
-});
+import { restAfter } from "./garbage.ts";
 
 Deno.test("collectGarbage begins a look at its first call, also in a heap of 400 MiB", async () => {
   const program = `

@@ -1,5 +1,4 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { collectGarbage } from "../../../internal/garbage.ts";
 import type { Key } from "../../../messages/common.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values.ts";
 import { failure, Harness, success, waitForFile } from "../../../testing/executor_harness.ts";
@@ -82,26 +81,6 @@ Deno.test("ThreadExecutor hands large frames over unharmed, both ways", async ()
     await harness.run((x: unknown) => x, [null], { references: [["a", 0]], results: { a: given } }),
     given,
   );
-});
-
-Deno.test("ThreadExecutor.collectGarbage frees the inputs of a task, also if it left a timer", async () => {
-  await using harness = await Harness.start();
-  const used = () => Deno.memoryUsage().rss;
-  const size = 300e6;
-  const run = (bytes: number) =>
-    harness.run((x: Uint8Array) => AbortSignal.timeout(600_000) && x.length, [null], {
-      references: [["a", 0]],
-      results: { a: new Uint8Array(bytes).fill(1) },
-    });
-  await run(1);
-  const before = used();
-  assertEquals(await run(size), size);
-  for (let looks = 0; used() > before + size / 2; looks++) {
-    assert(looks < 5000, `${used() - before} bytes more are used`); // it rests longer on a busy machine
-    collectGarbage();
-    harness.executor.collectGarbage();
-    await new Promise((resolve) => setTimeout(resolve, 10));
-  }
 });
 
 Deno.test("ThreadExecutor places results in arguments, arrays, objects and Maps", async () => {

@@ -1,0 +1,23 @@
+import { assert, assertEquals } from "@std/assert";
+import { collectGarbage } from "../../../internal/garbage.ts";
+import { Harness } from "../../../testing/executor_harness.ts";
+
+Deno.test("ThreadExecutor.collectGarbage frees the inputs of a task, also if it left a timer", async () => {
+  await using harness = await Harness.start();
+  const used = () => Deno.memoryUsage().rss;
+  const size = 300e6;
+  const run = (bytes: number) =>
+    harness.run((x: Uint8Array) => AbortSignal.timeout(600_000) && x.length, [null], {
+      references: [["a", 0]],
+      results: { a: new Uint8Array(bytes).fill(1) },
+    });
+  await run(1);
+  const before = used();
+  assertEquals(await run(size), size);
+  for (let looks = 0; used() > before + size / 2; looks++) {
+    assert(looks < 5000, `${used() - before} bytes more are used`); // it rests longer on a busy machine
+    collectGarbage();
+    harness.executor.collectGarbage();
+    await new Promise((resolve) => setTimeout(resolve, 10));
+  }
+});
