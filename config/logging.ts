@@ -29,9 +29,6 @@ export interface Logger {
   error(text: string, facts?: LineFacts): void;
 }
 
-/** Writes nothing. */
-export const SILENT: Logger = { debug: () => {}, info: () => {}, warning: () => {}, error: () => {} };
-
 const encoder = new TextEncoder();
 /** Characters of a line's text; a stack has fewer. */
 const LINE_MAX = 8192;

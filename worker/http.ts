@@ -7,9 +7,8 @@
 
 import { parseAddress } from "../comm/address.ts";
 import { linkLimits } from "../comm/limits/limits.ts";
-import { linkOptions } from "../comm/secure.ts";
 import { currentConfig } from "../config/load.ts";
-import { getLogger, recentLines, SILENT } from "../config/logging.ts";
+import { getLogger, recentLines } from "../config/logging.ts";
 import { EXPOSITION, exposition } from "../http/exposition.ts";
 import { htmlPage, STYLE_ROUTE, table } from "../http/html.ts";
 import { json, type RoutedRequest, type Routes, text } from "../http/http_side.ts";
@@ -20,8 +19,8 @@ import { systemClock } from "../internal/clock.ts";
 import { markup } from "../internal/markup.ts";
 import { bytesText } from "../internal/units.ts";
 import type { ClientAccess } from "../messages/grant.ts";
-import { Credentials } from "../security/live/credentials.ts";
-import type { Security } from "../security/security.ts";
+import type { Credentials } from "../security/live/credentials.ts";
+import type { WorkerCredentials } from "./credentials.ts";
 import { identityOf, type ServedWorker } from "./operations.ts";
 import type { WorkerOptions } from "./options.ts";
 import { type MeasuredWorker, workerMetrics } from "./prometheus.ts";
@@ -40,12 +39,10 @@ export interface ShownWorker extends MeasuredWorker, ServedWorker {
 /** The HTTP sides of one worker, through all its registrations. */
 export class WorkerHttp implements AsyncDisposable {
   readonly #sides: HttpSides;
-  readonly #credentials: Credentials;
   readonly #ticks: Ticks;
 
-  private constructor(sides: HttpSides, credentials: Credentials, ticks: Ticks) {
+  private constructor(sides: HttpSides, ticks: Ticks) {
     this.#sides = sides;
-    this.#credentials = credentials;
     this.#ticks = ticks;
   }
 
@@ -54,18 +51,20 @@ export class WorkerHttp implements AsyncDisposable {
    *
    * @param worker Returns the worker; undefined while it looks for its first scheduler.
    */
-  static async start(options: WorkerOptions, worker: () => ShownWorker | undefined): Promise<WorkerHttp> {
-    const { config = currentConfig(), security } = options;
+  static async start(
+    options: WorkerOptions,
+    credentials: WorkerCredentials,
+    worker: () => ShownWorker | undefined,
+  ): Promise<WorkerHttp> {
+    const { config = currentConfig() } = options;
     const limits = linkLimits(config, options.limits);
-    const links = { ...await linkOptions(security, "worker", config), limits };
+    const links = { ...credentials.links, limits };
     await using stack = new AsyncDisposableStack();
-    // The worker has others, which speak.
-    const credentials = stack.use(new Credentials(links.context, SILENT));
     const ticks = stack.use(new Ticks(systemClock));
-    const routes = workerRoutes(worker, ticks, credentials, metricsNamespace(config));
+    const routes = workerRoutes(worker, ticks, credentials.own, metricsNamespace(config));
     const sides = await HttpSides.start(options, { links, config, routes, place: ["", 0] });
     stack.move();
-    return new WorkerHttp(sides, credentials, ticks);
+    return new WorkerHttp(sides, ticks);
   }
 
   /** Ports by the names that Dask has for services. */
@@ -78,15 +77,9 @@ export class WorkerHttp implements AsyncDisposable {
     this.#sides.announce(logger, parseAddress(address).host);
   }
 
-  /** Reads certificates again. */
-  reloadSecurity(security?: Security): Promise<void> {
-    return this.#credentials.reload(security);
-  }
-
   /** Ends all connections. Idempotent. */
   async close(): Promise<void> {
     await this.#sides.close();
-    await this.#credentials.close();
     this.#ticks[Symbol.dispose]();
   }
 

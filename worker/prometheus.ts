@@ -7,7 +7,7 @@
 
 import { type Metric, metricsWith, samplesBy } from "../http/exposition.ts";
 import { processMetrics, securityMetrics, type Ticks } from "../http/process_metrics.ts";
-import type { RefusalCounts, SecurityFacts } from "../messages/facts.ts";
+import type { SecurityFacts } from "../messages/facts.ts";
 import type { ProcessUsage } from "./executor/executor.ts";
 import type { Store } from "./memory/store.ts";
 import type { Performer } from "./performer.ts";
@@ -43,8 +43,6 @@ export interface MeasuredWorker {
   readonly memoryLimit: number | null;
   /** Seconds since their cancellation by key, for cancelled tasks that still hold a thread. */
   heldThreads(): Record<string, number> | undefined;
-  /** Its certificate, and its refusals; `undefined` without TLS. */
-  security(): SecurityFacts | undefined;
   /** Numbers. */
   readonly numbers: WorkerNumbers;
 }
@@ -53,33 +51,21 @@ export interface MeasuredWorker {
  * Returns all metrics.
  *
  * @param worker Undefined while it looks for its scheduler.
- * @param visitors Certificates and refusals of the HTTP side, which counts its own. Default: there is none.
+ * @param security Its certificate, and its refusals; undefined without TLS.
  */
 export function workerMetrics(
   worker: MeasuredWorker | undefined,
   ticks: Ticks,
-  visitors?: SecurityFacts,
+  security: SecurityFacts | undefined,
 ): Metric[] {
   const maker = metricsWith("dask_worker");
   return [
     maker.gauge("connected", "Whether the worker has a scheduler", worker === undefined ? 0 : 1),
     ...worker === undefined ? [] : ofWorker(worker),
     ...ticks.metrics(maker),
-    ...securityMetrics(maker, together(worker?.security(), visitors)),
+    ...securityMetrics(maker, security),
     ...processMetrics(),
   ];
-}
-
-/** Adds the refusals of visitors to those of peers. */
-function together(
-  peers: SecurityFacts | undefined,
-  visitors: SecurityFacts | undefined,
-): SecurityFacts | undefined {
-  if (peers === undefined || visitors === undefined) return peers ?? visitors;
-  const counts = Object.entries(peers.refused).map(([reason, count]) => {
-    return [reason, count + visitors.refused[reason as keyof RefusalCounts]];
-  });
-  return { ...peers, refused: Object.fromEntries(counts) as RefusalCounts };
 }
 
 function ofWorker(worker: MeasuredWorker): Metric[] {

@@ -82,7 +82,7 @@ export class RejoiningWorker {
     }, this.#clock);
     if (meter() !== undefined) {
       const ticks = this.#exporting.use(new Ticks(this.#clock));
-      const read = () => workerMetrics(this.#shell, ticks);
+      const read = () => workerMetrics(this.#shell, ticks, credentials.own.facts());
       this.#exporting.use(ExportedNumbers.open(read, () => ({ worker: this.#shell.name })));
     }
     this.finished = this.#live();
@@ -101,7 +101,7 @@ export class RejoiningWorker {
     await using stack = new AsyncDisposableStack();
     const credentials = stack.use(await WorkerCredentials.load(options));
     const http = asksForHttp(options)
-      ? await (await import("./http.ts")).WorkerHttp.start(options, () => self.worker?.shell)
+      ? await (await import("./http.ts")).WorkerHttp.start(options, credentials, () => self.worker?.shell)
       : undefined;
     stack.defer(() => http?.close());
     const monitor = parts.platform === undefined
@@ -153,9 +153,8 @@ export class RejoiningWorker {
   }
 
   /** Reads certificates again: see `Worker.reloadSecurity`. */
-  async reloadSecurity(security?: Security): Promise<void> {
-    await this.#credentials.reload(security);
-    await this.#http?.reloadSecurity(security);
+  reloadSecurity(security?: Security): Promise<void> {
+    return this.#credentials.reload(security);
   }
 
   /** Leaves the cluster and ends. Idempotent. */

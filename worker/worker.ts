@@ -137,7 +137,8 @@ export class Worker implements AsyncDisposable {
    *
    * @param security Replaces the record that was given at the start. Default: that record, with its files as
    * they are now.
-   * @throws {SecurityError} If a file can't be used; the old contents stay in use.
+   * @throws {SecurityError} If a file can't be used; the old contents stay in use. But a fault in the
+   * certificate of its tasks does not hold up the worker's own reload: only links of tasks keep the old ones.
    */
   reloadSecurity(security?: Security): Promise<void> {
     return this.#worker.reloadSecurity(security);

@@ -10,7 +10,7 @@
  */
 
 import type { CertificateFacts, SecurityFacts } from "../../messages/facts.ts";
-import { getLogger, type Logger } from "../../config/logging.ts";
+import { getLogger } from "../../config/logging.ts";
 import type { TlsContext } from "./context.ts";
 import { daysLeft, ExpiryWarnings } from "./expiry.ts";
 import { SecurityError } from "../material/errors.ts";
@@ -35,8 +35,7 @@ export async function lastRead(reading: Promise<unknown>): Promise<void> {
 /** Looks after the credentials of one role until it is closed. A role without TLS has none to look after. */
 export class Credentials {
   readonly #context: TlsContext | undefined;
-  readonly #expiry: ExpiryWarnings;
-  readonly #log: Logger;
+  readonly #expiry = new ExpiryWarnings(logger);
   #timer: ReturnType<typeof setInterval> | undefined;
   /** Sizes and times of the files at the last check. */
   #stamp = "";
@@ -46,11 +45,9 @@ export class Credentials {
   #isChecking = false;
   #closed = false;
 
-  /** Begins to look after `context`. `log`: where news and warnings go. */
-  constructor(context: TlsContext | undefined, log: Logger = logger) {
+  /** Begins to look after `context`. */
+  constructor(context: TlsContext | undefined) {
     this.#context = context;
-    this.#log = log;
-    this.#expiry = new ExpiryWarnings(log);
     if (context === undefined) return;
     this.#warn(context);
     this.#timer = setInterval(() => void this.check().catch(() => {}), POLL_MS); // `reload` logs
@@ -94,7 +91,7 @@ export class Credentials {
       const isNews = held !== this.#refused.held || withoutTimes(why) !== withoutTimes(this.#refused.why);
       this.#refused = { held, why };
       if (isNews || !isRegular) {
-        this.#log.error(
+        logger.error(
           `Cannot take over new certificates, so that the ${context.role} goes on with the old: ${why}`,
         );
       }
@@ -103,7 +100,7 @@ export class Credentials {
     this.#refused = { held: "", why: "" };
     const { role, certificate } = context;
     const until = certificate.validTo.toISOString();
-    this.#log.info(
+    logger.info(
       `Certificates of the ${role} were read again: "${certificateName(certificate)}", until ${until}`,
     );
     this.#warn(context);

@@ -1,8 +1,10 @@
 /** A worker's HTTP side, with and without a scheduler. */
 
-import { assertEquals, assertMatch } from "@std/assert";
-import { Client, Scheduler, Security, Worker } from "../../mod.ts";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { Client, Scheduler, Security, SecurityError, Worker } from "../../mod.ts";
+import { parseCertificate } from "../../security/x509/certificate.ts";
 import { freePort } from "../../testing/free_port.ts";
+import { RuledPki } from "../../testing/pki/rules.ts";
 import { runToEnd } from "../../testing/processes.ts";
 
 const PLAIN = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
@@ -47,22 +49,47 @@ Deno.test("A worker that looks for its scheduler is alive, and not ready", async
   assertEquals(await ask(port, "/health").catch(() => "closed"), "closed");
 });
 
+/** Returns the metrics that a visitor with the client's certificate of `security` gets; "" if refused. */
+async function visit(port: number | undefined, security: Security): Promise<string> {
+  const file = await Deno.makeTempFile();
+  try {
+    const { tlsClientCert, tlsClientKey } = security;
+    await Deno.writeTextFile(file, `${tlsClientCert}${tlsClientKey}`);
+    const shown = tlsClientCert === undefined ? [] : ["--cert", file];
+    return (await runToEnd({ command: ["curl", "-sk", ...shown, `https://127.0.0.1:${port}/metrics`] }))
+      .stdout;
+  } finally {
+    await Deno.remove(file);
+  }
+}
+
 Deno.test("A worker counts visitors without a certificate among those that it refused", async () => {
   const security = await Security.temporary();
-  const folder = await Deno.makeTempDir();
-  try {
-    const [cert, key] = [`${folder}/client.pem`, `${folder}/client.key`];
-    await Deno.writeTextFile(cert, security.tlsClientCert ?? "");
-    await Deno.writeTextFile(key, security.tlsClientKey ?? "");
-    await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
-    const options = { nthreads: 1, security, dashboardAddress: "127.0.0.1:0" };
-    await using worker = await Worker.start(scheduler.address, options);
-    const port = scheduler.identity().workers[worker.address]?.services["dashboard"];
-    const url = `https://127.0.0.1:${port}/metrics`;
-    assertEquals((await runToEnd({ command: ["curl", "-sk", url] })).stdout, "");
-    const { stdout } = await runToEnd({ command: ["curl", "-sk", "--cert", cert, "--key", key, url] });
-    assertMatch(stdout, /^dask_worker_refused_peers_total\{reason="handshake"\} 1$/m);
-  } finally {
-    await Deno.remove(folder, { recursive: true });
-  }
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
+  const options = { nthreads: 1, security, dashboardAddress: "127.0.0.1:0" };
+  await using worker = await Worker.start(scheduler.address, options);
+  const port = scheduler.identity().workers[worker.address]?.services["dashboard"];
+  assertEquals(await visit(port, {}), "");
+  assertMatch(await visit(port, security), /^dask_worker_refused_peers_total\{reason="handshake"\} 1$/m);
+  assertEquals(worker.security()?.refused.handshake, 1);
+});
+
+Deno.test("A worker refuses a revoked visitor, also if that reload fails for its tasks", async () => {
+  const pki = await RuledPki.make();
+  const [security, visitor] = [await pki.lenient("all"), await pki.lenient("visitors")];
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security });
+  const options = { nthreads: 1, security, dashboardAddress: "127.0.0.1:0" };
+  await using worker = await Worker.start(scheduler.address, options);
+  await using client = await Client.connect(scheduler.address, { security });
+  using actor = await client.actor(() => ({ one: () => 1 }));
+  const callFromTask = () => client.submit((actor) => actor.one(), actor).result();
+  assertEquals(await callFromTask(), 1); // so the certificate of tasks is in use
+  const port = scheduler.identity().workers[worker.address]?.services["dashboard"];
+  assertMatch(await visit(port, visitor), /^dask_worker_threads 1$/m);
+
+  const tlsRevoked = [parseCertificate(visitor.tlsClientCert ?? "").serial];
+  const broken = { ...security, tlsRevoked, tlsClientCert: "missing.pem" };
+  await assertRejects(() => worker.reloadSecurity(broken), SecurityError, "missing.pem");
+  assertEquals(await visit(port, visitor), "");
+  assertEquals(await callFromTask(), 1);
 });
