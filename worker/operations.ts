@@ -81,8 +81,9 @@ export interface ServedWorker {
 /**
  * Returns the handlers by operation. `worker` returns undefined while the worker starts. `takeData` keeps
  * values and returns the answer. At most `transfersMax` peers get data at the same time
- * (`distributed.worker.connections.incoming`), and twice as many on the same host. `transfers` counts them;
- * one that takes too long no longer counts, so silent peers can't block the others.
+ * (`distributed.worker.connections.incoming`), or its square if all get little, and twice as many on the same
+ * host. `transfers` counts them; one that takes too long no longer counts, so silent peers can't block the
+ * others.
  */
 export function workerOperations(
   store: Store,
@@ -150,11 +151,16 @@ export function identityOf(worker: ServedWorker): WorkerSelf {
   };
 }
 
+/** At 1 Gbit/s, so many bytes take about as long as a worker pauses when it is turned away. */
+const SMALL_TRANSFERS_BYTES = 16 * 2 ** 20;
+
 /** Sends results, to a limited number of peers at a time. */
 class DataServer {
   #store: Store;
   #transfersMax: number;
   #transfers: Transfers;
+  /** Number of transfers that wait for the disk. Their sizes are not counted yet. */
+  #reading = 0;
   #memoryLimit: () => number | null | undefined;
 
   constructor(
@@ -177,8 +183,7 @@ class DataServer {
     { keys, who, serializers }: GetData,
     comm: Comm,
   ): Promise<GetDataReply | typeof DONT_REPLY | ReadAhead> {
-    const limit = sameHost(comm.localAddress, comm.peerAddress) ? 2 * this.#transfersMax : this.#transfersMax;
-    if (this.#transfers.count >= limit) return { status: "busy" };
+    if (this.#isBusyFor(comm)) return { status: "busy" };
     // Before a result is read from disk: the worker asks again several times a second.
     if (who !== null && keys.some((key) => this.#transfers.isTaken(key))) return { status: "busy" };
     const unread = keys.length > 1 ? this.#store.unread?.(keys) ?? 0 : 0;
@@ -208,10 +213,19 @@ class DataServer {
     return answer === CONFIRMATION ? DONT_REPLY : new ReadAhead(answer);
   }
 
+  /** Whether a peer has to come again. Small transfers end sooner than its pause would, so more may run. */
+  #isBusyFor({ localAddress, peerAddress }: Comm): boolean {
+    const { count, openBytes } = this.#transfers;
+    const limit = sameHost(localAddress, peerAddress) ? 2 * this.#transfersMax : this.#transfersMax;
+    const areSmall = this.#reading === 0 && openBytes < SMALL_TRANSFERS_BYTES;
+    return count >= (areSmall ? limit * this.#transfersMax : limit);
+  }
+
   /** Waits until results are in memory. This time is part of the transfer. */
   async #read(taken: Promise<Held>): Promise<Held> {
     using _transfer = this.#transfers.begin(0);
-    return await taken;
+    this.#reading++;
+    return await taken.finally(() => this.#reading--);
   }
 }
 

@@ -15,6 +15,7 @@ import { Transfers } from "./transfers.ts";
 import { LaterStore } from "../testing/later_store.ts";
 import { ManualClock } from "../testing/manual_clock.ts";
 import { MemoryStore } from "./memory/memory_store.ts";
+import type { Store } from "./memory/store.ts";
 
 const FIELDS = { keys: ["x" as Key], who: null };
 const GET = { op: "get_data", ...FIELDS } as const;
@@ -112,6 +113,31 @@ Deno.test("workerOperations: get_data reads nothing from disk for a worker that 
   const reply = get_data({ ...GET, who }, comm, new AbortController().signal);
   assertEquals(store.waiting, 0);
   assertEquals(await reply, { status: "busy" });
+});
+
+Deno.test("workerOperations: get_data serves more peers at once if all get little, from memory", async () => {
+  async function served(store: Store, nbytes: number): Promise<number> {
+    store.set("x" as Key, serializeValue(new Uint8Array(nbytes)));
+    const transfers = new Transfers(new ManualClock());
+    const operations = workerOperations(store, () => undefined, () => ({ nbytes: {} }), 3, transfers);
+    await using server = new Server({ name: "Worker", operations: serve(WORKER_OPERATIONS, operations) });
+    const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
+    using stack = new DisposableStack();
+    const busy = Promise.withResolvers<void>();
+    for (let i = 0; i < 20; i++) {
+      const comm = stack.adopt(await connect(contactAddress, {}), (comm) => comm.abort());
+      await comm.write(GET);
+      comm.read().then((reply) => (reply as GetDataReply).status === "busy" && busy.resolve(), () => {});
+    }
+    await busy.promise;
+    const { count } = transfers;
+    if (store instanceof LaterStore) store.read();
+    return count;
+  }
+  assertEquals(await served(new MemoryStore(), 8), 18);
+  assertEquals(await served(new MemoryStore(), 2 * 2 ** 20), 8);
+  assertEquals(await served(new MemoryStore(), 4 * 2 ** 20), 6);
+  assertEquals(await served(new LaterStore(), 8), 6);
 });
 
 Deno.test("workerOperations: update_data fails while the worker starts, and keeps nothing", () => {
