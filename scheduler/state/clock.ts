@@ -34,6 +34,7 @@ function setBack(m: SchedulerMachine, seconds: number): void {
   for (const ws of m.workers.values()) {
     ws.lastSeen -= seconds;
     ws.progressAt -= seconds;
+    ws.overtakenAt -= seconds;
     ws.reportedAt -= seconds;
     ws.claims?.setBack(seconds);
     for (const order of ws.freeing.values()) order.time -= seconds;

@@ -37,16 +37,18 @@ export function sendFollowers(m: SchedulerMachine): void {
   for (const ts of placed) if (ts.processingOn !== null) sendChain(m, ts, ts.processingOn);
 }
 
-/** Sends the tasks that follow `ts` in a chain to its worker, unless that has enough to do. */
+/** Sends the tasks that follow `ts` in a chain to its worker, unless others as urgent wait there. */
 function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
-  if (ws.busy > ws.nthreads || !m.reach.isWhole(m.now)) return;
+  const { busy, nthreads, urgencyCounts } = ws;
+  if (busy > nthreads && urgencyCounts.countUpTo(ts.urgency, nthreads + 1) > nthreads) return;
+  if (!m.reach.isWhole(m.now)) return;
   if (ts.suspicious > 0) return; // if its worker dies again, it must be clear by which task
   let last = ts;
   for (let i = 0; i < SHORT_FACTOR * m.followersMax; i++) {
     const next = last.dependents.size === 1 ? last.dependents.list[0] : undefined;
     if (next === undefined || (i >= m.followersMax && next.group.prefix.duration >= SHORT_SECONDS)) return;
     if (next.sentAheadTo === null) {
-      if (!mayFollow(m, next, ws)) return;
+      if ((busy > nthreads && next.urgency > ts.urgency) || !mayFollow(m, next, ws)) return;
       next.sentAheadTo = ws;
       m.followerCount++;
       if (next.dependencies.size > 1) ws.fetchingFollowers.add(next);

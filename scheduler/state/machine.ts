@@ -239,6 +239,8 @@ export class SchedulerMachine {
   followerCount = 0;
   /** The worker of each thread that ran out of work in this batch; see `spreading.ts`. */
   readonly freedThreads: WorkerState[] = [];
+  /** Seconds that urgent tasks waited on the workers that they were recalled from; see `overtaking.ts`. */
+  readonly urgentWaits: WeakMap<TaskState, number> = new WeakMap();
   /** Tasks that were placed by the current stimulus, and that something may follow. */
   placed: TaskState[] = [];
   /** Failed tasks that run again later. */

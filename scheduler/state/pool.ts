@@ -33,6 +33,8 @@ export class Pool {
   readonly crowded: WorkerSet = new WorkerSet(this, 16);
   /** Workers whose tasks need more of a resource than there is. */
   readonly overclaimed: WorkerSet = new WorkerSet(this, 32);
+  /** Workers where a task may wait for a less urgent one to end. Only `overtaking.ts` sorts out others. */
+  readonly overtaken: WorkerSet = new WorkerSet(this, 64);
   /** Ready tasks for which all workers are full. */
   readonly queued: TaskQueue = new TaskQueue();
   /** Ready tasks that no worker may run. */
@@ -90,6 +92,7 @@ export class Pool {
     assert(!this.running.has(ws), () => `Worker ${ws.address} leaves its pool, and takes tasks`);
     this.nthreads -= ws.nthreads;
     this.lastSuppliers = null;
+    this.overtaken.delete(ws);
     if (this.warm === ws) this.warm = null;
     this.workers = this.workers.filter((other) => other !== ws);
     assert(this.running.size <= this.workers.length, "More workers take tasks than a pool has");

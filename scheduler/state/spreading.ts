@@ -10,7 +10,7 @@
 
 import type { SchedulerMachine } from "./machine.ts";
 import { levelOf, secondsToFetch } from "./moving_costs.ts";
-import { MANY_WORKERS } from "./placement.ts";
+import { hasResources, MANY_WORKERS, secondsForResources } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import { inputBytes, type TaskState } from "./task_state.ts";
 import { Thief } from "./thieves.ts";
@@ -23,7 +23,7 @@ const FETCH_SECONDS_MAX = 0.25;
 /** The same for a task whose duration is only guessed: it may take no time at all. */
 const GUESSED_FETCH_SECONDS_MAX = 0.02;
 /** Shorter tasks stay with their inputs. They can't be handed out much faster than one worker runs them. */
-const SPREAD_SECONDS_MIN = 0.0002;
+export const SPREAD_SECONDS_MIN = 0.0002;
 /** Shorter tasks are not asked back. That takes three messages, and their turn would come earlier. */
 const RECALL_SECONDS_MIN = 0.005;
 /** Tasks with more inputs stay: these would be looked through for each worker. */
@@ -42,14 +42,15 @@ const PYTHON_DATA_TYPES: readonly string[] = [
 // hot: per task
 export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState): WorkerState {
   const { duration, hasLearned } = ts.group.prefix;
-  if (duration < SPREAD_SECONDS_MIN || ts.dependencies.size === 0 || hasFreeThread(holder)) return holder;
+  if (duration < SPREAD_SECONDS_MIN || ts.dependencies.size === 0 || canBegin(m, ts, holder)) return holder;
   if (!maySpread(m, holder.pool) || !isMovable(ts)) return holder;
   const isPython = holder.pool.runtime === "python";
   if (isPython && !isMovableInPython(m, ts)) return holder;
   const mayWaitElsewhere = hasLearned && !isPython; // else the gain is too uncertain
   let [found, earliest] = [holder, new Thief(m, holder).startOf(ts) - LATENCY_SECONDS];
   for (const ws of candidates(holder.pool)) {
-    if (!mayWaitElsewhere && !hasFreeThread(ws)) continue;
+    if (ts.resources !== null && !hasResources(ws, ts.resources)) continue;
+    if (!mayWaitElsewhere && !canBegin(m, ts, ws)) continue;
     const start = new Thief(m, ws).startOf(ts) + secondsBehindOthers(m, ts, ws);
     if (start < earliest && isWorthFetching(m, ts, ws, duration)) [found, earliest] = [ws, start];
   }
@@ -57,8 +58,12 @@ export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState):
 }
 
 /** Returns some idle workers. If there are none, the others take turns. */
-function candidates({ idle, running, workers, placements }: Pool): Iterable<WorkerState> {
-  if (idle.size > 0) return idle.values().take(MANY_WORKERS);
+function candidates(pool: Pool): Iterable<WorkerState> {
+  return pool.idle.size > 0 ? pool.idle.values().take(MANY_WORKERS) : workersInTurn(pool);
+}
+
+/** Returns the running workers; of many, those whose turn it is. */
+export function workersInTurn({ running, workers, placements }: Pool): Iterable<WorkerState> {
   if (workers.length <= MANY_WORKERS) return running;
   const begin = placements % workers.length;
   return workers.slice(begin, begin + MANY_WORKERS).filter((ws) => running.has(ws));
@@ -92,7 +97,7 @@ function latestWaiting(m: SchedulerMachine, to: WorkerState): TaskState | null {
     if (ws.busy - ws.recalled.size <= ws.nthreads || ws.processing.size > left) continue;
     left -= ws.processing.size;
     const ts = lastSent(ws);
-    if (ts === null || (found !== null && ts.runId < found.runId) || !isMovable(ts)) continue;
+    if (ts === null || (found !== null && ts.runId < found.runId) || !isMovableAnywhere(ts)) continue;
     const { mean } = ts.group.prefix.runs; // the running average soon forgets that some tasks are long
     if (mean >= RECALL_SECONDS_MIN && isWorthFetching(m, ts, to, mean)) found = ts;
   }
@@ -104,27 +109,46 @@ function lastSent({ processing, recalled, longRunning }: WorkerState): TaskState
   return processing.findLast((ts) => !recalled.has(ts) && !longRunning.has(ts)) ?? null;
 }
 
-function hasFreeThread(ws: WorkerState): boolean { // hot: per task
+/** Whether a worker has fewer tasks than threads. */
+export function hasFreeThread(ws: WorkerState): boolean { // hot: per task
   return ws.busy < ws.nthreads;
 }
 
+/** Whether a worker has a thread and the resources for a task now. */
+function canBegin(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean { // hot: per task
+  return hasFreeThread(ws) && secondsForResources(m, ts, ws) === 0;
+}
+
 function maySpread(m: SchedulerMachine, pool: Pool): boolean {
-  if (pool.queued.size > 0) return false; // all workers have enough to do
+  return pool.queued.size === 0 && mayMoveTasks(m); // with a queue, all workers have enough to do
+}
+
+/** Whether work stealing is on, and all workers reach each other. */
+export function mayMoveTasks(m: SchedulerMachine): boolean {
   return m.stealingInterval !== Infinity && m.reach.isWhole(m.now);
 }
 
 function isMovable(ts: TaskState): boolean {
-  if (ts.dependencies.size > INPUTS_MAX || ts.isActor) return false;
-  return ts.restrictions === null && ts.resources === null && ts.shunned === null;
+  return ts.dependencies.size <= INPUTS_MAX && !ts.isActor && ts.restrictions === null && ts.shunned === null;
 }
 
-function isMovableInPython(m: SchedulerMachine, { group, dependencies }: TaskState): boolean {
-  return group.prefix.durationAverage >= PYTHON_SECONDS_MIN &&
+/** Whether a task has few inputs, and needs nothing of a worker but a thread. */
+export function isMovableAnywhere(ts: TaskState): boolean {
+  return ts.resources === null && isMovable(ts);
+}
+
+function isMovableInPython(m: SchedulerMachine, { group, dependencies, resources }: TaskState): boolean {
+  return resources === null && group.prefix.durationAverage >= PYTHON_SECONDS_MIN &&
     dependencies.list.every((dts) => PYTHON_DATA_TYPES.some((name) => m.hasType(dts, name)));
 }
 
 /** Whether a task takes much longer than its share of the fetches. One fetch serves all tasks that wait. */
-function isWorthFetching(m: SchedulerMachine, ts: TaskState, ws: WorkerState, seconds: number): boolean {
+export function isWorthFetching(
+  m: SchedulerMachine,
+  ts: TaskState,
+  ws: WorkerState,
+  seconds: number,
+): boolean {
   const most = ts.group.prefix.hasLearned ? FETCH_SECONDS_MAX : GUESSED_FETCH_SECONDS_MAX;
   if (secondsToFetch(m, ts, ws) + secondsBehindOthers(m, ts, ws) > most) return false;
   if (ws.memoryLimit > 0 && inputBytes(ts) > ws.memoryLimit) return false;

@@ -10,7 +10,7 @@
  * - Where a task goes is decided when it is given back, as more is known then.
  *
  * Between two looks, `spreading.ts` moves tasks that are cheap to move. `resource_stealing.ts` chooses those
- * that wait for resources, and not for threads.
+ * that wait for resources, and not for threads; `overtaking.ts` those that wait for less urgent ones.
  *
  * @module
  */
@@ -20,6 +20,7 @@ import type { Key } from "../../messages/common.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { canRunElsewhere } from "./detour.ts";
 import { COST_MULTIPLIERS, levelOf, secondsToFetch, stuckSeconds } from "./moving_costs.ts";
+import { urgentTasksToMove } from "./overtaking.ts";
 import { occupancy, threadsInUse } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import { ResourceLook } from "./resource_stealing.ts";
@@ -49,7 +50,8 @@ const MOVED_AT_ONCE = 4096;
 export function stealTasks(m: SchedulerMachine, now: number): void { // hot: per batch
   let isUneven = false;
   for (const pool of m.pools) {
-    isUneven ||= (pool.crowded.size > 0 && pool.idle.size > 0) || hasUnevenClaims(pool);
+    isUneven ||= (pool.crowded.size > 0 && pool.idle.size > 0) || pool.overtaken.size > 0 ||
+      hasUnevenClaims(pool);
   }
   if (!isUneven || m.stealingInterval === Infinity) {
     m.stealAt = Infinity;
@@ -64,7 +66,10 @@ export function stealTasks(m: SchedulerMachine, now: number): void { // hot: per
   m.stealAt = Infinity; // the next stimulus may make another look worth it
   m.looks++;
   let seen = 0;
-  for (const pool of m.pools) seen += stealWithin(m, pool) + stealForResources(m, pool);
+  for (const pool of m.pools) {
+    for (const [ws, tasks] of urgentTasksToMove(m, pool)) askFor(m, ws, tasks.map(({ key }) => key));
+    seen += stealWithin(m, pool) + stealForResources(m, pool);
+  }
   m.stealingPause = m.stealingInterval * Math.max(seen / LOOKED_AT_OFTEN, 1);
   m.stealAt = Math.max(m.stealAt, now + m.stealingPause);
 }

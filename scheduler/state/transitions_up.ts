@@ -12,6 +12,7 @@ import { InputsTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { computeAgain, findDetour } from "./detour.ts";
 import { notePlaced, promoteFollower } from "./followers.ts";
+import { noteOvertaking, overtakes, spreadUrgent } from "./overtaking.ts";
 import { decideWorker, decideWorkerNonRootish, decideWorkerRootish, isRootish, poolOf } from "./placement.ts";
 import { addReplica, addToProcessing, exitProcessing } from "./replicas.ts";
 import { inMemoryReport, sendTask, tellWanters } from "./reports.ts";
@@ -33,7 +34,7 @@ export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
     else m.recommendations.add(ts, m.workerSaturation === Infinity ? State.NO_WORKER : State.QUEUED);
   } else {
     const ws = decideWorkerNonRootish(m, ts);
-    if (ws !== null) place(m, ts, spread(m, ts, ws));
+    if (ws !== null) place(m, ts, overtakes(ts, ws) ? spreadUrgent(m, ts, ws) : spread(m, ts, ws));
     else m.recommendations.add(ts, State.NO_WORKER);
   }
 }
@@ -117,6 +118,7 @@ export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void
     }
   }
   ts.setState(State.PROCESSING);
+  noteOvertaking(m, ts, ws);
   addToProcessing(m, ts, ws);
   sendTask(m, ts, ws);
   notePlaced(m, ts);

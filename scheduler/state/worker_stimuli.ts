@@ -28,6 +28,7 @@ import { isEmptied, mustRunElsewhere } from "./emptied.ts";
 import { TaskTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { COUNT_OF_FREES } from "./outbox.ts";
+import { promisedWorker } from "./overtaking.ts";
 import { checkIdleSaturated } from "./placement.ts";
 import { decideOtherWorker } from "./thieves.ts";
 import {
@@ -269,7 +270,7 @@ function reschedule(m: SchedulerMachine, ws: WorkerState, message: Reschedule): 
   assert(ts.state === State.PROCESSING, "A worker gives back a task that it has, and that is not to run");
   const isRecalled = message.run_id !== undefined;
   if (isRecalled && message.run_id !== ts.runId) return;
-  const other = isRecalled ? decideOtherWorker(m, ts, ws) : null;
+  const other = isRecalled ? promisedWorker(m, ts, ws) ?? decideOtherWorker(m, ts, ws) : null;
   if (other === null) {
     m.recommendations.add(ts, State.RELEASED);
     return;

@@ -1,0 +1,192 @@
+/**
+ * Finds a thread for a task whose priority is higher than that of the tasks which keep all workers busy.
+ *
+ * A worker begins such a task before all that wait there. So its load says little: what counts is when a
+ * running task ends (`docs/decisions/0145-urgent-tasks-find-a-thread.md`).
+ *
+ * @module
+ */
+
+import type { SchedulerMachine } from "./machine.ts";
+import { levelOf, secondsToFetch } from "./moving_costs.ts";
+import { MANY_WORKERS } from "./placement.ts";
+import type { Pool } from "./pool.ts";
+import {
+  hasFreeThread,
+  isMovableAnywhere,
+  isWorthFetching,
+  mayMoveTasks,
+  spread,
+  SPREAD_SECONDS_MIN,
+  workersInTurn,
+} from "./spreading.ts";
+import type { TaskState } from "./task_state.ts";
+import { Thief } from "./thieves.ts";
+import type { WorkerState } from "./worker_state.ts";
+
+/** Seconds that another worker must be earlier when a task is placed, and when it is asked back. */
+const PLACING_GAIN = 0.002;
+const RECALL_GAIN = 0.05;
+/** The share of its usual time that a running task is expected to take at least. */
+const REST_MIN = 0.25;
+/** Maximum number of a worker's tasks that are looked at: those that it got last. */
+const EXAMINED_MAX = 32;
+/** Maximum number of tasks for which one look compares workers. */
+const COMPARED_MAX = 256;
+/** All threads have work, so a fetch only adds to it. It must be this much cheaper than for an idle one. */
+const FETCH_FACTOR = 10;
+
+/** Whether a busy worker of this package has a task of a lower priority than `ts`, and few as urgent. */
+export function overtakes({ urgency }: TaskState, ws: WorkerState): boolean { // hot: per task
+  const { pool, urgencyCounts } = ws;
+  if (urgency >= pool.leastUrgent || urgency >= urgencyCounts.least) return false;
+  const many = ws.nthreads + EXAMINED_MAX;
+  return pool.runtime === "deno" && !hasFreeThread(ws) && urgencyCounts.countUpTo(urgency, many) < many;
+}
+
+/** Notes a task that a worker is about to get, if it overtakes there. */
+export function noteOvertaking(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void { // hot: per task
+  if (!overtakes(ts, ws)) return;
+  if (ws.urgencyCounts.countUpTo(ts.urgency, 1) === 0) ws.overtakenAt = m.now;
+  ws.pool.overtaken.add(ws);
+}
+
+/** Returns the worker for a task that overtakes on `chosen`: that one, or one that would begin it earlier. */
+export function spreadUrgent(m: SchedulerMachine, ts: TaskState, chosen: WorkerState): WorkerState {
+  if (!mayMoveTasks(m) || !isMovableAnywhere(ts)) return spread(m, ts, chosen);
+  const { duration } = ts.group.prefix;
+  if (duration < SPREAD_SECONDS_MIN && ts.dependencies.size > 0) return chosen;
+  const others = candidates(m, ts, chosen, duration);
+  return earliest(others, startOn(m, ts, chosen) - PLACING_GAIN, (ws) => startOn(m, ts, ws)) ?? chosen;
+}
+
+/** Returns the urgent tasks that workers are to give back, and notes them as recalled. */
+export function urgentTasksToMove(m: SchedulerMachine, { overtaken }: Pool): Map<WorkerState, TaskState[]> {
+  const leaving = new Map<WorkerState, TaskState[]>();
+  const promised = new Map<WorkerState, number>();
+  let left = mayMoveTasks(m) ? COMPARED_MAX : 0;
+  for (const ws of [...overtaken]) {
+    if (left <= 0) break;
+    const urgent = lastTasks(ws).filter((ts) =>
+      overtakes(ts, ws) && isMovableAnywhere(ts) && !ws.recalled.has(ts)
+    );
+    overtaken.delete(ws);
+    if (urgent.length === 0 || ws.busy <= ws.nthreads) continue;
+    overtaken.add(ws); // the others come first next time
+    left -= urgent.length;
+    const tasks = urgent.filter((ts) => recall(m, ts, ws, promised));
+    if (tasks.length > 0) leaving.set(ws, tasks.reverse());
+  }
+  return leaving;
+}
+
+/**
+ * Notes a task as recalled if it would wait less than half as long elsewhere. Returns whether it did.
+ *
+ * @param promised Seconds of urgent work that workers gain or lose by this look.
+ */
+function recall(
+  m: SchedulerMachine,
+  ts: TaskState,
+  ws: WorkerState,
+  promised: Map<WorkerState, number>,
+): boolean {
+  // It stays as long as it has waited before. Else it could always leave just before a thread is free.
+  const [before, here] = [m.urgentWaits.get(ts) ?? 0, m.now - Math.max(ws.overtakenAt, ws.progressAt)];
+  if (here < Math.max(before, RECALL_GAIN)) return false;
+  const startAfterLook = (worker: WorkerState) => startOn(m, ts, worker) + (promised.get(worker) ?? 0);
+  const others = candidates(m, ts, ws, Math.max(ts.group.prefix.duration, here));
+  const to = earliest(others, (startAfterLook(ws) - delayBy(ts, ws)) / 2 - RECALL_GAIN, startAfterLook);
+  if (to === undefined) return false;
+  promised.set(ws, (promised.get(ws) ?? 0) - delayBy(ts, ws));
+  promised.set(to, (promised.get(to) ?? 0) + delayBy(ts, to));
+  m.urgentWaits.set(ts, before + here);
+  ws.addRecalled(ts, { to, look: m.looks });
+  m.moves.add(levelOf(m, ts), ts.group.prefix.duration);
+  return true;
+}
+
+/** Returns the worker for which an urgent task was recalled from `ws`, if it can still go there. */
+export function promisedWorker(m: SchedulerMachine, ts: TaskState, ws: WorkerState): WorkerState | null {
+  const to = m.urgentWaits.has(ts) ? ws.recalled.get(ts)?.to ?? null : null;
+  return to !== null && takesTasks(to) && mayMoveTasks(m) && isMovableAnywhere(ts) ? to : null;
+}
+
+function takesTasks(ws: WorkerState): boolean {
+  return ws.nthreads > 0 && ws.pool.running.has(ws);
+}
+
+/** Yields some workers besides `ws` that could fetch the inputs of a task in a small part of `seconds`. */
+function* candidates(
+  m: SchedulerMachine,
+  ts: TaskState,
+  ws: WorkerState,
+  seconds: number,
+): Iterable<WorkerState> {
+  for (const other of new Set([...ws.pool.idle.values().take(MANY_WORKERS), ...workersInTurn(ws.pool)])) {
+    const worth = hasFreeThread(other) ? seconds : seconds / FETCH_FACTOR;
+    if (other !== ws && (ts.dependencies.size === 0 || isWorthFetching(m, ts, other, worth))) yield other;
+  }
+}
+
+/** Returns the worker with the earliest start, if that is in less than `seconds`. */
+function earliest(
+  workers: Iterable<WorkerState>,
+  seconds: number,
+  startOf: (ws: WorkerState) => number,
+): WorkerState | undefined {
+  if (seconds <= 0) return undefined;
+  let found: WorkerState | undefined;
+  for (const ws of workers) {
+    const start = startOf(ws);
+    if (start < seconds) [found, seconds] = [ws, start];
+  }
+  return found;
+}
+
+/** Estimates the seconds until a worker would begin a task, behind those that are as urgent. */
+function startOn(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number {
+  if (!takesTasks(ws)) return Infinity;
+  if (!overtakes(ts, ws)) return new Thief(m, ws).startOf(ts);
+  const count = ws.urgencyCounts.countUpTo(ts.urgency);
+  const ahead = count === 0 ? 0 : delayByUrgent(ts, ws, count);
+  const silent = m.now - ws.progressAt;
+  const fetching = secondsToFetch(m, ts, ws);
+  const haveThread = count > 0 && ws.overtakenAt < ws.progressAt;
+  if (haveThread) return Math.max(ahead, silent) + fetching;
+  const usual = usualSeconds(ws);
+  const rest = (Math.max(usual - silent, 0) + REST_MIN * usual) / ws.nthreads;
+  const overdue = Math.max(silent - usual, 0); // it is expected to need as long again
+  return rest + overdue + ahead + fetching;
+}
+
+/** Sums up the `count` tasks of a worker that are as urgent as `ts`. Those not looked at count like it. */
+function delayByUrgent(ts: TaskState, ws: WorkerState, count: number): number {
+  const seen = lastTasks(ws).filter(({ urgency }) => urgency <= ts.urgency);
+  const usual = usualSeconds(ws);
+  const unseen = Math.max(count - seen.length, 0) * delayBy(ts, ws, usual);
+  return seen.reduce((sum, other) => sum + delayBy(other, ws, usual), unseen);
+}
+
+/** Seconds by which an urgent task delays the next one: until it ends, or another thread is free. */
+function delayBy({ group }: TaskState, ws: WorkerState, usual = usualSeconds(ws)): number {
+  const { duration } = group.prefix;
+  return Math.min(duration, Math.max(duration, usual) / Math.max(ws.nthreads, 1));
+}
+
+/** Seconds that the oldest task of a worker usually takes. That one most likely runs. */
+function usualSeconds({ processing, longRunning }: WorkerState): number {
+  const oldest = longRunning.size === 0
+    ? processing.first
+    : Iterator.from(processing).take(EXAMINED_MAX).find((ts) => !longRunning.has(ts));
+  if (oldest === undefined) return 0;
+  const { runs, duration } = oldest.group.prefix;
+  return runs.mean || duration; // one straggler raises `duration`, and would never be overdue by it
+}
+
+/** Returns the tasks that a worker got last and that need a thread, the latest first. */
+function lastTasks({ processing, longRunning }: WorkerState): TaskState[] {
+  const tasks: TaskState[] = [];
+  processing.findLast((ts) => tasks.push(ts) === EXAMINED_MAX);
+  return longRunning.size === 0 ? tasks : tasks.filter((ts) => !longRunning.has(ts));
+}

@@ -1,0 +1,30 @@
+/** Rounds in which all workers take one small result, as in training a model. */
+
+import { assert } from "@std/assert";
+import type { Future, TaskOptions } from "../../mod.ts";
+import { TestCluster } from "../../testing.ts";
+
+const ROUNDS = 10;
+const STEP_MS = 20;
+const step = (ms: number, _model: number) => new Promise((done) => setTimeout(done, ms, 1));
+const combine = (parts: readonly unknown[]) => parts.length;
+
+/** Runs a step for each worker in each round. Fails if they take twice as long as they must. */
+async function expectParallel(workers: number, nthreads: number, options: TaskOptions): Promise<void> {
+  await using cluster = await TestCluster.start({ nWorkers: 0, taskDuration: 0, latency: 0.2 });
+  for (let i = 0; i < workers; i++) await cluster.addWorker({ nthreads, resources: { GPU: 1 } });
+  const client = cluster.client.with({ pure: false });
+  const began = cluster.now;
+  let model: Future<number> = client.submit(combine, []);
+  for (let round = 0; round < ROUNDS; round++) {
+    const parts = Array.from({ length: workers }, () => client.with(options).submit(step, STEP_MS, model));
+    model = client.submit(combine, parts);
+  }
+  await model.result();
+  assert(cluster.now - began < 2 * ROUNDS * STEP_MS, `It took ${cluster.now - began} ms`);
+}
+
+Deno.test("No worker is turned away when dozens fetch a small result", () => expectParallel(32, 1, {}));
+
+Deno.test("Steps that need a GPU spread without a wait for stealing", () =>
+  expectParallel(4, 8, { resources: { GPU: 1 } }));
