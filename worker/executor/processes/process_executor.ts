@@ -28,6 +28,7 @@ import type {} from "./entry.ts"; // for `deno install`: see `internal/package_f
 import { keptBytesOf } from "./kept_frames.ts";
 import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions } from "./launch.ts";
 import { TaskPermissionError } from "./permission_error.ts";
+import { SpareProcesses } from "./spare_processes.ts";
 import { Entry, type ProcessEnd, type ProcessListener, type Sandbox, TaskProcess } from "./task_process.ts";
 import { fetchParser, leaksFiles, mayUseNpm } from "./without_npm.ts";
 
@@ -82,6 +83,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   readonly #processes: TaskProcess[] = [];
   /** Processes that gave their place to others while all their tasks wait, as for tasks of their own. */
   readonly #aside = new Set<TaskProcess>();
+  readonly #spares: SpareProcesses<TaskProcess>;
   /** Processes that others have replaced, and that have not ended yet. */
   readonly #leaving = new Set<TaskProcess>();
   /** Requests that no process has, in their order, by what they may do. */
@@ -110,6 +112,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
       callActor: options.callActor,
       rules: rulesOf(options),
     };
+    this.#spares = new SpareProcesses(this.nthreads, this.#options.memoryBytes);
     this.#listener = {
       onReady: (process) => this.#onReady(process),
       onOutcomes: (process, outcomes) => this.#onProcessOutcomes(process, outcomes),
@@ -125,7 +128,10 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     };
     this.#usual = this.#default = { name: permissionsText(permissions), permissions, byClient: false };
     for (let i = 1; i <= this.nthreads; i++) this.#processes.push(this.#startProcess(i, this.#default));
-    this.#timer = setInterval(() => this.#lookForWaiting(), LOOK_MS);
+    this.#timer = setInterval(() => {
+      this.#lookForWaiting();
+      for (const process of this.#spares.takeSurplus(performance.now())) this.#dismiss(process);
+    }, LOOK_MS);
   }
 
   /**
@@ -253,9 +259,9 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     await Promise.all([...this.#living, ...this.#leaving].map((process) => process.ended));
   }
 
-  /** All processes that may have tasks. */
+  /** All processes that may have or get tasks. */
   get #living(): readonly TaskProcess[] {
-    return [...this.#processes, ...this.#aside];
+    return [...this.#processes, ...this.#aside, ...this.#spares];
   }
 
   /** Equal permissions have one sandbox, so that their tasks can share a process. */
@@ -317,17 +323,29 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     return useless.length > 0;
   }
 
-  /** Puts another process in the place of one that runs nothing. That ends when it has no task. */
+  /** Puts another process in the place of one that runs nothing. */
   #exchange(process: TaskProcess, sandbox: Sandbox): void {
     const { number } = process;
-    const back = this.#aside.values().find((one) =>
+    const back = [...this.#aside, ...this.#spares].find((one) =>
       one.number === number && this.#suits(one, sandbox) && one.canTake(1) && one.room > 0
     );
     if (back === undefined) this.#readyCount--;
-    else this.#aside.delete(back);
+    else this.#forgetDisplaced(back);
     this.#processes[this.#processes.indexOf(process)] = back ?? this.#startProcess(number, sandbox);
-    if (process.isIdle) this.#dismiss(process);
+    if (process.isIdle) this.#keepOrDismiss(process);
     else this.#setAside(process);
+  }
+
+  /** Returns whether the process was aside or spare. */
+  #forgetDisplaced(process: TaskProcess): boolean {
+    return this.#aside.delete(process) || this.#spares.delete(process);
+  }
+
+  /** An idle process has no place. It is kept if it had tasks, and may have more. */
+  #keepOrDismiss(process: TaskProcess): void {
+    const { taskCount } = process;
+    if (taskCount > 0 && taskCount < this.#tasksPerProcess) this.#spares.add(process, performance.now());
+    else this.#dismiss(process);
   }
 
   /** Their number has no limit: the tasks that they wait for would never run. */
@@ -363,7 +381,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
   #onProcessOutcomes(process: TaskProcess, outcomes: readonly ExecutionOutcome[]): void {
     if (this.isClosing) return;
     if (process.isIdle && this.#aside.delete(process)) {
-      this.#dismiss(process);
+      this.#keepOrDismiss(process);
     } else if (process.isIdle && process.taskCount >= this.#tasksPerProcess) {
       this.#exchange(process, process.sandbox); // before anybody waits for it
     }
@@ -394,7 +412,7 @@ export class ProcessExecutor extends BaseExecutor<Entry> implements Executor {
     const reason = describeEnd(end, this.#options);
     const failures = this.#endEntries(process, reason, end);
     this.#endedSeconds += process.usage.cpuSeconds;
-    const unstarted = this.#aside.delete(process) ? [] : this.#succeed(process, reason, end);
+    const unstarted = this.#forgetDisplaced(process) ? [] : this.#succeed(process, reason, end);
     this.tell([...failures, ...unstarted]);
     this.#feed();
   }

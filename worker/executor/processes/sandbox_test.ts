@@ -4,6 +4,7 @@ import { permissionsFrom } from "../../../messages/permissions.ts";
 import { deserializeValue } from "../../../protocol/values.ts";
 import { type AnyFunction, Harness, success } from "../../../testing/executor_harness.ts";
 import { LogWatch } from "../../../testing/logs.ts";
+import { isAlive, untilEnded } from "../../../testing/processes.ts";
 
 Deno.test("ProcessExecutor gives tasks their permissions and no others", async (t) => {
   const folder = await Deno.makeTempDir();
@@ -81,6 +82,26 @@ Deno.test("ProcessExecutor runs a task with fewer permissions if it asks for tha
   assertMatch(await run(`read=${folder},net=example.com`), /with the permission \\"net=example.com\\"/);
   assertEquals(await harness.run(read, [`${folder}/file`]), "text", "others have what they had");
   await Deno.remove(folder, { recursive: true });
+});
+
+Deno.test("ProcessExecutor keeps a few processes for tasks whose permissions take turns", async () => {
+  await using harness = await Harness.startProcesses({ permissions: { env: true } });
+  async function pidWith(variable: string): Promise<number> {
+    const pid = (name: string) => Deno.env.get(name) ?? Deno.pid;
+    const request = { ...harness.request(pid, [variable]), permissions: { env: [variable] } };
+    harness.executor.execute([request]);
+    return deserializeValue(success(await harness.outcome(request.key)).result) as number;
+  }
+  const [a, b] = [await pidWith("UNSET_A"), await pidWith("UNSET_B")];
+  assertEquals([await pidWith("UNSET_A"), await pidWith("UNSET_B")], [a, b]);
+
+  Deno.kill(a, "SIGKILL");
+  await untilEnded(a);
+  const others = [];
+  for (const name of ["A", "C", "D", "E"]) others.push(await pidWith(`UNSET_${name}`));
+  await untilEnded(b);
+  await harness.executor.close();
+  assertEquals(others.filter(isAlive), []);
 });
 
 Deno.test("ProcessExecutor leaves nothing to the next task if each has a process of its own", async () => {
