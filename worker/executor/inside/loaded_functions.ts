@@ -22,6 +22,11 @@ const RELEASED_MAX = 32;
 const RELEASED_BYTES_MAX = 16 * 1024;
 /** How fast the longest run of a function is forgotten. */
 const LONGEST_DECAY = 0.9;
+/**
+ * For each millisecond of a run, so many further ones may be as long, like the misses of a cache. To report
+ * before each of them costs some hundredths of that time.
+ */
+const WARY_RUNS_PER_MS = 1;
 
 /** A body that came, compiled when the first task calls it. */
 export class LoadedFunction {
@@ -29,6 +34,7 @@ export class LoadedFunction {
   #body: Uint8Array | undefined;
   readonly #checks: CheckTexts | undefined;
   #fn: TaskFunction | undefined = undefined;
+  #waryRuns = 0;
   /** Milliseconds of its longest recent run. */
   longest = Infinity;
   /** Whether it is known to leave the built-ins alone. */
@@ -62,6 +68,12 @@ export class LoadedFunction {
   ran(milliseconds: number): void {
     const before = this.longest === Infinity ? 0 : this.longest * LONGEST_DECAY;
     this.longest = milliseconds > before ? milliseconds : before;
+    this.#waryRuns = Math.max(this.#waryRuns - 1, Math.floor(WARY_RUNS_PER_MS * milliseconds));
+  }
+
+  /** Whether its next run may take longer than `milliseconds`, which are few. */
+  mayTakeOver(milliseconds: number): boolean { // hot: per task
+    return this.longest > milliseconds || this.#waryRuns > 0;
   }
 }
 

@@ -1,7 +1,7 @@
 import { assertEquals, assertNotStrictEquals, assertStrictEquals } from "@std/assert";
 import { functionBody } from "../../../client/functions/function_source.ts";
 import type { TaskFunction } from "./load_function.ts";
-import { LoadedFunctions } from "./loaded_functions.ts";
+import { LoadedFunction, LoadedFunctions } from "./loaded_functions.ts";
 
 /** Adds a function, compiles it, and releases it. */
 function use(functions: LoadedFunctions, source: string): TaskFunction | undefined {
@@ -41,4 +41,15 @@ Deno.test("LoadedFunctions forgets that a released function was short: outcomes 
   functions.release(hash);
   functions.add(hash, body);
   assertEquals(functions.get(hash)?.longest, Infinity);
+});
+
+Deno.test("LoadedFunction expects another long run for as many runs as the last one took milliseconds", () => {
+  const { hash, body } = functionBody((x: number) => x);
+  const fn = new LoadedFunction(hash, body, undefined);
+  const shortRunsAfter = (milliseconds: number) => {
+    let count = 0;
+    for (fn.ran(milliseconds); fn.mayTakeOver(1); count++) fn.ran(0.01);
+    return count;
+  };
+  assertEquals([0.5, 1000].map(shortRunsAfter), [0, 1000]);
 });
