@@ -48,7 +48,7 @@ function sendChain(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
     const next = last.dependents.size === 1 ? last.dependents.list[0] : undefined;
     if (next === undefined || (i >= m.followersMax && next.group.prefix.duration >= SHORT_SECONDS)) return;
     if (next.sentAheadTo === null) {
-      if ((busy > nthreads && next.urgency > ts.urgency) || !mayFollow(m, next, ws)) return;
+      if ((busy > nthreads && next.urgency !== ts.urgency) || !mayFollow(m, next, ws)) return;
       next.sentAheadTo = ws;
       m.followerCount++;
       if (next.dependencies.size > 1) ws.fetchingFollowers.add(next);

@@ -24,17 +24,18 @@ import type { TaskState } from "./task_state.ts";
 import { Thief } from "./thieves.ts";
 import type { WorkerState } from "./worker_state.ts";
 
-/** Seconds that another worker must be earlier when a task is placed, and when it is asked back. */
-const PLACING_GAIN = 0.002;
-const RECALL_GAIN = 0.05;
+/** A task moves only if it would begin earlier by this share of its duration: estimates are rough. */
+const GAIN_SHARE = 0.5;
+/** Seconds that a task must have waited, and must gain besides, to be asked back. */
+const RECALL_SECONDS = 0.05;
 /** The share of its usual time that a running task is expected to take at least. */
 const REST_MIN = 0.25;
 /** Maximum number of a worker's tasks that are looked at: those that it got last. */
 const EXAMINED_MAX = 32;
 /** Maximum number of tasks for which one look compares workers. */
-const COMPARED_MAX = 256;
-/** All threads have work, so a fetch only adds to it. It must be this much cheaper than for an idle one. */
-const FETCH_FACTOR = 10;
+const COMPARED_MAX = 64;
+/** A move between busy workers adds to the work. Its transfers may take this share of the task's time. */
+const TRANSFER_SHARE = 0.01;
 
 /** Whether a busy worker of this package has a task of a lower priority than `ts`, and few as urgent. */
 export function overtakes({ urgency }: TaskState, ws: WorkerState): boolean { // hot: per task
@@ -57,7 +58,8 @@ export function spreadUrgent(m: SchedulerMachine, ts: TaskState, chosen: WorkerS
   const { duration } = ts.group.prefix;
   if (duration < SPREAD_SECONDS_MIN && ts.dependencies.size > 0) return chosen;
   const others = candidates(m, ts, chosen, duration);
-  return earliest(others, startOn(m, ts, chosen) - PLACING_GAIN, (ws) => startOn(m, ts, ws)) ?? chosen;
+  return earliest(others, startOn(m, ts, chosen) - GAIN_SHARE * duration, (ws) => startOn(m, ts, ws)) ??
+    chosen;
 }
 
 /** Returns the urgent tasks that workers are to give back, and notes them as recalled. */
@@ -73,15 +75,33 @@ export function urgentTasksToMove(m: SchedulerMachine, { overtaken }: Pool): Map
     overtaken.delete(ws);
     if (urgent.length === 0 || ws.busy <= ws.nthreads) continue;
     overtaken.add(ws); // the others come first next time
-    left -= urgent.length;
-    const tasks = urgent.filter((ts) => recall(m, ts, ws, promised));
-    if (tasks.length > 0) leaving.set(ws, tasks.reverse());
+    const tasks: TaskState[] = [];
+    for (const ts of urgent) {
+      if (!isDue(m, ts, ws)) continue;
+      if (left-- <= 0) break;
+      const others = [...candidates(m, ts, ws, secondsWaited(m, ws))];
+      if (recall(m, ts, ws, others, promised)) tasks.unshift(ts);
+      else if (others.length > 0) break; // those before it would gain even less
+    }
+    if (tasks.length > 0) leaving.set(ws, tasks);
   }
   return leaving;
 }
 
+/** Seconds for which the urgent tasks of a worker have come no closer to a thread. */
+function secondsWaited(m: SchedulerMachine, ws: WorkerState): number {
+  return m.now - Math.max(ws.overtakenAt, ws.progressAt);
+}
+
+/** Whether a task has waited long enough to look for another worker. */
+function isDue(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean {
+  // At least as long as elsewhere before. Else it could always leave just before a thread is free.
+  const before = m.urgentWaits.get(ts) ?? 0;
+  return secondsWaited(m, ws) >= Math.max(before, ts.group.prefix.duration, RECALL_SECONDS);
+}
+
 /**
- * Notes a task as recalled if it would wait less than half as long elsewhere. Returns whether it did.
+ * Notes a task as recalled if it would wait less than half as long at one of `others`. Returns whether it is.
  *
  * @param promised Seconds of urgent work that workers gain or lose by this look.
  */
@@ -89,18 +109,15 @@ function recall(
   m: SchedulerMachine,
   ts: TaskState,
   ws: WorkerState,
+  others: readonly WorkerState[],
   promised: Map<WorkerState, number>,
 ): boolean {
-  // It stays as long as it has waited before. Else it could always leave just before a thread is free.
-  const [before, here] = [m.urgentWaits.get(ts) ?? 0, m.now - Math.max(ws.overtakenAt, ws.progressAt)];
-  if (here < Math.max(before, RECALL_GAIN)) return false;
   const startAfterLook = (worker: WorkerState) => startOn(m, ts, worker) + (promised.get(worker) ?? 0);
-  const others = candidates(m, ts, ws, Math.max(ts.group.prefix.duration, here));
-  const to = earliest(others, (startAfterLook(ws) - delayBy(ts, ws)) / 2 - RECALL_GAIN, startAfterLook);
+  const to = earliest(others, (startAfterLook(ws) - delayBy(ts, ws)) / 2 - RECALL_SECONDS, startAfterLook);
   if (to === undefined) return false;
   promised.set(ws, (promised.get(ws) ?? 0) - delayBy(ts, ws));
   promised.set(to, (promised.get(to) ?? 0) + delayBy(ts, to));
-  m.urgentWaits.set(ts, before + here);
+  m.urgentWaits.set(ts, (m.urgentWaits.get(ts) ?? 0) + secondsWaited(m, ws));
   ws.addRecalled(ts, { to, look: m.looks });
   m.moves.add(levelOf(m, ts), ts.group.prefix.duration);
   return true;
@@ -116,16 +133,19 @@ function takesTasks(ws: WorkerState): boolean {
   return ws.nthreads > 0 && ws.pool.running.has(ws);
 }
 
-/** Yields some workers besides `ws` that could fetch the inputs of a task in a small part of `seconds`. */
+/** Yields some workers besides `ws` to which a task could move in a small part of `seconds`. */
 function* candidates(
   m: SchedulerMachine,
   ts: TaskState,
   ws: WorkerState,
   seconds: number,
 ): Iterable<WorkerState> {
+  const forResult = ts.dependents.size === 0 ? 0 : ts.group.largestBytes / m.bandwidth;
   for (const other of new Set([...ws.pool.idle.values().take(MANY_WORKERS), ...workersInTurn(ws.pool)])) {
-    const worth = hasFreeThread(other) ? seconds : seconds / FETCH_FACTOR;
-    if (other !== ws && (ts.dependencies.size === 0 || isWorthFetching(m, ts, other, worth))) yield other;
+    const isCheap = secondsToFetch(m, ts, other) + forResult <= TRANSFER_SHARE * seconds;
+    if (other !== ws && (isCheap || hasFreeThread(other)) && isWorthFetching(m, ts, other, seconds)) {
+      yield other;
+    }
   }
 }
 

@@ -13,6 +13,7 @@ const combine = (parts: readonly unknown[]) => parts.length;
 async function expectParallel(workers: number, nthreads: number, options: TaskOptions): Promise<void> {
   await using cluster = await TestCluster.start({ nWorkers: 0, taskDuration: 0, latency: 0.2 });
   for (let i = 0; i < workers; i++) await cluster.addWorker({ nthreads, resources: { GPU: 1 } });
+  await cluster.addWorker({ nthreads }); // it has no GPU
   const client = cluster.client.with({ pure: false });
   const began = cluster.now;
   let model: Future<number> = client.submit(combine, []);
