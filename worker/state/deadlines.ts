@@ -12,17 +12,28 @@ import type { WorkerMachine } from "./machine.ts";
 import { State } from "./task_state.ts";
 import { endTimedRuns, timedRunsDeadline } from "./timed_runs.ts";
 
-/** Seconds before a busy peer is asked again (`distributed/worker.py`, `retry_busy_worker_later`). */
-const BUSY_PAUSE = 0.15;
+/**
+ * Seconds before a busy peer is asked again. They double with each refusal in a row, up to Dask's pause
+ * (`distributed/worker.py`, `retry_busy_worker_later`): on a fast network a peer is free again much sooner.
+ */
+const BUSY_PAUSE_MIN = 0.01;
+const BUSY_PAUSE_MAX = 0.15;
+/** A refusal that comes so soon after a pause is in a row with the last one. */
+const ANSWER_SECONDS = 0.05;
 /**
  * Seconds between two requests for missing results (`distributed/worker.py`, the callback `find-missing`).
  */
 const FIND_MISSING_PAUSE = 1;
+/** Seconds before the first one. The scheduler may know of a copy, or be about to take the task back. */
+const FIND_MISSING_DELAY = 0.05;
 
 /** Sends no requests to `worker` for a while. */
 export function rest(m: WorkerMachine, worker: Address): void {
   assert(!m.busyWorkers.has(worker), () => `"${worker}" was asked although it is busy`);
-  m.busyWorkers.set(worker, m.now + BUSY_PAUSE);
+  const isInRow = m.now - m.refusedAt < m.busyPause + ANSWER_SECONDS;
+  m.busyPause = isInRow ? Math.min(2 * m.busyPause, BUSY_PAUSE_MAX) : BUSY_PAUSE_MIN;
+  m.refusedAt = m.now;
+  m.busyWorkers.set(worker, m.now + m.busyPause);
 }
 
 /** Handles all deadlines that have passed. */
@@ -32,6 +43,7 @@ export function tick(m: WorkerMachine): void {
   endTimedRuns(m);
   if (m.findMissingAt > m.now) return;
   m.findMissingAt = m.now + FIND_MISSING_PAUSE;
+  m.askedMissingAt = m.now;
   findMissing(m);
 }
 
@@ -48,7 +60,9 @@ function findMissing(m: WorkerMachine): void {
 /** Returns the time of the next deadline. */
 export function nextDeadline(m: WorkerMachine): number { // hot: per batch
   if (m.missing.size === 0) m.findMissingAt = Infinity;
-  else if (m.findMissingAt === Infinity) m.findMissingAt = m.now + FIND_MISSING_PAUSE;
+  else if (m.findMissingAt === Infinity) {
+    m.findMissingAt = Math.max(m.now + FIND_MISSING_DELAY, m.askedMissingAt + FIND_MISSING_PAUSE);
+  }
   let next = m.findMissingAt;
   for (const until of m.busyWorkers.values()) if (until < next) next = until;
   assert(!Number.isNaN(next), "A deadline is at no time");

@@ -87,11 +87,37 @@ Deno.test("A worker asks another holder while a peer is busy, and is due when th
   feed(state, compute("y", { x: [PEER, OTHER] }));
   const [first] = Object.keys(state.snapshot().in_flight_workers) as Address[];
   const second = first === PEER ? OTHER : PEER;
-  const rested = clock.now + 0.15;
+  const rested = clock.now + 0.01;
   assertInstructions(feed(state, busy(first ?? PEER)), [{ op: "gather-dep", worker: second, keys: ["x"] }]);
-  clock.now += 0.1;
+  clock.now += 0.005;
   assertInstructions(feed(state, busy(second)), [{ op: "request-refresh-who-has", keys: ["x"] }]);
   assertEquals(state.handle([], clock.now).nextDeadline, rested);
+});
+
+/** Goes to the next deadline. Returns the milliseconds until then. */
+function awaitDeadline(state: ReturnType<typeof make>): number {
+  const before = clock.now;
+  clock.now = state.handle([], before).nextDeadline;
+  feed(state, { op: "tick", stimulus_id: "tick" });
+  return Math.round(1000 * (clock.now - before));
+}
+
+Deno.test("A worker pauses longer with each refusal in a row", () => {
+  const state = make();
+  feed(state, compute("y", { x: [PEER] }));
+  const pause = () => feed(state, busy(PEER)) && awaitDeadline(state);
+  assertEquals(Array.from({ length: 6 }, pause), [10, 20, 40, 80, 150, 150]);
+  clock.now += 1;
+  assertEquals(pause(), 10);
+});
+
+Deno.test("A worker soon asks who else has a missing result, but only once a second", () => {
+  const state = make();
+  feed(state, compute("y", { x: [PEER] }), gathered(PEER));
+  assertEquals([awaitDeadline(state), awaitDeadline(state)], [50, 1000]);
+  feed(state, { op: "refresh-who-has", who_has: { x: [PEER] }, stimulus_id: "refresh" });
+  feed(state, gathered(PEER));
+  assertEquals(awaitDeadline(state), 1000);
 });
 
 Deno.test("A worker believes the scheduler's latest word on who holds what, of tasks that it knows", () => {

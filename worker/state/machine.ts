@@ -109,6 +109,9 @@ export class WorkerMachine {
   readonly inFlightWorkers = new Map<Address, Transfer>();
   /** Busy peers, with the time at which they may be asked again. */
   readonly busyWorkers = new Map<Address, number>();
+  /** When a peer was last busy, and the seconds of the pause that followed. */
+  refusedAt = -Infinity;
+  busyPause = 0;
   /** Abstract resources. */
   readonly resources: Resources;
   /** The latest transitions. */
@@ -148,6 +151,8 @@ export class WorkerMachine {
   leastUrgent = -Infinity;
   /** When the scheduler is asked for what is missing. */
   findMissingAt = Infinity;
+  /** When that was done last. */
+  askedMissingAt = -Infinity;
   /** False while paused. */
   running = true;
   /** Bytes of all results. */

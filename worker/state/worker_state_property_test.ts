@@ -221,7 +221,7 @@ class Shell {
     if (outcome > 0) {
       const op = (["gather-busy", "gather-network-failure", "gather-failure"] as const)[outcome - 1];
       assert(op !== undefined);
-      if (op === "gather-busy") this.restingUntil.set(worker, this.now + 0.15);
+      if (op === "gather-busy") this.restingUntil.set(worker, this.now + 0.01);
       this.feed({ op, worker, stimulus_id: "ended" });
       return;
     }

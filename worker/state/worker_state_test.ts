@@ -492,6 +492,7 @@ Deno.test("WorkerState drops what a peer sends without being asked", () => {
 });
 
 Deno.test("WorkerState counts tasks by state", () => {
+  clock.now = Math.ceil(clock.now); // so that differences are exact
   const state = make();
   feed(state, compute("x"), compute("y"), compute("z", { w: [PEER] }));
   assertEquals(state.counts(), { waiting: 1, ready: 1, executing: 1, flight: 1 });
