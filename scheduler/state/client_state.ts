@@ -7,6 +7,7 @@
 import type { ClientReport } from "../../messages/scheduler_client.ts";
 import type { ClientId, FunctionHash } from "../../messages/common.ts";
 import { Members } from "../../internal/members.ts";
+import { TaskDetails } from "./task_details.ts";
 import { WantedTasks } from "./task_set.ts";
 
 /** With what a client takes up its registration on another link. */
@@ -27,6 +28,8 @@ export class ClientState {
   readonly id: ClientId;
   /** The set of this one alone, shared by all tasks that no other client wants. */
   readonly alone: Members<ClientState> = new Members([this]);
+  /** Details of the tasks that it submits without annotations. */
+  readonly plainDetails: TaskDetails;
   /** Tasks whose results it wants. */
   readonly wantsWhat: WantedTasks = new WantedTasks();
   /** Time of its last message, in seconds since the epoch. */
@@ -64,6 +67,7 @@ export class ClientState {
 
   constructor(id: ClientId, now: number, session: ClientSession | null = null) {
     this.id = id;
+    this.plainDetails = new TaskDetails(id);
     this.session = session;
     this.lastSeen = now;
   }

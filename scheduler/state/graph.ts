@@ -25,7 +25,7 @@ import type { SchedulerMachine } from "./machine.ts";
 import { GraphRow, orderRows } from "./order.ts";
 import { joinSpans } from "./spans.ts";
 import { reportTask } from "./reports.ts";
-import { NO_DETAILS, TaskDetails } from "./task_details.ts";
+import { TaskDetails } from "./task_details.ts";
 import { State, type TaskState, withDependents } from "./task_state.ts";
 import type { Place } from "./turns.ts";
 
@@ -181,7 +181,7 @@ class TaskMaker {
     const generation = beginGeneration(m, timeout);
     this.#m = m;
     this.#place = m.turns.place(cs, urgency, { generation, isJoined: false });
-    this.#details = detailsOf(annotations);
+    this.#details = detailsOf(cs, annotations);
   }
 
   /** Makes the task with the number `order` in the graph. */
@@ -271,9 +271,9 @@ function isEmpty(record: object): boolean {
 }
 
 /** Returns the details that all tasks of a graph begin with. */
-function detailsOf(annotations: GraphAnnotations): TaskDetails { // hot: per batch
-  if (isEmpty(annotations)) return NO_DETAILS;
-  const details = new TaskDetails(annotationsToSend(annotations));
+function detailsOf(cs: ClientState, annotations: GraphAnnotations): TaskDetails { // hot: per batch
+  if (isEmpty(annotations)) return cs.plainDetails;
+  const details = new TaskDetails(cs.id, annotationsToSend(annotations));
   const { workers, resources } = annotations;
   details.retries = annotations.retries ?? 0;
   details.retryPolicy = annotations.retry_policy ?? null;

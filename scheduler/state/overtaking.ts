@@ -206,7 +206,6 @@ function usualSeconds({ processing, longRunning }: WorkerState): number {
 
 /** Returns the tasks that a worker got last and that need a thread, the latest first. */
 function lastTasks({ processing, longRunning }: WorkerState): TaskState[] {
-  const tasks: TaskState[] = [];
-  processing.findLast((ts) => tasks.push(ts) === EXAMINED_MAX);
+  const tasks = processing.latest(EXAMINED_MAX);
   return longRunning.size === 0 ? tasks : tasks.filter((ts) => !longRunning.has(ts));
 }

@@ -8,6 +8,7 @@
 import { assert } from "../../internal/assert.ts";
 import { TextSet } from "../../internal/text_map.ts";
 import type { SchedulerMachine } from "./machine.ts";
+import { takeOwedTurn } from "./missed_turns.ts";
 import type { Pool } from "./pool.ts";
 import { roundsOf } from "./resource_demand.ts";
 import { joinSiblings, leadSiblings, mayGoTogether } from "./siblings.ts";
@@ -243,7 +244,7 @@ export function decideWorkerRootish(m: SchedulerMachine, ts: TaskState): WorkerS
     notFull.delete(best); // the others come first next time
     notFull.add(best);
   }
-  if (best === null) return decideWorkerOvertaking(m, ts);
+  if (best === null) return decideWorkerOvertaking(m, ts) ?? takeOwedTurn(ts, pool);
   assert(pool.running.has(best), "A task is to go to a worker that takes none");
   leadSiblings(m, ts, best);
   return best;

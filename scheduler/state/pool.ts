@@ -35,6 +35,8 @@ export class Pool {
   readonly overclaimed: WorkerSet = new WorkerSet(this, 32);
   /** Workers where a task may wait for a less urgent one to end. Only `overtaking.ts` sorts out others. */
   readonly overtaken: WorkerSet = new WorkerSet(this, 64);
+  /** A worker for each task that ran out of turn, until the queue is served; see `missed_turns.ts`. */
+  readonly owingTurns: WorkerState[] = [];
   /** Ready tasks for which all workers are full. */
   readonly queued: TaskQueue = new TaskQueue();
   /** Ready tasks that no worker may run. */

@@ -16,7 +16,7 @@ import type { ClientState } from "./client_state.ts";
 import { beginGeneration, startTasks, wantTask } from "./graph.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { joinSpans } from "./spans.ts";
-import { NO_DETAILS, TaskDetails } from "./task_details.ts";
+import { TaskDetails } from "./task_details.ts";
 import type { TaskState } from "./task_state.ts";
 import type { Place } from "./turns.ts";
 
@@ -42,7 +42,7 @@ export function updatePythonGraph(m: SchedulerMachine, cs: ClientState, graph: P
       continue;
     }
     const row = rowOf(rows, key);
-    created.push(createTask(m, row, placeOf, detailsOf(row.annotations, details)));
+    created.push(createTask(m, row, placeOf, detailsOf(cs, row.annotations, details)));
   }
   assert(created.length + known.length === found.size, "A graph has other tasks than it needs");
   for (const ts of created) {
@@ -187,13 +187,14 @@ function amountOf(value: unknown): number {
 
 /** Returns what all tasks with these annotations begin with. Tasks of a graph share them. */
 function detailsOf(
+  cs: ClientState,
   annotations: PythonRow["annotations"],
   known: Map<PythonRow["annotations"], TaskDetails>,
 ): TaskDetails {
-  if (annotations === null) return NO_DETAILS;
+  if (annotations === null) return cs.plainDetails;
   let details = known.get(annotations);
   if (details !== undefined) return details;
-  known.set(annotations, details = new TaskDetails(annotations));
+  known.set(annotations, details = new TaskDetails(cs.id, annotations));
   const { retries, workers, allow_other_workers: isLoose, resources } = annotations;
   if (typeof retries === "number") details.retries = retries;
   const names: readonly unknown[] = Array.isArray(workers) ? workers : [workers];

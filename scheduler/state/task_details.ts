@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Address, EMPTY, type Key } from "../../messages/common.ts";
+import { type Address, type ClientId, EMPTY, type Key } from "../../messages/common.ts";
 import type { RetryPolicy } from "../../messages/retry_policy.ts";
 import type { ClientTaskErred } from "../../messages/scheduler_client.ts";
 import type { LostValue } from "./losses.ts";
@@ -33,6 +33,7 @@ export interface TaskFailure {
 
 /** The fields of {@linkcode DetailedTask}, which explains them. */
 export class TaskDetails {
+  readonly submitter: ClientId | null;
   annotations: Readonly<Record<string, unknown>>;
   retries = 0;
   retryPolicy: RetryPolicy | null = null;
@@ -52,7 +53,8 @@ export class TaskDetails {
   /** Whether several tasks have this record, which must not change then. */
   isShared = true;
 
-  constructor(annotations: Readonly<Record<string, unknown>> = EMPTY) {
+  constructor(submitter: ClientId | null = null, annotations: Readonly<Record<string, unknown>> = EMPTY) {
+    this.submitter = submitter;
     this.annotations = annotations;
   }
 }
@@ -77,6 +79,11 @@ export class DetailedTask {
       this.#details = Object.assign(new TaskDetails(), this.#details, { isShared: false });
     }
     return this.#details;
+  }
+
+  /** The client whose graph made the task; null for a value. */
+  get submitter(): ClientId | null {
+    return this.#details.submitter;
   }
 
   /** Sent along with the task. */

@@ -129,14 +129,17 @@ export function runTransitions(m: SchedulerMachine): void {
 
 /** Sends queued tasks to workers while a worker has room, the most urgent first. */
 export function fillSlots(m: SchedulerMachine): void {
-  for (const pool of m.pools) fillPool(m, pool);
+  for (const pool of m.pools) {
+    fillPool(m, pool);
+    if (pool.owingTurns.length > 0) pool.owingTurns.length = 0;
+  }
 }
 
 function fillPool(m: SchedulerMachine, pool: Pool): void {
-  const { notFull, queued } = pool;
+  const { notFull, queued, owingTurns } = pool;
   for (;;) {
     const ts = queued.peek();
-    if (ts === undefined || (notFull.size === 0 && !mayOvertake(ts, pool))) return;
+    if (ts === undefined || (notFull.size + owingTurns.length === 0 && !mayOvertake(ts, pool))) return;
     assert(ts.state === State.QUEUED, "A task is in the queue, and does not wait there");
     m.recommendations.add(ts, State.PROCESSING);
     runTransitions(m);

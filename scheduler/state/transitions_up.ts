@@ -12,6 +12,7 @@ import { InputsTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { computeAgain, findDetour } from "./detour.ts";
 import { notePlaced, promoteFollower } from "./followers.ts";
+import { noteMissedTurn } from "./missed_turns.ts";
 import { noteOvertaking, overtakes, spreadUrgent } from "./overtaking.ts";
 import { decideWorker, decideWorkerNonRootish, decideWorkerRootish, isRootish, poolOf } from "./placement.ts";
 import { addReplica, addToProcessing, exitProcessing } from "./replicas.ts";
@@ -144,6 +145,7 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   ts.setNbytes(Math.max(finished.nbytes, 0));
   exitProcessing(m, ts);
   noteFreedThread(m, ws);
+  noteMissedTurn(ts, ws);
   assert(ts.waitingOn.size === 0, "A task has a result before its inputs are there");
   assert(ts.whoHas.size === 0, "A task has a result twice");
   addReplica(m, ts, ws);

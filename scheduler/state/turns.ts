@@ -24,6 +24,9 @@ import type { Rank, TaskState } from "./task_state.ts";
 /** Number of generations, and of lines, that are remembered. What lies before them counts as their begin. */
 const REMEMBERED = 1000;
 
+/** Number of ended tasks that tell what runs now. Workers can be at very different places of a line. */
+const RECENT = 128;
+
 /** Number of tasks that a task may submit out of turn. More would keep other clients waiting. */
 export const LEAD = 64;
 
@@ -100,9 +103,7 @@ export class Turns {
   /** A task ended: those behind it come next. */
   ended({ urgency, generation, order }: TaskState): void { // hot: per task
     if (order < 0 || !Number.isInteger(generation)) return; // a task submitted it: it is on no line
-    const line = this.#lineOf(urgency);
-    line.latestGeneration = generation;
-    line.latestOrder = order;
+    this.#lineOf(urgency).noteEnd(generation, order);
   }
 
   /** A client gave up a task that had not ended: what it submits next need not wait behind that. */
@@ -132,9 +133,11 @@ class PriorityLine {
   #end = 0;
   /** Positions behind the tasks of each client. */
   readonly ends = new WeakMap<ClientState, number>();
-  /** Generation of the task that ended last, and its place in there; -1 before one did. */
-  latestGeneration = -1;
-  latestOrder = -1;
+  /** Rings with the generations of the tasks that ended last, and with their places in these. */
+  readonly #endedGenerations: number[] = [];
+  readonly #endedOrders: number[] = [];
+  /** Index in the rings for the next one. */
+  #next = 0;
 
   constructor(urgency: number) {
     this.urgency = urgency;
@@ -143,7 +146,7 @@ class PriorityLine {
   /** Returns the position at which a graph begins. */
   begin(cs: ClientState, generation: number, isJoined: boolean): number {
     assert(!cs.hasLeft, "A client gets a turn after it has left");
-    const from = Math.max(this.ends.get(cs) ?? 0, this.#current());
+    const from = this.#currentFrom(this.ends.get(cs) ?? 0);
     if (from < this.#end) return from;
     if (this.#generations.at(-1) !== generation) {
       this.#generations.push(generation);
@@ -168,12 +171,32 @@ class PriorityLine {
     return [this.urgency, this.#generations[index] ?? 0, position - (this.#starts[index] ?? 0)];
   }
 
-  /** Position behind the task that ended last. */
-  #current(): number {
-    if (this.latestOrder < 0) return 0;
-    const index = lastUpTo(this.#generations, this.latestGeneration);
-    const isKnown = this.#generations[index] === this.latestGeneration;
-    return (this.#starts[index] ?? 0) + (isKnown ? this.latestOrder + 1 : 0);
+  /** A task has ended. */
+  noteEnd(generation: number, order: number): void { // hot: per task
+    this.#endedGenerations[this.#next] = generation;
+    this.#endedOrders[this.#next] = order;
+    this.#next = (this.#next + 1) % RECENT;
+  }
+
+  /**
+   * Returns the position of what runs now, or `least` if that is later. Each recent task tells one: as if all
+   * that ended since had come right behind it. The earliest counts.
+   */
+  #currentFrom(least: number): number { // hot: per graph
+    const { length } = this.#endedOrders;
+    let current = length === 0 ? 0 : this.#end;
+    for (let since = 0; since < length && current > least; since++) {
+      const i = (this.#next - 1 - since + RECENT) % RECENT;
+      const behind = this.#behind(this.#endedGenerations[i] ?? 0, this.#endedOrders[i] ?? 0);
+      current = Math.min(current, behind + since);
+    }
+    return Math.max(current, least);
+  }
+
+  /** Returns the position behind a task. */
+  #behind(generation: number, order: number): number {
+    const index = lastUpTo(this.#generations, generation);
+    return (this.#starts[index] ?? 0) + (this.#generations[index] === generation ? order + 1 : 0);
   }
 }
 

@@ -76,6 +76,20 @@ Deno.test("Turns let neither of two clients with many graphs wait", () => {
   assert(fixture.placeOf("c-sum") < fixture.placeOf("d-sum"), "graphs of one client keep their order");
 });
 
+Deno.test("Turns let the queue pass what fills the workers, but not tasks of its own client", () => {
+  function startedBeside(...fillers: readonly ClientId[]): number {
+    const fixture = new Fixture();
+    const steps = (name: string) =>
+      updateGraph(Array.from({ length: 60 }, (_, i) => [`${name}-${i}`]), { workers: [A, B] });
+    fixture.client(BOB, updateGraph(sumOf("load", 30)));
+    for (const client of fillers) fixture.client(client, steps(client));
+    fixture.run(20);
+    return fixture.ended.filter((key) => key.startsWith("load")).length;
+  }
+  assert(startedBeside(ALICE) >= 16);
+  assertEquals([startedBeside(BOB), startedBeside(ALICE, BOB)], [4, 4]);
+});
+
 Deno.test("Turns give a client that is alone the numbers of Dask", () => {
   const fixture = new Fixture();
   for (const key of ["x", "y", "z"]) fixture.client(ALICE, updateGraph([[key], [`${key}-next`, [key]]]));
