@@ -151,7 +151,7 @@ export function identityOf(worker: ServedWorker): WorkerSelf {
   };
 }
 
-/** At 1 Gbit/s, so many bytes take about as long as a worker pauses when it is turned away. */
+/** Transfers with fewer bytes in all take little memory, and at most 0.15 s at 1 Gbit/s. */
 const SMALL_TRANSFERS_BYTES = 16 * 2 ** 20;
 
 /** Sends results, to a limited number of peers at a time. */
@@ -213,7 +213,7 @@ class DataServer {
     return answer === CONFIRMATION ? DONT_REPLY : new ReadAhead(answer);
   }
 
-  /** Whether a peer has to come again. Small transfers end sooner than its pause would, so more may run. */
+  /** Whether a peer has to come again. More transfers may run while all are small. */
   #isBusyFor({ localAddress, peerAddress }: Comm): boolean {
     const { count, openBytes } = this.#transfers;
     const limit = sameHost(localAddress, peerAddress) ? 2 * this.#transfersMax : this.#transfersMax;

@@ -2,7 +2,8 @@
  * Finds a thread for a task whose priority is higher than that of the tasks which keep all workers busy.
  *
  * A worker begins such a task before all that wait there. So its load says little: what counts is when a
- * running task ends (`docs/decisions/0145-urgent-tasks-find-a-thread.md`).
+ * running task ends (`docs/decisions/0145-urgent-tasks-find-a-thread.md`). Urgent tasks of the queue get
+ * their first worker from `decideWorkerOvertaking` in `placement.ts`.
  *
  * @module
  */
@@ -140,13 +141,20 @@ function* candidates(
   ws: WorkerState,
   seconds: number,
 ): Iterable<WorkerState> {
-  const forResult = ts.dependents.size === 0 ? 0 : ts.group.largestBytes / m.bandwidth;
+  const resultBytes = ts.dependents.size === 0 ? 0 : ts.group.largestBytes;
   for (const other of new Set([...ws.pool.idle.values().take(MANY_WORKERS), ...workersInTurn(ws.pool)])) {
-    const isCheap = secondsToFetch(m, ts, other) + forResult <= TRANSFER_SHARE * seconds;
+    const isCheap = (shareOfInputs(ts, other) + resultBytes) / m.bandwidth <= TRANSFER_SHARE * seconds;
     if (other !== ws && (isCheap || hasFreeThread(other)) && isWorthFetching(m, ts, other, seconds)) {
       yield other;
     }
   }
+}
+
+/** Bytes that a worker would fetch for a task. Each input is shared among the tasks that wait for it. */
+function shareOfInputs({ dependencies }: TaskState, ws: WorkerState): number {
+  let nbytes = 0;
+  for (const dts of dependencies.list) if (!ws.hasWhat.has(dts)) nbytes += dts.size / dts.waiters.size;
+  return nbytes;
 }
 
 /** Returns the worker with the earliest start, if that is in less than `seconds`. */
@@ -170,14 +178,14 @@ function startOn(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number {
   if (!overtakes(ts, ws)) return new Thief(m, ws).startOf(ts);
   const count = ws.urgencyCounts.countUpTo(ts.urgency);
   const ahead = count === 0 ? 0 : delayByUrgent(ts, ws, count);
-  const silent = m.now - ws.progressAt;
+  const running = m.now - ws.progressAt;
   const fetching = secondsToFetch(m, ts, ws);
-  const haveThread = count > 0 && ws.overtakenAt < ws.progressAt;
-  if (haveThread) return Math.max(ahead, silent) + fetching;
+  // If a task has ended since urgent ones came, they have its thread.
+  if (count > 0 && ws.overtakenAt < ws.progressAt) return Math.max(ahead, running) + fetching;
   const usual = usualSeconds(ws);
-  const rest = (Math.max(usual - silent, 0) + REST_MIN * usual) / ws.nthreads;
-  const overdue = Math.max(silent - usual, 0); // it is expected to need as long again
-  return rest + overdue + ahead + fetching;
+  const untilFree = (Math.max(usual - running, 0) + REST_MIN * usual) / ws.nthreads;
+  const overdue = Math.max(running - usual, 0); // it is expected to need as long again
+  return untilFree + overdue + ahead + fetching;
 }
 
 /** Sums up the `count` tasks of a worker that are as urgent as `ts`. Those not looked at count like it. */

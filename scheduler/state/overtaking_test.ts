@@ -73,7 +73,8 @@ Deno.test("Urgent branches spread over busy workers, and others don't", () => {
 });
 
 Deno.test("Urgent branches stay with their input if that or their results are large", () => {
-  assertEquals(new Batch({ inputBytes: 2e7 }).fork(2), "AA");
+  assertEquals(new Batch({ inputBytes: 2.2e7 }).fork(2), "AA");
+  assertEquals(new Batch({ inputBytes: 2.2e7 }).fork(3), "AAB", "more tasks share the cost");
   assertEquals(new Batch({ resultBytes: 2e7 }).fork(2), "AA");
 });
 
@@ -122,7 +123,7 @@ Deno.test("A recalled task goes to the worker whose task is nearly done, unless 
 });
 
 Deno.test("Tasks that are recalled together go to several workers", () => {
-  const batch = new Batch({ inputBytes: 2e7 });
+  const batch = new Batch({ resultBytes: 2e7 });
   batch.fork(2);
   batch.progress(2000, B);
   batch.progress(0, C);

@@ -33,7 +33,7 @@ export class Pool {
   readonly crowded: WorkerSet = new WorkerSet(this, 16);
   /** Workers whose tasks need more of a resource than there is. */
   readonly overclaimed: WorkerSet = new WorkerSet(this, 32);
-  /** Workers where a task may wait for a less urgent one to end. Only `overtaking.ts` sorts out others. */
+  /** Workers where a task may wait for a less urgent one to end. A look removes those where none does. */
   readonly overtaken: WorkerSet = new WorkerSet(this, 64);
   /** A worker for each task that ran out of turn, until the queue is served; see `missed_turns.ts`. */
   readonly owingTurns: WorkerState[] = [];

@@ -161,7 +161,7 @@ export class WorkerState {
   marks = 0;
   /** Time at which it last began or ended a task, as far as known, in seconds since the epoch. */
   progressAt: number;
-  /** Time at which it last got a task that had to wait for a less urgent one to end. */
+  /** Time at which it last got a task that was more urgent than all it had, and found no free thread. */
   overtakenAt = -Infinity;
   /** Tasks in `processing` that it was asked to give back; it has begun those that it keeps. */
   recalled: Map<TaskState, Move> = NO_MOVES;

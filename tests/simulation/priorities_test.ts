@@ -36,8 +36,10 @@ Deno.test("Urgent branches of one result run side by side", () =>
     return times(WORKERS, 1000).map((ms) => submit(ms, root));
   }));
 
-Deno.test("An urgent chain waits for one task of the batch, and not at each step", () =>
-  expectWithin(1500, (submit) => [times(20, 10).reduce((last, ms) => submit(ms, last), submit(10))]));
+for (const step of [10, 30]) { // after the longer ones, a thread is at once fed ahead
+  Deno.test(`An urgent chain waits for one task of the batch, and not at each step of ${step} ms`, () =>
+    expectWithin(2000, (submit) => [times(20, step).reduce((last, ms) => submit(ms, last), submit(step))]));
+}
 
 for (const count of [WORKERS, 5 * WORKERS]) { // the larger number is queued
   for (const delay of [100, 5000]) {

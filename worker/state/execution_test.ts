@@ -59,6 +59,19 @@ Deno.test("Only tasks that are less urgent are taken back for an urgent one, and
   ]);
 });
 
+Deno.test("No less urgent task is fed ahead behind a step of a chain, unless that takes long", () => {
+  const state = make();
+  feed(state, compute("first"), succeeded("first", { start: 1, stop: 1.001 })); // the thread is fed ahead
+  const urgent = { priority: [-1] };
+  const tasks = [
+    compute("a", {}, urgent),
+    compute("b", { a: [] }, urgent),
+    compute("x", {}, { priority: [0] }),
+  ];
+  assertInstructions(state.handle(tasks, clock.now).instructions, [{ op: "execute", key: "a" }]);
+  assertInstructions(state.handle([], clock.now += 1).instructions, [{ op: "execute", key: "x" }]);
+});
+
 Deno.test("A task that was freed is not taken back again when the worker pauses", () => {
   const state = make();
   assertInstructions(feed(state, compute("x"), free("x")), [{ op: "withdraw", key: "x" }]);

@@ -17,7 +17,7 @@ const AHEAD_SECONDS = 0.02;
  * Mean duration of tasks, in seconds, below which the next task waits in the thread. For longer tasks it
  * does not matter that the thread waits a millisecond.
  */
-const NEXT_SECONDS = 0.05;
+export const NEXT_SECONDS = 0.05;
 /** Maximum number of tasks in a thread's queue. */
 const AHEAD_MAX = 256;
 /** Weight of the newest duration in the mean. */

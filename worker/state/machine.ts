@@ -14,7 +14,7 @@ import { Recommendations } from "../../internal/recommendations.ts";
 import { Story } from "../../internal/story.ts";
 import type { CancelledRun } from "./cancelled_runs.ts";
 import type { TimedRun } from "./timed_runs.ts";
-import { FeedAhead } from "./feed_ahead.ts";
+import { FeedAhead, NEXT_SECONDS } from "./feed_ahead.ts";
 import { LargeInputs } from "./large_inputs.ts";
 import type { Instruction } from "./instruction.ts";
 import { ConstrainedTasks, Resources } from "./resources.ts";
@@ -109,7 +109,7 @@ export class WorkerMachine {
   readonly inFlightWorkers = new Map<Address, Transfer>();
   /** Busy peers, with the time at which they may be asked again. */
   readonly busyWorkers = new Map<Address, number>();
-  /** When a peer was last busy, and the seconds of the pause that followed. */
+  /** When any peer was last busy, and the seconds of that pause. Refusals of all peers count together. */
   refusedAt = -Infinity;
   busyPause = 0;
   /** Abstract resources. */
@@ -149,6 +149,8 @@ export class WorkerMachine {
   readonly largeInputs = new LargeInputs();
   /** {@linkcode urgencyOf} the least urgent task that the executor was given and not asked back for. */
   leastUrgent = -Infinity;
+  /** The last task handed out for which another waits here. After `until` it counts as long. */
+  #chainStep: { readonly key: Key; readonly urgency: number; readonly until: number } | undefined = undefined;
   /** When the scheduler is asked for what is missing. */
   findMissingAt = Infinity;
   /** When that was done last. */
@@ -364,7 +366,14 @@ export class WorkerMachine {
   hasSlotFor(ts: TaskState): boolean { // hot: per task
     const { atOnce, slots } = this.feedAhead;
     const { size } = this.executing;
-    return size < atOnce || size < slots && this.largeInputs.haveRoomFor(ts);
+    return size < atOnce || size < slots && this.largeInputs.haveRoomFor(ts) && !this.#wouldBreakChain(ts);
+  }
+
+  /** Whether `ts`, if it waited in a thread, could begin there between two more urgent steps of a chain. */
+  #wouldBreakChain(ts: TaskState): boolean { // hot: per task
+    const step = this.#chainStep;
+    if (step === undefined || urgencyOf(ts) <= step.urgency) return false;
+    return this.now < step.until && this.tasks.get(step.key)?.state === State.EXECUTING;
   }
 
   /** Gives `ts`, which was ready, a slot and its resources. */
@@ -376,6 +385,9 @@ export class WorkerMachine {
     this.executing.add(ts);
     this.largeInputs.add(ts);
     this.leastUrgent = Math.max(this.leastUrgent, urgencyOf(ts));
+    if (ts.dependents.size > 0 && !this.#wouldBreakChain(ts)) {
+      this.#chainStep = { key: ts.key, urgency: urgencyOf(ts), until: this.now + NEXT_SECONDS };
+    }
   }
 
   /**

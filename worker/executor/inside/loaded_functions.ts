@@ -23,8 +23,8 @@ const RELEASED_BYTES_MAX = 16 * 1024;
 /** How fast the longest run of a function is forgotten. */
 const LONGEST_DECAY = 0.9;
 /**
- * For each millisecond of a run, so many further ones may be as long, like the misses of a cache. To report
- * before each of them costs some hundredths of that time.
+ * A function that took N ms counts as long for its next N runs: it may be a cache with rare misses. To report
+ * outcomes before each of these runs costs a few percent of N ms.
  */
 const WARY_RUNS_PER_MS = 1;
 
@@ -71,8 +71,8 @@ export class LoadedFunction {
     this.#waryRuns = Math.max(this.#waryRuns - 1, Math.floor(WARY_RUNS_PER_MS * milliseconds));
   }
 
-  /** Whether its next run may take longer than `milliseconds`, which are few. */
-  mayTakeOver(milliseconds: number): boolean { // hot: per task
+  /** Whether a recent run took longer than `milliseconds`, or it still counts as long. */
+  mayOutlast(milliseconds: number): boolean { // hot: per task
     return this.longest > milliseconds || this.#waryRuns > 0;
   }
 }

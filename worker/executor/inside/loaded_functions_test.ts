@@ -48,7 +48,7 @@ Deno.test("LoadedFunction expects another long run for as many runs as the last 
   const fn = new LoadedFunction(hash, body, undefined);
   const shortRunsAfter = (milliseconds: number) => {
     let count = 0;
-    for (fn.ran(milliseconds); fn.mayTakeOver(1); count++) fn.ran(0.01);
+    for (fn.ran(milliseconds); fn.mayOutlast(1); count++) fn.ran(0.01);
     return count;
   };
   assertEquals([0.5, 1000].map(shortRunsAfter), [0, 1000]);

@@ -379,7 +379,7 @@ export class TaskLoop<Large> {
         this.#outcomes.empty(job.slot, OutcomeKind.skipped);
         continue;
       }
-      if (this.#outcomes.size > 0 && (job.fn === undefined || job.fn.mayTakeOver(BATCH_MS))) this.flush();
+      if (this.#outcomes.size > 0 && (job.fn === undefined || job.fn.mayOutlast(BATCH_MS))) this.flush();
       this.#begin(job);
       if (this.#seceded.size > 0) this.#noteHeld(job);
       if (job.fn?.isImmediate !== true) this.#needsLoop = true;
