@@ -79,7 +79,7 @@ function relay(
       const pieces = [new Uint8Array(head.buffer), new Uint8Array([0x80]), new Uint8Array(body.buffer)];
       write((bytes) => stdout.writeSync(bytes), lock, pieces);
     };
-    let toldSeconds = 0;
+    let [toldSeconds, toldBytes] = [0, 0];
     setInterval(() => {
       const { rss } = memoryUsage();
       if (memoryBytes > 0 && rss > memoryBytes) {
@@ -89,8 +89,8 @@ function relay(
       }
       const { user, system } = process.cpuUsage();
       const seconds = (user + system) / 1e6;
-      if (seconds < toldSeconds + 0.1) return; // an idle process says nothing
-      toldSeconds = seconds;
+      if (seconds < toldSeconds + 0.1 && Math.abs(rss - toldBytes) < 4e6) return; // an idle one says nothing
+      [toldSeconds, toldBytes] = [seconds, rss];
       send(ParcelKind.usage, [rss, seconds]);
     }, lookMs);
     let reads = 0;

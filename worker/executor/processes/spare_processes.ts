@@ -13,11 +13,13 @@ const PER_THREAD = 3;
 const MEMORY_SHARE = 0.25;
 /** Milliseconds for which one is kept. */
 const KEPT_MS = 30_000;
+/** Processor time after which one is not idle: a task has left something running. */
+const BUSY_SECONDS = 0.5;
 
 /** The spare processes of an executor. Times are in milliseconds. */
 export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
-  /** Since when each is kept, the oldest first. */
-  readonly #since = new Map<Process, number>();
+  /** Since when each is kept, with its processor time then. The oldest is first. */
+  readonly #since = new Map<Process, { readonly time: number; readonly cpuSeconds: number }>();
   readonly #countMax: number;
   readonly #bytesMax: number;
 
@@ -29,7 +31,7 @@ export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
 
   /** Keeps one. */
   add(process: Process, now: number): void {
-    this.#since.set(process, now);
+    this.#since.set(process, { time: now, cpuSeconds: process.usage.cpuSeconds });
   }
 
   /** Removes one. Returns whether it was here. */
@@ -37,13 +39,14 @@ export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
     return this.#since.delete(process);
   }
 
-  /** Removes and returns those that are too old, or for which newer ones leave no room. */
+  /** Removes and returns those that are too old or not idle, or for which newer ones leave no room. */
   takeSurplus(now: number): Process[] {
     const surplus: Process[] = [];
     let [count, bytes] = [0, 0];
     for (const [process, since] of [...this.#since].reverse()) {
-      const { memory } = process.usage;
-      if (now - since < KEPT_MS && count < this.#countMax && bytes + memory <= this.#bytesMax) {
+      const { memory, cpuSeconds } = process.usage;
+      const isFit = now - since.time < KEPT_MS && cpuSeconds - since.cpuSeconds < BUSY_SECONDS;
+      if (isFit && count < this.#countMax && bytes + memory <= this.#bytesMax) {
         count++;
         bytes += memory;
       } else {
