@@ -24,8 +24,6 @@ const ANSWER_SECONDS = 0.05;
  * Seconds between two requests for missing results (`distributed/worker.py`, the callback `find-missing`).
  */
 const FIND_MISSING_PAUSE = 1;
-/** Seconds before the first one. The scheduler may know of a copy, or be about to take the task back. */
-const FIND_MISSING_DELAY = 0.05;
 
 /** Sends no requests to `worker` for a while. */
 export function rest(m: WorkerMachine, worker: Address): void {
@@ -43,7 +41,6 @@ export function tick(m: WorkerMachine): void {
   endTimedRuns(m);
   if (m.findMissingAt > m.now) return;
   m.findMissingAt = m.now + FIND_MISSING_PAUSE;
-  m.askedMissingAt = m.now;
   findMissing(m);
 }
 
@@ -60,9 +57,7 @@ function findMissing(m: WorkerMachine): void {
 /** Returns the time of the next deadline. */
 export function nextDeadline(m: WorkerMachine): number { // hot: per batch
   if (m.missing.size === 0) m.findMissingAt = Infinity;
-  else if (m.findMissingAt === Infinity) {
-    m.findMissingAt = Math.max(m.now + FIND_MISSING_DELAY, m.askedMissingAt + FIND_MISSING_PAUSE);
-  }
+  else if (m.findMissingAt === Infinity) m.findMissingAt = m.now + FIND_MISSING_PAUSE;
   let next = m.findMissingAt;
   for (const until of m.busyWorkers.values()) if (until < next) next = until;
   assert(!Number.isNaN(next), "A deadline is at no time");

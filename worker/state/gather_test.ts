@@ -111,15 +111,6 @@ Deno.test("A worker pauses longer with each refusal in a row", () => {
   assertEquals(pause(), 10);
 });
 
-Deno.test("A worker soon asks who else has a missing result, but only once a second", () => {
-  const state = make();
-  feed(state, compute("y", { x: [PEER] }), gathered(PEER));
-  assertEquals([awaitDeadline(state), awaitDeadline(state)], [50, 1000]);
-  feed(state, { op: "refresh-who-has", who_has: { x: [PEER] }, stimulus_id: "refresh" });
-  feed(state, gathered(PEER));
-  assertEquals(awaitDeadline(state), 1000);
-});
-
 Deno.test("A worker believes the scheduler's latest word on who holds what, of tasks that it knows", () => {
   const state = make();
   feed(state, simple("pause"), compute("y", { x: [PEER, OTHER] }));

@@ -153,8 +153,6 @@ export class WorkerMachine {
   #chainStep: { readonly key: Key; readonly urgency: number; readonly until: number } | undefined = undefined;
   /** When the scheduler is asked for what is missing. */
   findMissingAt = Infinity;
-  /** When that was done last. */
-  askedMissingAt = -Infinity;
   /** False while paused. */
   running = true;
   /** Bytes of all results. */
