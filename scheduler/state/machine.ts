@@ -202,7 +202,7 @@ export class SchedulerMachine {
   /** Time of the last change of `generation`. */
   generationTime: number = -Infinity;
   /** Order of the tasks of several clients. */
-  readonly turns: Turns = new Turns();
+  readonly turns: Turns = new Turns(this);
   /**
    * Number of batches of clients' messages so far, which tells them apart as causes. To write a time instead
    * would take longer than most messages take.

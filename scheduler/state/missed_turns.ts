@@ -11,7 +11,7 @@ import type { Pool } from "./pool.ts";
 import { runsBefore, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
-/** Maximum number of a worker's tasks that are looked at: those that it got last. */
+/** Maximum number of tasks that are looked at, of a worker or among dependents: the last ones. */
 const EXAMINED_MAX = 256;
 
 /** A task has ended. Notes its worker if that is still full, and it was the turn of another client. */
@@ -23,11 +23,17 @@ export function noteMissedTurn(ts: TaskState, ws: WorkerState): void { // hot: p
 
 /** Removes and returns a worker that owes a turn and may get `ts`; null if there is none. */
 export function takeOwedTurn(ts: TaskState, { owingTurns, running }: Pool): WorkerState | null {
+  if (owingTurns.length === 0 || feedsOtherClient(ts)) return null;
   if (ts.suspicious > 0) return null; // if it ends a full worker, all tasks there are suspects
   for (let ws = owingTurns.pop(); ws !== undefined; ws = owingTurns.pop()) {
     if (running.has(ws) && hasRoomFor(ts, ws)) return ws;
   }
   return null;
+}
+
+/** If so, what fills the workers may be what frees the memory of such results. */
+function feedsOtherClient({ dependents, submitter }: TaskState): boolean {
+  return dependents.list.slice(-EXAMINED_MAX).some((ts) => ts.submitter !== submitter);
 }
 
 /** Tasks of the same client still fill a worker: they may be those that free the memory of its results. */

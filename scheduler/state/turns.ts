@@ -19,6 +19,7 @@
 
 import { assert } from "../../internal/assert.ts";
 import type { ClientState } from "./client_state.ts";
+import { isRootish } from "./placement.ts";
 import type { Rank, TaskState } from "./task_state.ts";
 
 /** Number of generations, and of lines, that are remembered. What lies before them counts as their begin. */
@@ -48,14 +49,25 @@ export interface Place {
   occupy(count: number): void;
 }
 
+/** What {@linkcode Turns} asks of the scheduler. */
+interface Work {
+  /** Whether no task runs or is queued. */
+  readonly isIdle: boolean;
+}
+
 /** The order of all tasks. */
 export class Turns {
+  readonly #work: Work;
   /** Lines by the first number of the priority of their tasks. */
   readonly #lines = new Map<number, PriorityLine>();
   /** The line that was used last. */
   #line: PriorityLine | undefined;
   /** Of tasks, and of their clients: all clients of a task share one. */
   readonly #leads = new WeakMap<TaskState | ClientState, Lead>();
+
+  constructor(work: Work) {
+    this.#work = work;
+  }
 
   /** Lets the first tasks of a client come before `parent`, the task that it belongs to. */
   giveLead(cs: ClientState, parent: TaskState): void {
@@ -85,6 +97,7 @@ export class Turns {
     { generation, isJoined }: { readonly generation: number; readonly isJoined: boolean },
   ): Place {
     const line = this.#lineOf(urgency);
+    if (!line.endsWith(cs) && this.#work.isIdle) line.noteAllEnded();
     const start = line.begin(cs, generation, isJoined);
     const lead = this.#leads.get(cs);
     const ahead = lead === undefined ? 0 : lead.end - lead.next;
@@ -101,9 +114,10 @@ export class Turns {
   }
 
   /** A task ended: those behind it come next. */
-  ended({ urgency, generation, order }: TaskState): void { // hot: per task
+  ended(ts: TaskState): void { // hot: per task
+    const { urgency, generation, order } = ts;
     if (order < 0 || !Number.isInteger(generation)) return; // a task submitted it: it is on no line
-    this.#lineOf(urgency).noteEnd(generation, order);
+    this.#lineOf(urgency).noteEnd(generation, order, isRootish(ts));
   }
 
   /** A client gave up a task that had not ended: what it submits next need not wait behind that. */
@@ -131,6 +145,8 @@ class PriorityLine {
   readonly #starts: number[] = [];
   /** Position behind all tasks. */
   #end = 0;
+  /** Position before which no task is left to run. */
+  #done = 0;
   /** Positions behind the tasks of each client. */
   readonly ends = new WeakMap<ClientState, number>();
   /** Rings with the generations of the tasks that ended last, and with their places in these. */
@@ -138,6 +154,8 @@ class PriorityLine {
   readonly #endedOrders: number[] = [];
   /** Index in the rings for the next one. */
   #next = 0;
+  /** Number of their last entries that count. */
+  #recent = 0;
 
   constructor(urgency: number) {
     this.urgency = urgency;
@@ -146,7 +164,7 @@ class PriorityLine {
   /** Returns the position at which a graph begins. */
   begin(cs: ClientState, generation: number, isJoined: boolean): number {
     assert(!cs.hasLeft, "A client gets a turn after it has left");
-    const from = this.#currentFrom(this.ends.get(cs) ?? 0);
+    const from = this.#currentFrom(Math.max(this.ends.get(cs) ?? 0, this.#done));
     if (from < this.#end) return from;
     if (this.#generations.at(-1) !== generation) {
       this.#generations.push(generation);
@@ -171,8 +189,19 @@ class PriorityLine {
     return [this.urgency, this.#generations[index] ?? 0, position - (this.#starts[index] ?? 0)];
   }
 
-  /** A task has ended. */
-  noteEnd(generation: number, order: number): void { // hot: per task
+  /** Whether no task is behind those of a client. */
+  endsWith(cs: ClientState): boolean {
+    return this.ends.get(cs) === this.#end;
+  }
+
+  /** No task is left to run. The last one may have been a straggler from far back. */
+  noteAllEnded(): void {
+    this.#done = this.#end;
+  }
+
+  /** A task has ended. One that could be queued began in its turn, so those before it no longer count. */
+  noteEnd(generation: number, order: number, isQueueable: boolean): void { // hot: per task
+    this.#recent = isQueueable ? 1 : Math.min(this.#recent + 1, RECENT);
     this.#endedGenerations[this.#next] = generation;
     this.#endedOrders[this.#next] = order;
     this.#next = (this.#next + 1) % RECENT;
@@ -183,9 +212,8 @@ class PriorityLine {
    * that ended since had come right behind it. The earliest counts.
    */
   #currentFrom(least: number): number { // hot: per graph
-    const { length } = this.#endedOrders;
-    let current = length === 0 ? 0 : this.#end;
-    for (let since = 0; since < length && current > least; since++) {
+    let current = this.#recent === 0 ? 0 : this.#end;
+    for (let since = 0; since < this.#recent && current > least; since++) {
       const i = (this.#next - 1 - since + RECENT) % RECENT;
       const behind = this.#behind(this.#endedGenerations[i] ?? 0, this.#endedOrders[i] ?? 0);
       current = Math.min(current, behind + since);

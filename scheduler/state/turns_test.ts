@@ -90,6 +90,34 @@ Deno.test("Turns let the queue pass what fills the workers, but not tasks of its
   assertEquals([startedBeside(BOB), startedBeside(ALICE, BOB)], [4, 4]);
 });
 
+Deno.test("Turns don't let the queue pass another client's tasks that take its results", () => {
+  const fixture = new Fixture();
+  const loads = sumOf("load", 100).slice(0, -1);
+  fixture.client(BOB, updateGraph(loads));
+  const uses = loads.flatMap(([key]) => [1, 2, 3, 4].map((i): GraphRowSpec => [`use-${i}-${key}`, [key]]));
+  fixture.client(ALICE, updateGraph(uses));
+  fixture.run(80);
+  const count = (name: string) => fixture.ended.filter((key) => key.startsWith(name)).length;
+  assert(count("load") - count("use") / 4 <= 6, `${count("load")} loads for ${count("use")} uses`);
+});
+
+Deno.test("Turns give a new client no head start because a straggler has ended lately", () => {
+  const fixture = new Fixture();
+  fixture.client(ALICE, updateGraph(sumOf("many", 200)));
+  for (const i of [...Array.from({ length: 100 }, (_, i) => i + 1), 0, 101]) fixture.finish(`many-${i}`);
+  fixture.client(BOB, updateGraph([["new"]]));
+  assertEquals(fixture.priority("new"), [0, 1, 102]);
+});
+
+Deno.test("Turns forget the places of a graph when all work is done, whichever task ended last", () => {
+  const fixture = new Fixture();
+  fixture.client(ALICE, updateGraph(sumOf("old", 100).slice(0, -1)));
+  for (let i = 1; i <= 100; i++) fixture.finish(`old-${i % 100}`);
+  fixture.client(BOB, updateGraph(sumOf("many", 100)));
+  fixture.client(ALICE, updateGraph([["new"]]));
+  assertEquals(fixture.priority("new"), fixture.priority("many-0"));
+});
+
 Deno.test("Turns give a client that is alone the numbers of Dask", () => {
   const fixture = new Fixture();
   for (const key of ["x", "y", "z"]) fixture.client(ALICE, updateGraph([[key], [`${key}-next`, [key]]]));
