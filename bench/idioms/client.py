@@ -190,6 +190,19 @@ async def weights(client, count, start):
     return set(await client.gather(client.map(train, [server] * count, pure=False))) == {125_000}
 
 
+async def urgent(client, count, start):
+    def nap(_):
+        time.sleep(0.1)
+
+    batch = client.map(nap, distinct(200))
+    await wait(batch[:4])
+    start()
+    last = 0
+    for _ in range(count):
+        last = client.submit(lambda x: x + 1, last, priority=1, pure=False)
+    return await last == count
+
+
 async def run(client, count, start):
     return sum([len(await client.run(lambda: 1)) for _ in range(count)]) == 2 * count
 

@@ -173,6 +173,18 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     const lengths = await client.gather(client.map(train, indices(count).map(() => server)));
     return lengths.every((length) => length === 125_000);
   },
+  async urgent(client, count, start) {
+    const batch = client.map((_: number) => new Promise((done) => setTimeout(done, 100)), distinct(200));
+    await wait(batch.slice(0, 4));
+    start();
+    const urgent = client.with({ priority: 1, pure: false });
+    const next = (x: number) => x + 1;
+    let last = urgent.submit(next, 0);
+    for (let i = 1; i < count; i++) last = urgent.submit(next, last);
+    const value = await last.result();
+    for (const future of batch) future.release();
+    return value === count;
+  },
   async run(client, count) {
     let answers = 0;
     for (let i = 0; i < count; i++) answers += Object.keys(await client.run(() => 1)).length;
