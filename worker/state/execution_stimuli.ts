@@ -23,7 +23,7 @@ function executionDone(m: WorkerMachine, ts: TaskState, seconds: number | undefi
   assertTask(!ts.done, ts, "ends twice");
   ts.done = true;
   m.executedCount++;
-  if (seconds !== undefined) m.feedAhead.add(seconds);
+  if (seconds !== undefined) m.noteDuration(ts, seconds);
   m.freeSlot(ts);
 }
 

@@ -72,6 +72,16 @@ Deno.test("No less urgent task is fed ahead behind a step of a chain, unless tha
   assertInstructions(state.handle([], clock.now += 1).instructions, [{ op: "execute", key: "x" }]);
 });
 
+Deno.test("Less urgent tasks are fed ahead beside a step of a chain once they prove short", () => {
+  const state = make({ nthreads: 2 });
+  feed(state, compute("a", {}, { priority: [-1] }), compute("b", { a: [] }, { priority: [-1] }));
+  feed(state, compute("c", { b: [] }, { priority: [-1] }), succeeded("a", { start: 1, stop: 1.001 }));
+  for (const key of ["x", "y", "z"]) feed(state, compute(key, {}, { priority: [0] }));
+  assertEquals(state.counts().executing, 2);
+  feed(state, succeeded("x", { start: 1, stop: 1.001 }));
+  assertEquals(state.counts().executing, 3);
+});
+
 Deno.test("A task that was freed is not taken back again when the worker pauses", () => {
   const state = make();
   assertInstructions(feed(state, compute("x"), free("x")), [{ op: "withdraw", key: "x" }]);

@@ -12,7 +12,7 @@
 import { assert } from "../../internal/assert.ts";
 
 /** Seconds of work in a thread's queue. */
-const AHEAD_SECONDS = 0.02;
+export const AHEAD_SECONDS = 0.02;
 /**
  * Mean duration of tasks, in seconds, below which the next task waits in the thread. For longer tasks it
  * does not matter that the thread waits a millisecond.

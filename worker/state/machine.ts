@@ -14,7 +14,7 @@ import { Recommendations } from "../../internal/recommendations.ts";
 import { Story } from "../../internal/story.ts";
 import type { CancelledRun } from "./cancelled_runs.ts";
 import type { TimedRun } from "./timed_runs.ts";
-import { FeedAhead, NEXT_SECONDS } from "./feed_ahead.ts";
+import { AHEAD_SECONDS, FeedAhead, NEXT_SECONDS } from "./feed_ahead.ts";
 import { LargeInputs } from "./large_inputs.ts";
 import type { Instruction } from "./instruction.ts";
 import { ConstrainedTasks, Resources } from "./resources.ts";
@@ -151,6 +151,8 @@ export class WorkerMachine {
   leastUrgent = -Infinity;
   /** The last task handed out for which another waits here. After `until` it counts as long. */
   #chainStep: { readonly key: Key; readonly urgency: number; readonly until: number } | undefined = undefined;
+  /** Whether the last task that was less urgent than such a step would not have held it up. */
+  #areOthersShort = false;
   /** When the scheduler is asked for what is missing. */
   findMissingAt = Infinity;
   /** False while paused. */
@@ -370,8 +372,16 @@ export class WorkerMachine {
   /** Whether `ts`, if it waited in a thread, could begin there between two more urgent steps of a chain. */
   #wouldBreakChain(ts: TaskState): boolean { // hot: per task
     const step = this.#chainStep;
-    if (step === undefined || urgencyOf(ts) <= step.urgency) return false;
+    if (step === undefined || this.#areOthersShort || urgencyOf(ts) <= step.urgency) return false;
     return this.now < step.until && this.tasks.get(step.key)?.state === State.EXECUTING;
+  }
+
+  /** Learns from the seconds that a task took how many to hand out. */
+  noteDuration(ts: TaskState, seconds: number): void { // hot: per task
+    this.feedAhead.add(seconds);
+    if (urgencyOf(ts) > (this.#chainStep?.urgency ?? Infinity)) {
+      this.#areOthersShort = seconds < AHEAD_SECONDS;
+    }
   }
 
   /** Gives `ts`, which was ready, a slot and its resources. */
