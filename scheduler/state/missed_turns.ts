@@ -23,7 +23,6 @@ export function noteMissedTurn(ts: TaskState, ws: WorkerState): void { // hot: p
 
 /** Removes and returns a worker that owes a turn and may get `ts`; null if there is none. */
 export function takeOwedTurn(ts: TaskState, { owingTurns, running }: Pool): WorkerState | null {
-  if (owingTurns.length === 0 || feedsOtherClient(ts)) return null;
   if (ts.suspicious > 0) return null; // if it ends a full worker, all tasks there are suspects
   for (let ws = owingTurns.pop(); ws !== undefined; ws = owingTurns.pop()) {
     if (running.has(ws) && hasRoomFor(ts, ws)) return ws;
@@ -31,15 +30,9 @@ export function takeOwedTurn(ts: TaskState, { owingTurns, running }: Pool): Work
   return null;
 }
 
-/** If so, what fills the workers may be what frees the memory of such results. */
-function feedsOtherClient({ dependents, submitter }: TaskState): boolean {
-  return dependents.list.slice(-EXAMINED_MAX).some((ts) => ts.submitter !== submitter);
-}
-
-/** Tasks of the same client still fill a worker: they may be those that free the memory of its results. */
-function hasRoomFor({ submitter }: TaskState, { processing, longRunning, nthreads }: WorkerState): boolean {
-  const own = processing.latest(EXAMINED_MAX).filter((ts) =>
-    ts.submitter === submitter && !longRunning.has(ts)
-  );
-  return own.length < nthreads;
+/** Tasks of its client, and of those that take its result, fill a worker: they may free such results. */
+function hasRoomFor(ts: TaskState, { processing, longRunning, nthreads }: WorkerState): boolean {
+  const clients = new Set([ts, ...ts.dependents.list.slice(-EXAMINED_MAX)].map(({ submitter }) => submitter));
+  const fills = (other: TaskState) => clients.has(other.submitter) && !longRunning.has(other);
+  return processing.latest(EXAMINED_MAX).filter(fills).length < nthreads;
 }

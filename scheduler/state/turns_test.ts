@@ -101,6 +101,17 @@ Deno.test("Turns don't let the queue pass another client's tasks that take its r
   assert(count("load") - count("use") / 4 <= 6, `${count("load")} loads for ${count("use")} uses`);
 });
 
+Deno.test("Turns let the queue pass though a third client takes one of its results", () => {
+  const fixture = new Fixture();
+  const third = "third" as ClientId;
+  fixture.state.addClient(third, fixture.now);
+  fixture.client(ALICE, updateGraph(sumOf("step", 100), { workers: [A, B] }));
+  fixture.client(BOB, updateGraph(sumOf("load", 10)));
+  fixture.client(third, updateGraph([["use", ["load-0"]]]));
+  fixture.run(60);
+  assert(fixture.placeOf("load-sum") < 40);
+});
+
 Deno.test("Turns give a new client no head start because a straggler has ended lately", () => {
   const fixture = new Fixture();
   fixture.client(ALICE, updateGraph(sumOf("many", 200)));
