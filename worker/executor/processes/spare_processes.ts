@@ -16,10 +16,19 @@ const KEPT_MS = 30_000;
 /** Processor time after which one is not idle: a task has left something running. */
 const BUSY_SECONDS = 0.5;
 
+/** What is noted of a spare process. */
+interface Stay {
+  readonly since: number;
+  /** Processor time that it had reported until then. That may lack its start and its last tasks. */
+  readonly reportedSeconds: number;
+  /** Processor time by its first report after that. What it uses from then on is for no task. */
+  idleFromSeconds?: number;
+}
+
 /** The spare processes of an executor. Times are in milliseconds. */
 export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
-  /** Since when each is kept, with its processor time then. The oldest is first. */
-  readonly #since = new Map<Process, { readonly time: number; readonly cpuSeconds: number }>();
+  /** The oldest is first. */
+  readonly #stays = new Map<Process, Stay>();
   readonly #countMax: number;
   readonly #bytesMax: number;
 
@@ -31,26 +40,28 @@ export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
 
   /** Keeps one. */
   add(process: Process, now: number): void {
-    this.#since.set(process, { time: now, cpuSeconds: process.usage.cpuSeconds });
+    this.#stays.set(process, { since: now, reportedSeconds: process.usage.cpuSeconds });
   }
 
   /** Removes one. Returns whether it was here. */
   delete(process: Process): boolean {
-    return this.#since.delete(process);
+    return this.#stays.delete(process);
   }
 
   /** Removes and returns those that are too old or not idle, or for which newer ones leave no room. */
   takeSurplus(now: number): Process[] {
     const surplus: Process[] = [];
     let [count, bytes] = [0, 0];
-    for (const [process, since] of [...this.#since].reverse()) {
+    for (const [process, stay] of [...this.#stays].reverse()) {
       const { memory, cpuSeconds } = process.usage;
-      const isFit = now - since.time < KEPT_MS && cpuSeconds - since.cpuSeconds < BUSY_SECONDS;
+      if (cpuSeconds > stay.reportedSeconds) stay.idleFromSeconds ??= cpuSeconds;
+      const isBusy = cpuSeconds >= (stay.idleFromSeconds ?? Infinity) + BUSY_SECONDS;
+      const isFit = now - stay.since < KEPT_MS && !isBusy;
       if (isFit && count < this.#countMax && bytes + memory <= this.#bytesMax) {
         count++;
         bytes += memory;
       } else {
-        this.#since.delete(process);
+        this.#stays.delete(process);
         surplus.push(process);
       }
     }
@@ -59,6 +70,6 @@ export class SpareProcesses<Process extends { readonly usage: ProcessUsage }> {
 
   /** Those that are kept. */
   [Symbol.iterator](): Iterator<Process> {
-    return this.#since.keys();
+    return this.#stays.keys();
   }
 }

@@ -23,5 +23,7 @@ Deno.test("SpareProcesses keeps none that goes on computing", () => {
   spares.add(process, 0);
   assertEquals(spares.takeSurplus(100), []);
   process.usage.cpuSeconds++;
+  assertEquals(spares.takeSurplus(200), [], "its first report may be of its start, and of its tasks");
+  process.usage.cpuSeconds++;
   assertEquals(spares.takeSurplus(1000), [process]);
 });
