@@ -55,3 +55,15 @@ export function levelOf(m: SchedulerMachine, { dependencies, group }: TaskState)
   const ratio = nbytes / m.bandwidth / Math.max(group.prefix.duration, 1e-6);
   return Math.min(Math.max(Math.round(Math.log2(ratio) + 6), 1), COST_MULTIPLIERS.length - 1);
 }
+
+/** Notes that a task is asked back for another worker. It would have taken `seconds` where it is. */
+export function noteMove(
+  m: SchedulerMachine,
+  ts: TaskState,
+  to: WorkerState,
+  seconds: number = ts.group.prefix.duration,
+): void {
+  assert(ts.processingOn !== null, "A task is asked back that no worker has");
+  ts.processingOn.addRecalled(ts, { to, look: m.looks });
+  m.moves.add(levelOf(m, ts), seconds);
+}

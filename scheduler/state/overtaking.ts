@@ -9,7 +9,7 @@
  */
 
 import type { SchedulerMachine } from "./machine.ts";
-import { levelOf, secondsToFetch } from "./moving_costs.ts";
+import { noteMove, secondsToFetch } from "./moving_costs.ts";
 import { MANY_WORKERS } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import {
@@ -119,8 +119,7 @@ function recall(
   promised.set(ws, (promised.get(ws) ?? 0) - delayBy(ts, ws));
   promised.set(to, (promised.get(to) ?? 0) + delayBy(ts, to));
   m.urgentWaits.set(ts, (m.urgentWaits.get(ts) ?? 0) + secondsWaited(m, ws));
-  ws.addRecalled(ts, { to, look: m.looks });
-  m.moves.add(levelOf(m, ts), ts.group.prefix.duration);
+  noteMove(m, ts, to);
   return true;
 }
 

@@ -8,7 +8,7 @@
 
 import { canRunElsewhere } from "./detour.ts";
 import type { SchedulerMachine } from "./machine.ts";
-import { levelOf } from "./moving_costs.ts";
+import { noteMove } from "./moving_costs.ts";
 import { secondsForResources } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import { Demand } from "./resource_demand.ts";
@@ -78,8 +78,7 @@ export class ResourceLook {
         stays++;
         continue;
       }
-      ws.addRecalled(ts, { to: thief.worker, look: m.looks });
-      m.moves.add(levelOf(m, ts), ts.group.prefix.duration);
+      noteMove(m, ts, thief.worker);
       this.#thieves.give(thief, ts);
       chosen.push(ts);
       stays = 0;

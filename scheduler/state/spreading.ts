@@ -9,7 +9,7 @@
  */
 
 import type { SchedulerMachine } from "./machine.ts";
-import { levelOf, secondsToFetch } from "./moving_costs.ts";
+import { noteMove, secondsToFetch } from "./moving_costs.ts";
 import { hasResources, MANY_WORKERS, secondsForResources } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import { inputBytes, type TaskState } from "./task_state.ts";
@@ -83,8 +83,7 @@ export function recallForFreedThreads(m: SchedulerMachine): void {
     if (to.busy + count >= to.nthreads || !to.pool.running.has(to) || !maySpread(m, to.pool)) continue;
     const ts = latestWaiting(m, to);
     if (ts === null || ts.processingOn === null) continue;
-    ts.processingOn.addRecalled(ts, { to, look: m.looks });
-    m.moves.add(levelOf(m, ts), ts.group.prefix.duration);
+    noteMove(m, ts, to);
     m.outbox.tellWorker(ts.processingOn, { op: "recall-tasks", keys: [ts.key], stimulus_id: m.stimulusId });
   }
 }

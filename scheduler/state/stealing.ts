@@ -19,7 +19,7 @@ import { assert } from "../../internal/assert.ts";
 import type { Key } from "../../messages/common.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { canRunElsewhere } from "./detour.ts";
-import { COST_MULTIPLIERS, levelOf, secondsToFetch, stuckSeconds } from "./moving_costs.ts";
+import { COST_MULTIPLIERS, levelOf, noteMove, secondsToFetch, stuckSeconds } from "./moving_costs.ts";
 import { urgentTasksToMove } from "./overtaking.ts";
 import { occupancy, threadsInUse } from "./placement.ts";
 import type { Pool } from "./pool.ts";
@@ -206,9 +206,8 @@ function tasksToMove(m: SchedulerMachine, victim: Victim, thieves: Thieves, most
     if (!m.reach.isWhole(m.now) && !canRunElsewhere(m, ts, worker)) continue;
     assert(ts.processingOn === worker, "A task is recalled from a worker that does not have it");
     assert(!worker.recalled.has(ts), "A task is recalled twice");
-    worker.addRecalled(ts, { to: thief.worker, look: m.looks });
+    noteMove(m, ts, thief.worker, cost);
     chosen.add(ts);
-    m.moves.add(levelOf(m, ts), cost);
     victim.give(cost);
     thieves.give(thief, ts);
   }
