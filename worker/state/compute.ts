@@ -7,8 +7,8 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import { urgencyOf, type WorkerMachine } from "./machine.ts";
-import { State, type TaskState } from "./task_state.ts";
+import type { WorkerMachine } from "./machine.ts";
+import { State, type TaskState, urgencyOf } from "./task_state.ts";
 import { transition } from "./transitions.ts";
 
 /** Hands out tasks by priority while there are free slots. */

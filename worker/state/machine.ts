@@ -14,7 +14,7 @@ import { Recommendations } from "../../internal/recommendations.ts";
 import { Story } from "../../internal/story.ts";
 import type { CancelledRun } from "./cancelled_runs.ts";
 import type { TimedRun } from "./timed_runs.ts";
-import { AHEAD_SECONDS, FeedAhead, NEXT_SECONDS } from "./feed_ahead.ts";
+import { FeedAhead } from "./feed_ahead.ts";
 import { LargeInputs } from "./large_inputs.ts";
 import type { Instruction } from "./instruction.ts";
 import { ConstrainedTasks, Resources } from "./resources.ts";
@@ -27,7 +27,9 @@ import {
   type StateName,
   TaskState,
   TasksUnderWay,
+  urgencyOf,
 } from "./task_state.ts";
+import { UrgentChain } from "./urgent_chain.ts";
 
 /** Options of a worker's state machine. */
 export interface WorkerStateOptions {
@@ -149,10 +151,7 @@ export class WorkerMachine {
   readonly largeInputs = new LargeInputs();
   /** {@linkcode urgencyOf} the least urgent task that the executor was given and not asked back for. */
   leastUrgent = -Infinity;
-  /** The last task handed out for which another waits here. After `until` it counts as long. */
-  #chainStep: { readonly key: Key; readonly urgency: number; readonly until: number } | undefined = undefined;
-  /** Whether the last task that was less urgent than such a step would not have held it up. */
-  #areOthersShort = false;
+  readonly #chain = new UrgentChain(this.tasks);
   /** When the scheduler is asked for what is missing. */
   findMissingAt = Infinity;
   /** False while paused. */
@@ -366,22 +365,14 @@ export class WorkerMachine {
   hasSlotFor(ts: TaskState): boolean { // hot: per task
     const { atOnce, slots } = this.feedAhead;
     const { size } = this.executing;
-    return size < atOnce || size < slots && this.largeInputs.haveRoomFor(ts) && !this.#wouldBreakChain(ts);
-  }
-
-  /** Whether `ts`, if it waited in a thread, could begin there between two more urgent steps of a chain. */
-  #wouldBreakChain(ts: TaskState): boolean { // hot: per task
-    const step = this.#chainStep;
-    if (step === undefined || this.#areOthersShort || urgencyOf(ts) <= step.urgency) return false;
-    return this.now < step.until && this.tasks.get(step.key)?.state === State.EXECUTING;
+    if (size < atOnce) return true;
+    return size < slots && this.largeInputs.haveRoomFor(ts) && !this.#chain.wouldBreak(ts, this.now);
   }
 
   /** Learns from the seconds that a task took how many to hand out. */
   noteDuration(ts: TaskState, seconds: number): void { // hot: per task
     this.feedAhead.add(seconds);
-    if (urgencyOf(ts) > (this.#chainStep?.urgency ?? Infinity)) {
-      this.#areOthersShort = seconds < AHEAD_SECONDS;
-    }
+    this.#chain.ended(ts, seconds);
   }
 
   /** Gives `ts`, which was ready, a slot and its resources. */
@@ -393,9 +384,7 @@ export class WorkerMachine {
     this.executing.add(ts);
     this.largeInputs.add(ts);
     this.leastUrgent = Math.max(this.leastUrgent, urgencyOf(ts));
-    if (ts.dependents.size > 0 && !this.#wouldBreakChain(ts)) {
-      this.#chainStep = { key: ts.key, urgency: urgencyOf(ts), until: this.now + NEXT_SECONDS };
-    }
+    this.#chain.handedOut(ts, this.now);
   }
 
   /**
@@ -406,9 +395,4 @@ export class WorkerMachine {
     this.random = (Math.imul(this.random, 1664525) + 1013904223) >>> 0; // Numerical Recipes' generator
     return this.random / 2 ** 32;
   }
-}
-
-/** The priority that the program gave a task, as the first of its numbers: smaller is more urgent. */
-export function urgencyOf({ priority }: TaskState): number { // hot: per task
-  return priority[0] ?? 0;
 }

@@ -297,3 +297,8 @@ export class TasksUnderWay extends IndexedLine<TaskState> {
     ts.place = place;
   }
 }
+
+/** The priority that the program gave a task, as the first of its numbers: smaller is more urgent. */
+export function urgencyOf({ priority }: TaskState): number { // hot: per task
+  return priority[0] ?? 0;
+}

@@ -27,11 +27,11 @@ import { ensureComputing } from "./compute.ts";
 import { nextDeadline } from "./deadlines.ts";
 import type { WorkerEffects } from "./effects.ts";
 import { ensureCommunicating } from "./gather.ts";
-import { urgencyOf, WorkerMachine, type WorkerStateOptions } from "./machine.ts";
+import { WorkerMachine, type WorkerStateOptions } from "./machine.ts";
 import { snapshot, type WorkerStateSnapshot } from "./snapshot.ts";
 import { handleStimulus } from "./stimuli.ts";
 import type { Stimulus } from "./stimulus.ts";
-import { State, STATE_NAMES, type StateName } from "./task_state.ts";
+import { State, STATE_NAMES, type StateName, urgencyOf } from "./task_state.ts";
 import { validateMachine } from "./validate.ts";
 
 export type { WorkerStateOptions, WorkerStateSnapshot };
