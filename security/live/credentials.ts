@@ -35,7 +35,7 @@ export async function lastRead(reading: Promise<unknown>): Promise<void> {
 /** Looks after the credentials of one role until it is closed. A role without TLS has none to look after. */
 export class Credentials {
   readonly #context: TlsContext | undefined;
-  readonly #expiry = new ExpiryWarnings(logger);
+  readonly #expiry = new ExpiryWarnings();
   #timer: ReturnType<typeof setInterval> | undefined;
   /** Sizes and times of the files at the last check. */
   #stamp = "";

@@ -4,7 +4,9 @@
  * @module
  */
 
-import type { Logger } from "../../config/logging.ts";
+import { getLogger } from "../../config/logging.ts";
+
+const logger = getLogger("distributed.security");
 
 const DAY_MS = 86_400_000;
 
@@ -23,12 +25,6 @@ export function daysLeft(end: Date, now: number): number {
 export class ExpiryWarnings {
   /** Lowest threshold that was warned about, by what it is about. */
   readonly #warned = new Map<string, number>();
-  readonly #log: Logger;
-
-  /** @param log Where the warnings go. */
-  constructor(log: Logger) {
-    this.#log = log;
-  }
 
   /**
    * Warns if `thing` passed a threshold since the last look at it.
@@ -52,8 +48,8 @@ export class ExpiryWarnings {
     if (this.#warned.size >= REMEMBERED_MAX) this.#warned.clear();
     this.#warned.set(id, passed);
     const when = thing.validTo.toISOString();
-    if (left < 0) this.#log.error(`${what} has expired on ${when}`);
-    else this.#log.warning(`${what} ends in ${daysText(left)}, on ${when}: renew it`);
+    if (left < 0) logger.error(`${what} has expired on ${when}`);
+    else logger.warning(`${what} ends in ${daysText(left)}, on ${when}: renew it`);
   }
 }
 

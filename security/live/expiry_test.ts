@@ -1,4 +1,3 @@
-import { getLogger } from "../../config/logging.ts";
 import { assertEquals } from "@std/assert";
 import { daysLeft, ExpiryWarnings } from "./expiry.ts";
 import { captureLog } from "../../testing/logs.ts";
@@ -19,7 +18,7 @@ Deno.test("daysLeft counts whole days, negative ones after the end", () => {
 });
 
 Deno.test("ExpiryWarnings warns once at 30, 7 and 1 days, and at the end", () => {
-  const warnings = new ExpiryWarnings(getLogger("distributed.security"));
+  const warnings = new ExpiryWarnings();
   const lines = captureLog(() => {
     for (const days of [400, 31, 30, 29, 8, 7, 3, 1, 0.9, -0.1, -5]) {
       warnings.look(() => "The certificate", { validTo: END }, before(days));
@@ -34,7 +33,7 @@ Deno.test("ExpiryWarnings warns once at 30, 7 and 1 days, and at the end", () =>
 });
 
 Deno.test("ExpiryWarnings starts with the threshold that applies, and tells things apart", () => {
-  const warnings = new ExpiryWarnings(getLogger("distributed.security"));
+  const warnings = new ExpiryWarnings();
   const lines = captureLog(() => {
     warnings.look(() => "A", { validTo: END }, before(5));
     warnings.look(() => "B", { validTo: END }, before(5));
