@@ -8,6 +8,8 @@ import { LEAD } from "./turns.ts";
 class Fixture extends SchedulerFixture {
   /** Keys of tasks in the order in which they ended. */
   readonly ended: string[] = [];
+  /** Tasks with such keys fail. */
+  failing = /^$/;
 
   constructor() {
     super({ workerQueueTime: 0 }); // workers hold no more than they run
@@ -26,7 +28,8 @@ class Fixture extends SchedulerFixture {
     });
     if (first === undefined) return;
     this.ended.push(first.key);
-    this.finish(first.key);
+    if (this.failing.test(first.key)) this.fail(first.key);
+    else this.finish(first.key);
   }
 
   /** How many tasks had ended before this one. */
@@ -127,6 +130,19 @@ Deno.test("Turns forget the places of a graph when all work is done, whichever t
   fixture.client(BOB, updateGraph(sumOf("many", 100)));
   fixture.client(ALICE, updateGraph([["new"]]));
   assertEquals(fixture.priority("new"), fixture.priority("many-0"));
+});
+
+Deno.test("Turns let the queue pass tasks that fill the workers and all fail", () => {
+  const fixture = new Fixture();
+  fixture.failing = /^step/;
+  fixture.client(BOB, updateGraph(sumOf("load", 30)));
+  fixture.client(
+    ALICE,
+    updateGraph(Array.from({ length: 60 }, (_, i) => [`step-${i}`]), { workers: [A, B] }),
+  );
+  fixture.run(20);
+  const { length } = fixture.ended.filter((key) => key.startsWith("load"));
+  assert(length >= 16, `Only ${length} have ended`);
 });
 
 Deno.test("Turns give a client that is alone the numbers of Dask", () => {

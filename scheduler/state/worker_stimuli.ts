@@ -27,6 +27,7 @@ import { canComputeAgain, computeAgain } from "./detour.ts";
 import { isEmptied, mustRunElsewhere } from "./emptied.ts";
 import { TaskTooLarge } from "./errors.ts";
 import type { SchedulerMachine } from "./machine.ts";
+import { noteMissedTurn } from "./missed_turns.ts";
 import { COUNT_OF_FREES } from "./outbox.ts";
 import { promisedWorker } from "./overtaking.ts";
 import { checkIdleSaturated } from "./placement.ts";
@@ -170,6 +171,7 @@ function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: 
     ts.failure = { culprit: ts.key, exception, traceback, worker: ws.address, attempt };
     (ts.erredOn ??= []).push(ws.address);
     transition(m, ts, State.ERRED);
+    noteMissedTurn(ts, ws);
     m.extensions.taskRan(m, ts, ws, message);
   }
 }
