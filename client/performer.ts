@@ -12,6 +12,7 @@ import type { Clock } from "../internal/clock.ts";
 import type { ClientStreamMessage } from "../messages/client_scheduler.ts";
 import { parseClientReport } from "../messages/scheduler_client.ts";
 import type { Key, RawMessage } from "../messages/common.ts";
+import { FlushTiming } from "./flush_timing.ts";
 import { TopicListeners } from "./notices.ts";
 import { ForgottenResults } from "./futures/forgotten_results.ts";
 import { Watchers } from "./futures/watchers.ts";
@@ -38,6 +39,7 @@ export interface PerformerParts {
 /** Takes messages for the scheduler. */
 interface Outlet {
   send(messages: readonly ClientStreamMessage[]): void;
+  hurry(): void;
 }
 
 /** Runs the state machine of one session. */
@@ -56,7 +58,7 @@ export class Performer {
   /** Calls that wait until the scheduler has handled the message with this number, in order. */
   readonly #unheard = new Fifo<PromiseWithResolvers<void> & { readonly number: number }>();
   #confirmation: Promise<void> | undefined;
-  #isFlushQueued = false;
+  readonly #flushes = new FlushTiming(() => this.#clock.now(), () => this.handle([FLUSH]));
   /** Time at which this turn began, so that the clock is not read for each submit. */
   #turn = 0;
   /** Time of the machine's next deadline, for which a timer is set. */
@@ -90,10 +92,10 @@ export class Performer {
 
   /** Passes stimuli to the machine, and carries out the effects. */
   handle(stimuli: readonly ClientStimulus[]): ClientEffects { // hot: per task
-    if (!this.#isFlushQueued) this.#turn = this.#clock.now();
+    if (!this.#flushes.isDue) this.#turn = this.#clock.now();
     const effects = this.#state.handle(stimuli, this.#turn);
     if (effects.messages.length > 0) this.link.send(effects.messages);
-    if (effects.isFlushDue) this.#flushSoon();
+    if (effects.isFlushDue) this.#flushes.request(this.#turn);
     if (effects.nextDeadline !== this.#deadline) this.#setTimer(effects.nextDeadline);
     this.watchers.tell(effects.ended);
     if (effects.changed.length > 0) this.changes.tell(effects.changed);
@@ -113,8 +115,15 @@ export class Performer {
     return this.handle([...stimuli, FLUSH]);
   }
 
+  /** Writes at once what waits for other messages. */
+  hurry(): void {
+    if (this.#flushes.isWaiting) this.handle([FLUSH]);
+    this.link.hurry();
+  }
+
   /** Handles messages from the scheduler. */
   readonly receive = (messages: readonly RawMessage[]): void => {
+    this.#flushes.endBurst();
     const reports: ClientStimulus[] = [];
     for (const message of messages) { // hot: per task
       const report = parseClientReport(message);
@@ -153,16 +162,6 @@ export class Performer {
       first.resolve();
       if (first.promise === this.#confirmation) this.#confirmation = undefined;
     }
-  }
-
-  /** Sends messages at the end of the turn, so that a loop of submits makes one graph. */
-  #flushSoon(): void {
-    if (this.#isFlushQueued) return;
-    this.#isFlushQueued = true;
-    queueMicrotask(() => {
-      this.#isFlushQueued = false;
-      this.handle([FLUSH]);
-    });
   }
 
   #setTimer(deadline: number): void {

@@ -310,7 +310,7 @@ export class Session implements FutureOwner {
     try {
       if (this.#return !== undefined) await this.whenBack(signal);
       if (this.#ahead !== undefined) await orAborted(this.#ahead, signal);
-      this.#link.hurry(); // the answer may depend on what was said before
+      this.#performer.hurry(); // the answer may depend on what was said before
       return await this.pool.call(this.schedulerAddress, operation, request, signal);
     } catch (error) {
       if (error instanceof CommClosed) this.checkOpen();

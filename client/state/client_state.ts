@@ -344,7 +344,7 @@ export class ClientState {
     if (record.count > 1) record.remove(want);
     else {
       this.#keys.delete(record.key);
-      this.#outbox.releaseKey(record.key);
+      this.#outbox.releaseKey(record.key, record.status === "finished");
     }
   }
 

@@ -8,6 +8,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
+import { KeyTable } from "../../internal/key_table.ts";
 import type {
   CancelKeys,
   ClientDesiresKeys,
@@ -25,6 +26,9 @@ import type { FunctionBody } from "./stimulus.ts";
 
 /** Seconds within which graphs share a generation, as in Dask. */
 const FIFO_TIMEOUT = 0.1;
+
+/** Maximum number of keys in the graphs that a release passes. Larger ones are worth their own messages. */
+const PASSED_MAX = 1000;
 
 /** {@linkcode UpdateGraph} while rows are added to it. */
 interface GrowingGraph extends UpdateGraph {
@@ -55,8 +59,10 @@ export class Outbox {
   #messages: ClientStreamMessage[] = [];
   /** The last message, if it is a graph. */
   #graph: GrowingGraph | undefined = undefined;
-  /** The last message, if it releases keys. */
+  /** The last message that is no graph, if it releases keys and may get more. */
   #release: GrowingRelease | undefined = undefined;
+  /** Keys of the tasks behind that message, and of their inputs. */
+  #behind: KeyTable<Key, 1> | undefined = undefined;
 
   /** @param tellsNumbers Whether the scheduler understands numbers; Python's does not. */
   constructor(tellsNumbers: boolean) {
@@ -80,6 +86,19 @@ export class Outbox {
     const group = graph.groups.at(-1);
     if (group?.function === fn.hash) group.tasks.push(row);
     else graph.groups.push({ function: fn.hash, tasks: [row] });
+    if (this.#release !== undefined) this.#noteBehind(row);
+  }
+
+  #noteBehind({ 0: key, 2: references }: TaskRow): void { // hot: per task
+    const behind = this.#behind ??= new KeyTable();
+    if (behind.size + references.length >= PASSED_MAX) return this.#endRelease();
+    behind.set(key, 1);
+    for (const { 0: input } of references) behind.set(input, 1);
+  }
+
+  #endRelease(): void {
+    this.#release = undefined;
+    this.#behind = undefined;
   }
 
   /** Has the next task begin a message of its own. */
@@ -87,14 +106,19 @@ export class Outbox {
     this.#graph = undefined;
   }
 
-  /** Adds the release of a key. */
-  releaseKey(key: Key): void { // hot: per task
-    if (this.#release === undefined) {
+  /**
+   * Adds the release of a key.
+   *
+   * @param isFinished Whether its task has a result. Then the release may pass tasks that don't name the key,
+   * so that a loop which submits and releases in turn makes two messages.
+   */
+  releaseKey(key: Key, isFinished = false): void { // hot: per task
+    const mayPass = this.#behind === undefined || (isFinished && !this.#behind.has(key));
+    if (this.#release === undefined || !mayPass) {
       const release: GrowingRelease = { op: "client-releases-keys", keys: [] };
       this.push(release);
       this.#release = release;
     }
-    assert(this.#release === this.#messages.at(-1), "Keys are added to the last message only");
     this.#release.keys.push(key);
   }
 
@@ -166,7 +190,7 @@ export class Outbox {
   /** Adds a message that is not merged with others. */
   push(message: ClientStreamMessage): void {
     this.#graph = undefined;
-    this.#release = undefined;
+    this.#endRelease();
     this.#messages.push(message);
   }
 
@@ -174,11 +198,13 @@ export class Outbox {
   take(): ClientStreamMessage[] {
     if (this.#isBeatDue) this.beat();
     const messages = this.#messages;
-    const open = this.#graph ?? this.#release;
-    assert(open === undefined || open === messages.at(-1), "Only the last message may still grow");
+    assert(
+      this.#graph === undefined || this.#graph === messages.at(-1),
+      "Only the last graph may still grow",
+    );
     this.#messages = [];
     this.#graph = undefined;
-    this.#release = undefined;
+    this.#endRelease();
     return messages;
   }
 
@@ -192,7 +218,7 @@ export class Outbox {
       fifo_timeout: FIFO_TIMEOUT,
       number: this.#lastGraph = ++this.last,
     };
-    this.push(graph);
+    this.#messages.push(graph);
     this.#graph = graph;
     return graph;
   }

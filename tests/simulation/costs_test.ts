@@ -1,4 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
+import type { Client } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 import { Traffic } from "./traffic.ts";
 
@@ -60,3 +61,30 @@ Deno.test("Small values that are not plain data travel without headers, and nobo
   const each = traffic.bytes("client", "scheduler") / TASKS;
   assert(each > 0 && each < 80, `${each} bytes per task`);
 });
+
+const inc = (x: number) => x + 1;
+/** Some are late, so that the results behind them are read together. */
+const uneven = (x: number) => x % 50 === 0 ? new Promise((done) => setTimeout(done, 50, x + 1)) : x + 1;
+
+/** Programs that submit and release in turn, with an `await` in between. */
+const LOOPS: Readonly<Record<string, (client: Client, numbers: Iterable<number>) => Promise<unknown>>> = {
+  "mapStream": (client, numbers) => Array.fromAsync(client.mapStream(uneven, numbers)),
+  "a map over a stream": async (client, numbers) => {
+    for await (using future of client.map(inc, ReadableStream.from(numbers))) await future.result();
+  },
+};
+
+for (const [name, loop] of Object.entries(LOOPS)) {
+  Deno.test(`The tasks of ${name} share their messages, and so do the releases`, async () => {
+    await using cluster = await TestCluster.start({
+      nWorkers: 2,
+      threadsPerWorker: 50,
+      seed: 1,
+      taskDuration: 0,
+    });
+    using traffic = new Traffic(() => 0.001);
+    await loop(cluster.client, new Array(TASKS).keys());
+    const [bytes, writes] = [traffic.bytes("client") / TASKS, traffic.writes("client") / TASKS];
+    assert(bytes < 130 && writes < 0.2, `${bytes} bytes and ${writes} writes per task`);
+  });
+}

@@ -26,6 +26,11 @@ export class Traffic implements Disposable {
     return sum(sent, ({ nbytes }) => nbytes);
   }
 
+  /** Returns the number of writes of roles of one kind. */
+  writes(from: Kind): number {
+    return this.#sent.filter((each) => each.from === from).length;
+  }
+
   /** Returns the bytes that went between roles of two kinds, either way. */
   between(one: Kind, other: Kind): number {
     return this.bytes(one, other) + this.bytes(other, one);

@@ -1,0 +1,33 @@
+import { assertEquals } from "@std/assert";
+import { setImmediate } from "node:timers/promises";
+import { FlushTiming } from "./flush_timing.ts";
+
+/** Returns the requests that each flush serves, if these are some microtasks and `gaps` ms apart. */
+async function served(gaps: readonly number[], between?: (timing: FlushTiming) => void): Promise<number[]> {
+  let now = 0;
+  const [waiting, counts]: [number[], number[]] = [[], []];
+  const timing = new FlushTiming(() => now, () => counts.push(waiting.splice(0).length));
+  for (const gap of gaps) {
+    waiting.push(now += gap);
+    timing.request(now);
+    for (let i = 0; i < 10; i++) await undefined;
+    between?.(timing);
+  }
+  await setImmediate();
+  return counts;
+}
+
+const even = (count: number, gap: number) => new Array<number>(count).fill(gap);
+
+Deno.test("FlushTiming flushes a quick loop once a millisecond, and its rest in the same turn", async () => {
+  assertEquals(await served(even(23, 1 / 8)), [1, 1, 9, 9, 3]);
+});
+
+Deno.test("FlushTiming holds nothing back in a loop that computes between its requests", async () => {
+  assertEquals(await served(even(5, 2)), even(5, 1));
+  assertEquals(await served([...even(4, 0), ...even(3, 2)]), [1, 1, 3, 1, 1]);
+});
+
+Deno.test("FlushTiming holds nothing back in a loop that waits for answers", async () => {
+  assertEquals(await served(even(5, 0), (timing) => timing.endBurst()), even(5, 1));
+});
