@@ -9,18 +9,10 @@
  */
 
 import type { SchedulerMachine } from "./machine.ts";
+import { isMovableAnywhere, mayMoveTasks, someWorkers } from "./movable.ts";
 import { noteMove, secondsToFetch } from "./moving_costs.ts";
-import { MANY_WORKERS } from "./placement.ts";
 import type { Pool } from "./pool.ts";
-import {
-  hasFreeThread,
-  isMovableAnywhere,
-  isWorthFetching,
-  mayMoveTasks,
-  spread,
-  SPREAD_SECONDS_MIN,
-  workersInTurn,
-} from "./spreading.ts";
+import { hasFreeThread, isWorthFetching, spread, SPREAD_SECONDS_MIN } from "./spreading.ts";
 import type { TaskState } from "./task_state.ts";
 import { Thief } from "./thieves.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -141,7 +133,7 @@ function* candidates(
   seconds: number,
 ): Iterable<WorkerState> {
   const resultBytes = ts.dependents.size === 0 ? 0 : ts.group.largestBytes;
-  for (const other of new Set([...ws.pool.idle.values().take(MANY_WORKERS), ...workersInTurn(ws.pool)])) {
+  for (const other of someWorkers(ws.pool)) {
     const isCheap = (shareOfInputs(ts, other) + resultBytes) / m.bandwidth <= TRANSFER_SHARE * seconds;
     if (other !== ws && (isCheap || hasFreeThread(other)) && isWorthFetching(m, ts, other, seconds)) {
       yield other;

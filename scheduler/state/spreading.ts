@@ -9,6 +9,7 @@
  */
 
 import type { SchedulerMachine } from "./machine.ts";
+import { hasPlainInputs, isMovable, isMovableAnywhere, mayMoveTasks, workersInTurn } from "./movable.ts";
 import { noteMove, secondsToFetch } from "./moving_costs.ts";
 import { hasResources, MANY_WORKERS, secondsForResources } from "./placement.ts";
 import type { Pool } from "./pool.ts";
@@ -26,17 +27,10 @@ const GUESSED_FETCH_SECONDS_MAX = 0.02;
 export const SPREAD_SECONDS_MIN = 0.0002;
 /** Shorter tasks are not asked back. That takes three messages, and their turn would come earlier. */
 const RECALL_SECONDS_MIN = 0.005;
-/** Tasks with more inputs stay: these would be looked through for each worker. */
-const INPUTS_MAX = 32;
 /** Maximum number of tasks that are looked at for one free thread. */
 const EXAMINED_MAX = 256;
 /** Shorter tasks stay on a Python worker, which takes some milliseconds to fetch anything. */
 const PYTHON_SECONDS_MIN = 0.01;
-/** Types that Python's workers measure. Others may be huge and count as 48 bytes, or have no pickle. */
-const PYTHON_DATA_TYPES: readonly string[] = [
-  ...["NoneType", "bool", "bytes", "float", "int", "str", "numpy.float64", "numpy.int64", "numpy.ndarray"],
-  ...["pandas.DataFrame", "pandas.Series", "pandas.core.frame.DataFrame", "pandas.core.series.Series"],
-];
 
 /** Returns the worker for a task: `holder`, chosen for its inputs, or one that would begin it earlier. */
 // hot: per task
@@ -60,13 +54,6 @@ export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState):
 /** Returns some idle workers. If there are none, the others take turns. */
 function candidates(pool: Pool): Iterable<WorkerState> {
   return pool.idle.size > 0 ? pool.idle.values().take(MANY_WORKERS) : workersInTurn(pool);
-}
-
-/** Returns the running workers; of many, those whose turn it is. */
-export function workersInTurn({ running, workers, placements }: Pool): Iterable<WorkerState> {
-  if (workers.length <= MANY_WORKERS) return running;
-  const begin = placements % workers.length;
-  return workers.slice(begin, begin + MANY_WORKERS).filter((ws) => running.has(ws));
 }
 
 /** A task has ended on a worker. Notes its thread, if that has nothing to do while tasks wait elsewhere. */
@@ -122,23 +109,9 @@ function maySpread(m: SchedulerMachine, pool: Pool): boolean {
   return pool.queued.size === 0 && mayMoveTasks(m); // with a queue, all workers have enough to do
 }
 
-/** Whether work stealing is on, and all workers reach each other. */
-export function mayMoveTasks(m: SchedulerMachine): boolean {
-  return m.stealingInterval !== Infinity && m.reach.isWhole(m.now);
-}
-
-function isMovable(ts: TaskState): boolean {
-  return ts.dependencies.size <= INPUTS_MAX && !ts.isActor && ts.restrictions === null && ts.shunned === null;
-}
-
-/** Whether a task has few inputs, and needs nothing of a worker but a thread. */
-export function isMovableAnywhere(ts: TaskState): boolean {
-  return ts.resources === null && isMovable(ts);
-}
-
-function isMovableInPython(m: SchedulerMachine, { group, dependencies, resources }: TaskState): boolean {
-  return resources === null && group.prefix.durationAverage >= PYTHON_SECONDS_MIN &&
-    dependencies.list.every((dts) => PYTHON_DATA_TYPES.some((name) => m.hasType(dts, name)));
+function isMovableInPython(m: SchedulerMachine, ts: TaskState): boolean {
+  return ts.resources === null && ts.group.prefix.durationAverage >= PYTHON_SECONDS_MIN &&
+    hasPlainInputs(m, ts);
 }
 
 /** Whether a task takes much longer than its share of the fetches. One fetch serves all tasks that wait. */
