@@ -112,6 +112,8 @@ function wantedWorkers(m: SchedulerMachine, seconds: number): number {
   let work = sum(m.pools, (pool) => totalOccupancy(m, pool));
   for (const { counts, prefix } of m.groups.values()) {
     work += ((counts[State.QUEUED] ?? 0) + (counts[State.NO_WORKER] ?? 0)) * prefix.duration;
+    // Dask leaves out tasks that wait for inputs, so its clusters hardly grow for chains or rounds.
+    if (prefix.hasLearned) work += (counts[State.WAITING] ?? 0) * prefix.duration;
   }
   const tasks = waiting + sum(workers, ({ processing }) => processing.size);
   const cores = Math.min(Math.ceil(work / seconds), tasks);

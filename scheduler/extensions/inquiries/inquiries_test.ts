@@ -3,7 +3,7 @@ import type { Key } from "../../../messages/common.ts";
 import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
 import { A, ALICE, B } from "../../../testing/scheduler_fixture.ts";
 import { Entries } from "../../../protocol/slices.ts";
-import { updateGraph } from "../../../testing/scheduler_simulation.ts";
+import { taskFinished, updateGraph } from "../../../testing/scheduler_simulation.ts";
 
 Deno.test("Inquiries tells of tasks and workers", () => {
   const fixture = new ExtensionFixture();
@@ -70,6 +70,20 @@ Deno.test("Inquiries says how many workers the work needs, and which could go", 
     fixture.answer("adaptive_target"),
     fixture.answer("adaptive_target", { target_duration: "1s" }),
   ], [4, 20]);
+});
+
+Deno.test("Inquiries counts later steps of chains as work, but wants no more threads than chains", () => {
+  const fixture = new ExtensionFixture();
+  const rows = Array.from({ length: 600 }, (_, i) => [`x-${i}`, i < 6 ? [] : [`x-${i - 6}`]] as const);
+  fixture.handle({ op: "client-messages", client: ALICE, messages: [updateGraph(rows)] });
+  assertEquals(fixture.answer("adaptive_target"), 2, "they may take no time");
+  const { processingOn, runId = 0 } = fixture.machine.tasks.get("x-0" as Key) ?? {};
+  fixture.handle({
+    op: "worker-messages",
+    worker: processingOn?.address ?? A,
+    messages: [taskFinished("x-0", runId, 8, 0.2)],
+  });
+  assertEquals(fixture.answer("adaptive_target"), 6);
 });
 
 Deno.test("Inquiries notes the resources of a worker that takes no tasks at the moment", () => {
