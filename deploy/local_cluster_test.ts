@@ -200,6 +200,15 @@ Deno.test("LocalCluster.scale closes a worker whose task waits for others before
   assertEquals([await actor.answer(), await parent.result()], [42, "done"]);
 });
 
+Deno.test("LocalCluster.scale closes idle workers before a younger one whose task would begin again", async () => {
+  await using cluster = await LocalCluster.start({ nWorkers: 3, threadsPerWorker: 1, protocol: "inproc" });
+  await using client = await cluster.connectClient();
+  using _long = client.with({ workers: ["2"] }).submit(() => new Promise(() => {}));
+  await client.with({ workers: ["0"] }).submit(() => "the scheduler has both").result();
+  await cluster.scale(2);
+  assertEquals([...cluster.workers.keys()], ["0", "2"]);
+});
+
 Deno.test("LocalCluster.scale keeps the values that lie beside an actor", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 2 });
   await using client = await cluster.connectClient();

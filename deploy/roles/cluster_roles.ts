@@ -227,8 +227,8 @@ export class ClusterRoles {
   }
 
   /**
-   * Chooses the youngest workers, as Dask does (`SpecCluster.scale`), but spares those that can't be emptied
-   * as long as there are others. Those with actors go last: a task can run again, but an actor is lost.
+   * Chooses the youngest workers, as Dask does (`SpecCluster.scale`), but idle ones before busy ones, and
+   * these before those that can't be emptied. Those with actors go last: a task can run again, an actor not.
    */
   async #dispensable(staying: readonly Member[], count: number, signal: AbortSignal): Promise<Member[]> {
     // A worker can be at work before its start has ended. Only one that the scheduler lacks holds nothing.
@@ -240,7 +240,12 @@ export class ClusterRoles {
       const withActors = await this.#control.workersWithActors(signal);
       others.sort((left, right) => Number(withActors.has(right.name)) - Number(withActors.has(left.name)));
     }
-    const leaving = [...others, ...staying.filter(canLeave)].slice(-count);
+    const idleNames = new Set(await this.#control.idleWorkers(signal));
+    const { busy = [], idle = [] } = Object.groupBy(
+      staying.filter(canLeave),
+      ({ name }) => known.has(name) && !idleNames.has(name) ? "busy" : "idle",
+    );
+    const leaving = [...others, ...busy, ...idle].slice(-count);
     const lossy = leaving.filter((member) => !canLeave(member)).map(({ name }) => `"${name}"`);
     if (lossy.length > 0) {
       logger.warning(

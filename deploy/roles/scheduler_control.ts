@@ -96,14 +96,20 @@ export class SchedulerControl implements AsyncDisposable {
   }
 
   /** Returns the names of the workers that are cheapest to close if `target` are to stay. */
-  async workersToClose(target: number, signal?: AbortSignal): Promise<readonly string[]> {
-    const request = {
-      target,
-      n: undefined,
-      minimum: undefined,
-      memory_ratio: undefined,
-      attribute: "name",
-    } as const;
+  workersToClose(target: number, signal?: AbortSignal): Promise<readonly string[]> {
+    return this.#closable({ target, memory_ratio: undefined }, signal);
+  }
+
+  /** Returns the names of the workers that have neither tasks nor actors. */
+  idleWorkers(signal?: AbortSignal): Promise<readonly string[]> {
+    return this.#closable({ target: undefined, memory_ratio: 0 }, signal);
+  }
+
+  async #closable(
+    limits: Readonly<Record<"target" | "memory_ratio", number | undefined>>,
+    signal: AbortSignal | undefined,
+  ): Promise<readonly string[]> {
+    const request = { ...limits, n: undefined, minimum: undefined, attribute: "name" } as const;
     const names = await this.#ask(SCHEDULER_OPERATIONS.workers_to_close, request, signal);
     return names.map(String); // some are numbers, as Python's clusters want them
   }
