@@ -120,9 +120,15 @@ export interface Runtime {
   /** Whether threads are allowed. */
   mayStartThreads(): boolean;
   /** Starts a thread that runs a module; `onError` is told why it ended by itself. */
-  startThread(module: string, onError: (message: string) => void): Thread;
+  startThread(
+    module: string,
+    onError: (message: string) => void,
+    onAnswer?: (value: unknown) => void,
+  ): Thread;
   /** In such a thread: calls `callback` with each value that is sent. */
   onValue(callback: (value: unknown) => void): void;
+  /** In such a thread: passes a value to `onAnswer`. */
+  answer(value: unknown): void;
 }
 
 /** Signals that programs of this package listen to. */
@@ -204,8 +210,9 @@ const DENO: Runtime = {
   connect: ({ hostname, port }, signal) =>
     Deno.connect({ hostname, port, ...signal !== undefined && { signal } }),
   mayStartThreads: () => true,
-  startThread(module, onError) {
+  startThread(module, onError, onAnswer) {
     const thread = new Worker(module, { type: "module" });
+    thread.addEventListener("message", ({ data }) => onAnswer?.(data));
     thread.addEventListener("error", (event) => {
       event.preventDefault(); // else the program would end
       onError(event.message);
@@ -216,6 +223,7 @@ const DENO: Runtime = {
     globalThis.addEventListener("message", (event) => {
       if (event instanceof MessageEvent) callback(event.data);
     }),
+  answer: (value) => (globalThis as unknown as MessagePort).postMessage(value),
 };
 
 /** Codes of Node's errors. */
@@ -299,12 +307,14 @@ const NODE: Runtime = {
   isFolder: (path) => fs().statSync(path).isDirectory(),
   connect: connectNode,
   mayStartThreads: () => nodePermissions()?.has("worker") ?? true,
-  startThread(module, onError) {
+  startThread(module, onError, onAnswer) {
     const thread = new NodeThread(new URL(module));
+    thread.on("message", (value) => onAnswer?.(value));
     thread.on("error", (error) => onError(String(error)));
     return { send: (value) => thread.postMessage(value), end: () => void thread.terminate() };
   },
   onValue: (callback) => parentPort?.on("message", callback),
+  answer: (value) => parentPort?.postMessage(value),
 };
 
 /** The runtime of this program. */

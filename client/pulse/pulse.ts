@@ -7,11 +7,12 @@
 
 import { getLogger } from "../../config/logging.ts";
 import type { Clock } from "../../internal/clock.ts";
-import { mayLoadPackage, PACKAGE } from "../../internal/package_files.ts";
+import { mayLoadPackage } from "../../internal/package_files.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import type { ConnectionPool } from "../../rpc/pool.ts";
 import { TlsContext } from "../../security/live/context.ts";
+import { SharedThread } from "./shared_thread.ts";
 import type { PulseTask } from "./thread.ts";
 
 const logger = getLogger("distributed.client");
@@ -20,8 +21,8 @@ const logger = getLogger("distributed.client");
 const START_AFTER_MS = 1000;
 
 /**
- * The thread of one client. Where it can't run, the scheduler is promised nothing, and never takes a busy
- * program for one that is gone.
+ * The signs of life of one client. Where no thread can run, the scheduler is promised nothing, and never
+ * takes a busy program for one that is gone.
  */
 export class Pulse {
   readonly #task: Omit<PulseTask, "security">;
@@ -29,7 +30,7 @@ export class Pulse {
   readonly #pool: Pick<ConnectionPool, "call">;
   #stop: () => void;
 
-  /** Starts the thread in a while. */
+  /** Begins in a while. */
   constructor(
     task: Omit<PulseTask, "security">,
     context: TlsContext | undefined,
@@ -42,7 +43,7 @@ export class Pulse {
     this.#stop = clock.timer(START_AFTER_MS, () => this.#start());
   }
 
-  /** Ends the thread, or keeps it from starting. Idempotent. */
+  /** Ends the signs of life, or keeps them from beginning. Idempotent. */
   stop(): void {
     this.#stop();
   }
@@ -54,11 +55,9 @@ export class Pulse {
     if (!runtime.mayStartThreads()) {
       return logger.debug("No signs of life while the program is busy: add --allow-worker");
     }
-    // The package for Node and Bun is JavaScript.
-    const entry = new URL(`client/pulse/thread.${import.meta.url.endsWith(".js") ? "js" : "ts"}`, PACKAGE);
-    const thread = runtime.startThread(entry.href, (message) => {
+    const thread = SharedThread.join((message) => {
       logger.debug(`No signs of life while the program is busy: ${message}`);
-      this.#promise(false);
+      void promised.then(() => this.#promise(false)); // on another link it could overtake
     });
     const context = this.#context;
     // A copy, because the record may have methods.
@@ -69,14 +68,14 @@ export class Pulse {
       thread.end();
     };
     send();
-    this.#promise(true);
+    const promised = this.#promise(true);
   }
 
   /** Tells the scheduler whether it can count on signs of life. */
-  #promise(isGiven: boolean): void {
+  async #promise(isGiven: boolean): Promise<void> {
     const { scheduler, client, secret } = this.#task;
     const request = { client, secret, ends: !isGiven };
-    this.#pool.call(scheduler, SCHEDULER_OPERATIONS.client_pulse, request).catch((error) => {
+    await this.#pool.call(scheduler, SCHEDULER_OPERATIONS.client_pulse, request).catch((error) => {
       logger.debug(`The scheduler takes no signs of life: ${String(error)}`);
     });
   }

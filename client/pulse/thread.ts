@@ -1,5 +1,5 @@
 /**
- * The thread that `pulse.ts` starts.
+ * The thread that `shared_thread.ts` starts.
  *
  * @module
  */
@@ -11,6 +11,7 @@ import { linkOptions } from "../../comm/secure.ts";
 import { Config } from "../../config/config.ts";
 import { setLogLevel } from "../../config/logging.ts";
 import { systemClock } from "../../internal/clock.ts";
+import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/runtime.ts";
 import type { Address, ClientId } from "../../messages/common.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
@@ -34,37 +35,71 @@ export interface PulseTask {
   readonly security: Security;
 }
 
-/** What the client sent last. */
-let latest: PulseTask | undefined;
+/** Program → thread. */
+export interface PulseCommand {
+  /** Number of the client in this thread. */
+  readonly id: number;
+  /** Null ends its signs of life. */
+  readonly task: PulseTask | null;
+}
+
+/** Thread → program: a client gets no signs of life. */
+export interface PulseFailure {
+  /** Number of the client. */
+  readonly id: number;
+  /** Why not. */
+  readonly reason: string;
+}
+
+/** A client that is served. */
+interface Served {
+  /** What it sent last. */
+  task: PulseTask;
+  readonly end: AbortController;
+}
+
+const clients = new Map<number, Served>();
 
 /**
- * Gives signs of life until the thread is ended, or the scheduler does not know the client.
+ * Gives signs of life until they are ended, or the scheduler does not know the client.
  *
  * @throws {SecurityError} If it never could read the certificates. The client then takes its promise back.
  */
-async function beat(first: PulseTask): Promise<void> {
-  const { scheduler, ip, client, secret, intervalMs } = first;
+async function beat(served: Served): Promise<void> {
+  const { task: { scheduler, ip, client, secret, intervalMs }, end: { signal } } = served;
   const route = new SchedulerRoute();
-  route.follow({ peerAddress: scheduler, peerIp: ip, closed: false }); // this thread ends with the stream
-  const load = () => linkOptions((latest ?? first).security, "client", new Config());
+  route.follow({ peerAddress: scheduler, peerIp: ip, closed: false }); // this call ends with the stream
+  const load = () => linkOptions(served.task.security, "client", new Config());
   for (let links: LinkOptions = await load();;) {
     try {
-      await using comm = await connect(scheduler, { ...links, route, expect: "scheduler" });
+      await using comm = await connect(scheduler, { ...links, route, expect: "scheduler", signal });
       for (;;) {
-        await call(comm, SCHEDULER_OPERATIONS.client_pulse, { client, secret, ends: false });
-        await systemClock.sleep(intervalMs);
+        await call(comm, SCHEDULER_OPERATIONS.client_pulse, { client, secret, ends: false }, signal);
+        await systemClock.sleep(intervalMs, signal);
       }
     } catch (error) {
       if (error instanceof RpcError) return;
     }
-    await systemClock.sleep(intervalMs);
+    await systemClock.sleep(intervalMs, signal);
     links = await load().catch(() => links); // certificates may have been renewed
   }
 }
 
+function handle({ id, task }: PulseCommand): void {
+  const known = clients.get(id);
+  if (task === null) {
+    clients.delete(id);
+    known?.end.abort();
+  } else if (known !== undefined) {
+    known.task = task;
+  } else {
+    const served = { task, end: new AbortController() };
+    clients.set(id, served);
+    beat(served).catch((error) => {
+      if (clients.has(id)) runtime.answer({ id, reason: messageOf(error) } satisfies PulseFailure);
+    });
+  }
+}
+
 setLogLevel("distributed", "critical"); // the program's own links tell what is wrong
-runtime.onValue((value) => {
-  const isFirst = latest === undefined;
-  latest = value as PulseTask;
-  if (isFirst) void beat(latest);
-});
+runtime.onValue((command) => handle(command as PulseCommand));

@@ -1,0 +1,43 @@
+import { assertEquals, assertStringIncludes } from "@std/assert";
+import { EventEmitter, once } from "node:events";
+import type { Comm } from "../../comm/comm.ts";
+import { runtime } from "../../internal/runtime.ts";
+import type { Address, ClientId } from "../../messages/common.ts";
+import { Server } from "../../rpc/server.ts";
+import type { Security } from "../../security/security.ts";
+import { served } from "../../testing/served.ts";
+import { SharedThread } from "./shared_thread.ts";
+
+Deno.test("SharedThread serves all clients with one thread, also after one has failed or left", async () => {
+  const events = new EventEmitter();
+  await using server = new Server({
+    name: "Scheduler",
+    operations: served({ client_pulse: ({ client }, comm) => (events.emit(String(client), comm), null) }),
+  });
+  const scheduler = (await server.listen("tcp://127.0.0.1:0")).contactAddress as Address;
+  using ends = new DisposableStack();
+  const { startThread } = runtime;
+  let threads = 0;
+  runtime.startThread = (...args) => (threads++, startThread(...args));
+  ends.defer(() => runtime.startThread = startThread);
+  function join(client: string, security: Security = {}): () => void {
+    const { send, end } = SharedThread.join((reason) => events.emit("failure", client, reason));
+    send({ scheduler, client: client as ClientId, secret: "", intervalMs: 5, security });
+    ends.defer(end);
+    return end;
+  }
+
+  const [endA, endB] = [join("a"), join("b")];
+  join("c", { tlsCaFile: "missing.pem", tlsClientCert: "missing.pem" });
+  const [failed, reason] = await once(events, "failure");
+  assertEquals(failed, "c");
+  assertStringIncludes(reason, "missing.pem");
+  const [link] = await once(events, "a") as [Comm];
+  endA();
+  do await once(events, "b"); while (!link.closed);
+  assertEquals(threads, 1);
+  endB();
+  join("d");
+  await once(events, "d");
+  assertEquals(threads, 2);
+});
