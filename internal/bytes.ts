@@ -4,10 +4,12 @@
  * @module
  */
 
+const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+
 /** Two hexadecimal digits for each byte. */
 export function toHex(bytes: Uint8Array): string {
   let text = "";
-  for (const byte of bytes) text += byte.toString(16).padStart(2, "0");
+  for (const byte of bytes) text += HEX[byte];
   return text;
 }
 
@@ -30,7 +32,10 @@ export function toBase64(bytes: Uint8Array): string {
 /** @throws {SyntaxError} If `text` is no standard base64. */
 export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
   try {
-    return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+    const characters = atob(text);
+    const bytes = new Uint8Array(characters.length); // `Uint8Array.from` takes many times as long
+    for (let i = 0; i < bytes.length; i++) bytes[i] = characters.charCodeAt(i);
+    return bytes;
   } catch (cause) {
     throw new SyntaxError("Not base64", { cause });
   }

@@ -10,7 +10,7 @@ import type { ClientAccess, Grant } from "../messages/grant.ts";
 import { SecurityError } from "./material/errors.ts";
 import { nearest } from "../internal/nearest.ts";
 import type { TlsRole } from "./roles.ts";
-import { fingerprints } from "./x509/twins.ts";
+import { hexFingerprints } from "./x509/twins.ts";
 import { type Certificate, hexOf } from "./x509/certificate.ts";
 
 /**
@@ -147,8 +147,7 @@ class CompiledRule {
     const { uris, dnsNames } = certificate.extensions;
     return fits(this.#uri, uris) && fits(this.#dns, dnsNames) &&
       fits(this.#ou, named(certificate, "OU")) && fits(this.#cn, named(certificate, "CN")) &&
-      (this.#fingerprint === undefined ||
-        fingerprints(certificate.raw).some((one) => hexOf(one) === this.#fingerprint));
+      (this.#fingerprint === undefined || hexFingerprints(certificate).includes(this.#fingerprint));
   }
 }
 

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { createHash } from "node:crypto";
 import { getLogger } from "../config/logging.ts";
 import { messageOf } from "../internal/errors.ts";
 import { described } from "../internal/options.ts";
@@ -13,7 +14,7 @@ import { DerReader, Tag } from "./x509/der.ts";
 import { SecurityError } from "./material/errors.ts";
 import { blockError, isPemText, readBytes, sourceOf, textOf } from "./material/pem.ts";
 import { isSignedBy } from "./x509/signatures.ts";
-import { fingerprints } from "./x509/twins.ts";
+import { hexFingerprints } from "./x509/twins.ts";
 import {
   type Certificate,
   fingerprint256,
@@ -119,6 +120,9 @@ function refuseUnknown(extensions: DerReader): void {
   }
 }
 
+/** The file that was parsed last. Each reload reads it, and a refused one is tried again and again. */
+let latest: { readonly digest: string; readonly lists: readonly RevocationList[] } | undefined;
+
 /**
  * Reads the file of `tlsCrlFile`, or takes it as PEM text if it has a newline.
  *
@@ -127,7 +131,10 @@ function refuseUnknown(extensions: DerReader): void {
 export async function readLists(value: string): Promise<RevocationList[]> {
   if (isPemText(value)) return parseLists(new TextEncoder().encode(value), '"tlsCrlFile" (PEM text)');
   const label = `"tlsCrlFile" file "${value}"`;
-  return parseLists(await readBytes(label, value, MAX_BYTES), label);
+  const bytes = await readBytes(label, value, MAX_BYTES);
+  const digest = createHash("sha256").update(bytes).digest("hex");
+  if (latest?.digest !== digest) latest = { digest, lists: parseLists(bytes, label) };
+  return [...latest.lists];
 }
 
 /**
@@ -230,9 +237,10 @@ export class Revocation {
   }
 
   /** Whether `tlsRevoked` names a certificate. */
-  names({ raw, serial }: Certificate): boolean {
-    if (this.#serials.has(serial)) return true;
-    return this.#fingerprints.size > 0 && fingerprints(raw).some((one) => this.#fingerprints.has(hexOf(one)));
+  names(certificate: Certificate): boolean {
+    if (this.#serials.has(certificate.serial)) return true;
+    return this.#fingerprints.size > 0 &&
+      hexFingerprints(certificate).some((one) => this.#fingerprints.has(one));
   }
 
   /**

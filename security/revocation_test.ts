@@ -1,4 +1,4 @@
-import { assertEquals, assertRejects, assertThrows } from "@std/assert";
+import { assertEquals, assertRejects, assertStrictEquals, assertThrows } from "@std/assert";
 import { TestCa } from "../testing/pki/pki.ts";
 import { SecurityError } from "./material/errors.ts";
 import { pem } from "./x509/pem.ts";
@@ -126,3 +126,16 @@ for (const entry of ["", "xyz", "12 34", "A".repeat(41), "A".repeat(63), 4123, n
     assertThrows(() => checkRevoked([entry]), SecurityError, '"tlsRevoked[0]"');
   });
 }
+
+Deno.test("readLists parses a file again only if it has changed", async () => {
+  const ca = await TestCa.make();
+  const file = await Deno.makeTempFile();
+  try {
+    await Deno.writeFile(file, await ca.crl([]));
+    assertStrictEquals((await readLists(file))[0], (await readLists(file))[0]);
+    await Deno.writeFile(file, await ca.crl([(await ca.issue("victim")).cert]));
+    assertEquals((await readLists(file))[0]?.serials.size, 1);
+  } finally {
+    await Deno.remove(file);
+  }
+});

@@ -8,7 +8,7 @@
 
 import { fromHex, toHex } from "../../internal/bytes.ts";
 import { der, derBitString, derInteger, DerReader, oidText, Tag } from "./der.ts";
-import { fingerprint256 } from "./certificate.ts";
+import { type Certificate, fingerprint256, hexOf } from "./certificate.ts";
 
 /** Orders of P-256, P-384 and P-521. Of the three, which signed is not known here. */
 const ORDERS = [
@@ -25,7 +25,17 @@ export function fingerprints(certificate: Uint8Array): string[] {
   return [certificate, ...twins(certificate)].map(fingerprint256);
 }
 
-/** Those others, by whichever curve made the signature: one of them is as good as `certificate`. */
+/** Each rule with a fingerprint asks for them, at each handshake. */
+const known = new WeakMap<Certificate, readonly string[]>();
+
+/** Returns the {@linkcode fingerprints} of a certificate as {@linkcode hexOf} writes them. */
+export function hexFingerprints(certificate: Certificate): readonly string[] {
+  let found = known.get(certificate);
+  if (found === undefined) known.set(certificate, found = fingerprints(certificate.raw).map(hexOf));
+  return found;
+}
+
+/** The twins, by whichever curve made the signature: one of them is as good as `certificate`. */
 export function twins(certificate: Uint8Array): Uint8Array[] {
   try {
     const outer = new DerReader(certificate).enter(Tag.sequence);

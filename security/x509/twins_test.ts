@@ -94,3 +94,14 @@ Deno.test("twins of what is no ECDSA certificate, or damaged, are none", () => {
     true,
   );
 });
+
+Deno.test("Rules hash a certificate once, however many of them have a fingerprint", () => {
+  const others = Array.from({ length: 100 }, (_, i) => String(i).padStart(64, "0"));
+  const rules = new Rules({
+    rules: [...others, fingerprint256(twin)].map((fingerprint) => ({ role: "client", fingerprint })),
+  });
+  let reads = 0;
+  const get = () => (reads++, leaked.cert);
+  const certificate = Object.defineProperty({ ...parseCertificate(leaked.cert) }, "raw", { get });
+  assertEquals([rules.grant(certificate)?.role, reads], ["client", 1]);
+});
