@@ -16,18 +16,29 @@ const LEVELS: Readonly<Record<string, LineLevel>> = {
   trace: "error",
   warn: "warning",
 };
+/** Methods that keep no state, such as a count. A call that is left out need not be made. */
+const STATELESS: readonly string[] = ["log", "info", "debug", "warn", "error", "dir", "table", "trace"];
 /** Characters of one call that are passed on; the log shortens them further. */
 const TEXT_MAX = 16_384;
-/** Calls within one second that are passed on, so that an endless loop can't drown the worker. */
+/** Calls of one level and second that are passed on, so that an endless loop can't drown the worker. */
 const LINES_PER_SECOND = 1000;
 
+type Write = (level: LineLevel, text: string) => void;
+
 /** Replaces the methods of `console`. `write` gets the formatted text of each call. */
-export function captureConsole(write: (level: LineLevel, text: string) => void): void {
+export function captureConsole(write: Write): void {
   let level: LineLevel = "info";
-  const limited = limit(write);
+  const limits = {
+    debug: new Limit(write),
+    info: new Limit(write),
+    warning: new Limit(write),
+    error: new Limit(write),
+  };
   // All that a console needs of a stream; loading `node:stream` would take longer than all of this.
   const stdout = {
-    write: (text: string) => limited(level, cleanStack(text.replace(/\n$/, "").slice(0, TEXT_MAX))),
+    write: (text: string) => {
+      if (limits[level].take()) write(level, cleanStack(text.replace(/\n$/, "").slice(0, TEXT_MAX)));
+    },
     once: () => {},
     removeListener: () => {},
     listenerCount: () => 0,
@@ -37,24 +48,45 @@ export function captureConsole(write: (level: LineLevel, text: string) => void):
   for (const name of Object.keys(console)) {
     const method = methods[name];
     if (typeof method !== "function") continue;
+    const isStateless = STATELESS.includes(name);
     Reflect.set(console, name, (...args: unknown[]) => {
       level = LEVELS[name] ?? "info";
+      if (isStateless && limits[level].refuses()) return;
       return method.apply(inner, args);
     });
   }
 }
 
-/** Limits the number of calls per second; reports how many were left out. */
-function limit(write: (level: LineLevel, text: string) => void): (level: LineLevel, text: string) => void {
-  let second = 0;
-  let count = 0;
-  return (level, text) => {
-    const now = Math.floor(performance.now() / 1000);
-    if (now !== second) {
-      if (count > LINES_PER_SECOND) write("warning", `(${count - LINES_PER_SECOND} more lines)`);
-      second = now;
-      count = 0;
+/** Limits the number of lines per second. Says when it begins to leave some out, and later how many. */
+class Limit {
+  readonly #write: Write;
+  #second = 0;
+  #taken = 0;
+  #refused = 0;
+
+  constructor(write: Write) {
+    this.#write = write;
+  }
+
+  /** Counts a line as written, if there is room for it. */
+  take(): boolean {
+    if (this.refuses()) return false;
+    this.#taken++;
+    return true;
+  }
+
+  /** Counts a line as left out, if there is no room for it. */
+  refuses(): boolean {
+    const second = Math.floor(performance.now() / 1000);
+    if (second !== this.#second) {
+      if (this.#refused > 0) this.#write("warning", `(${this.#refused} more lines)`);
+      this.#second = second;
+      this.#taken = this.#refused = 0;
     }
-    if (++count <= LINES_PER_SECOND) write(level, text);
-  };
+    if (this.#taken < LINES_PER_SECOND) return false;
+    if (this.#refused++ === 0) {
+      this.#write("warning", `(lines beyond ${LINES_PER_SECOND} a second are left out)`);
+    }
+    return true;
+  }
 }

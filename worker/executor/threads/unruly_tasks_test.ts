@@ -279,6 +279,22 @@ Deno.test("ThreadExecutor bounds what a task prints", async () => {
   assertMatch(await log.line(/more lines/), /WARNING - .*\(\d+ more lines\)/);
 });
 
+Deno.test("ThreadExecutor keeps an error behind a flood of lines, and formats none that it leaves out", async () => {
+  using log = new LogWatch();
+  await using harness = await Harness.start();
+  const print = () => {
+    let formatted = 0;
+    const line = { [Symbol.for("nodejs.util.inspect.custom")]: () => String(++formatted) };
+    let calls = 0;
+    for (; calls === formatted && calls < 100_000; calls++) console.log(line);
+    console.error("fatal");
+    return calls - formatted;
+  };
+  assertEquals(await harness.run(print, []), 1);
+  await log.line(/WARNING - .*left out/);
+  await log.line(/ERROR - .*fatal/);
+});
+
 Deno.test("ThreadExecutor names the task that ran out of memory, and nothing that does not exist", async () => {
   await using harness = await Harness.start({ heapBytes: 2 ** 25 });
   const hog = () => {
