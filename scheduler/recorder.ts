@@ -13,8 +13,10 @@ import type { SchedulerStimulus } from "./state/stimulus.ts";
 
 const logger = getLogger("distributed.scheduler");
 
-/** Number of stimuli between two digests of the whole state. */
+/** Minimum number of stimuli between two digests of the whole state. */
 export const DIGEST_EVERY = 100;
+/** Digests are so rare that they look at this many tasks for each stimulus, at most. */
+const TASKS_PER_STIMULUS = 5;
 
 /** The part of the machine that a recorder needs. */
 export interface Recorded {
@@ -66,8 +68,9 @@ export class Recorder {
     if (this.#head !== undefined) this.#put(this.#head);
     this.#head = undefined;
     if (this.#count >= this.#nextDigest) {
-      this.#put({ digest: digestOf(machine.snapshot()) });
-      this.#nextDigest = this.#count + DIGEST_EVERY;
+      const snapshot = machine.snapshot();
+      this.#put({ digest: digestOf(snapshot) });
+      this.#nextDigest = this.#count + Math.max(DIGEST_EVERY, snapshot.tasks.length / TASKS_PER_STIMULUS);
     }
     this.#count += stimuli.length;
     this.#put({ now, stimuli });

@@ -15,6 +15,7 @@ import type { Key } from "../../messages/common.ts";
 import type { WorkerMetrics } from "../../messages/facts.ts";
 import { EnumMember, Float, Pickled, Serialized } from "../../protocol/serialized.ts";
 import { DIGEST_EVERY, JournalFile, Recorder } from "../../scheduler/recorder.ts";
+import type { SchedulerSnapshot } from "../../scheduler/state/snapshot.ts";
 import { FunctionBodies } from "../../scheduler/extensions/functions/function_bodies.ts";
 import { standardState } from "../../scheduler/standard_state.ts";
 import { replay, ReplayError } from "./replay.ts";
@@ -255,6 +256,14 @@ Deno.test("Recorder and replay take integers of workers that no number holds", a
     state.handle([stimulus], 1);
   }
   assertEquals((await replay(lines)).digests, 1);
+});
+
+Deno.test("Recorder takes digests more seldom among many tasks", () => {
+  let digests = 0;
+  const machine = { snapshot: () => (digests++, { tasks: new Array(5000) } as unknown as SchedulerSnapshot) };
+  const recorder = new Recorder({}, () => {});
+  for (let i = 0; i < 10_000; i++) recorder.record([{ op: "tick" }], 1, machine);
+  assertEquals(digests, 10);
 });
 
 Deno.test("replay refuses what is no journal, with the line", async () => {
