@@ -190,6 +190,16 @@ async def weights(client, count, start):
     return set(await client.gather(client.map(train, [server] * count, pure=False))) == {125_000}
 
 
+async def callers(client, count, start):
+    def negate(x):
+        return -x
+
+    async def call(numbers):
+        return all([await client.submit(negate, x) == -x for x in numbers])
+
+    return all(await asyncio.gather(*[call(distinct(count // 100)) for _ in range(100)]))
+
+
 async def urgent(client, count, start):
     def nap(_):
         time.sleep(0.1)

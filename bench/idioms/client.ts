@@ -173,6 +173,17 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     const lengths = await client.gather(client.map(train, indices(count).map(() => server)));
     return lengths.every((length) => length === 125_000);
   },
+  async callers(client, count) {
+    const negate = (x: number) => -x;
+    async function call(): Promise<boolean> {
+      for (const x of distinct(count / 100)) {
+        using future = client.submit(negate, x);
+        if (await future.result() !== -x) return false;
+      }
+      return true;
+    }
+    return (await Promise.all(indices(100).map(call))).every(Boolean);
+  },
   async urgent(client, count, start) {
     const batch = client.map((_: number) => new Promise((done) => setTimeout(done, 100)), distinct(200));
     await wait(batch.slice(0, 4));

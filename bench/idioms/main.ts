@@ -30,6 +30,7 @@ const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] 
   ["records", 250_000, "records in one result"],
   ["rows", 20, "tables of 5,000 rows with 24 fields and a date, each made, extended and added up"],
   ["nested", 200, "tasks that each submit a task, and wait for it"],
+  ["callers", 5000, "tasks of 100 callers, who each submit one, await it and release it"],
   ["urgent", 30, "steps of a chain with a high priority, beside a batch of tasks of 0.1 s"],
   ["actors", 10, "actors, made at once"],
   ["crowd", 1000, "actors, made at once and kept"],
