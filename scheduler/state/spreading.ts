@@ -26,7 +26,7 @@ const GUESSED_FETCH_SECONDS_MAX = 0.02;
 /** Shorter tasks stay with their inputs. They can't be handed out much faster than one worker runs them. */
 export const SPREAD_SECONDS_MIN = 0.0002;
 /** Shorter tasks are not asked back. That takes three messages, and their turn would come earlier. */
-const RECALL_SECONDS_MIN = 0.005;
+export const RECALL_SECONDS_MIN = 0.005;
 /** Maximum number of tasks that are looked at for one free thread. */
 const EXAMINED_MAX = 256;
 /** Shorter tasks stay on a Python worker, which takes some milliseconds to fetch anything. */

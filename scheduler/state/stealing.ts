@@ -24,6 +24,7 @@ import { urgentTasksToMove } from "./overtaking.ts";
 import { occupancy, threadsInUse } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import { ResourceLook } from "./resource_stealing.ts";
+import { RECALL_SECONDS_MIN } from "./spreading.ts";
 import type { TaskState } from "./task_state.ts";
 import { Thieves } from "./thieves.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -33,6 +34,8 @@ const FIRST_LOOK = 0.1;
 
 /** Seconds of known work from which on tasks move although the worker makes progress. */
 const LONG_BACKLOG = 0.5;
+/** The same while a thread of another worker has nothing to do, if the tasks are worth their messages. */
+const IDLE_BACKLOG = 0.05;
 
 /** Maximum number of tasks of a worker that are looked at: the last ones, which would wait longest. */
 const LOOKED_AT = 4096;
@@ -89,7 +92,7 @@ function stealWithin(m: SchedulerMachine, pool: Pool): number {
   for (const victim of victims.sort(mostFirst)) {
     const { worker } = victim;
     const waitsUntil = worker.progressAt + m.stealingInterval;
-    if (victim.threads > 0 && m.now < waitsUntil && victim.delay < LONG_BACKLOG) {
+    if (victim.threads > 0 && m.now < waitsUntil && !hasBacklog(victim, thieves)) {
       lookAgain(m, waitsUntil);
       continue;
     }
@@ -102,6 +105,13 @@ function stealWithin(m: SchedulerMachine, pool: Pool): number {
     askFor(m, worker, keys);
   }
   return seen;
+}
+
+/** Whether a worker has so much work that tasks move although it makes progress. */
+function hasBacklog({ delay, threads, worker }: Victim, thieves: Thieves): boolean {
+  const areCheapToMove = worker.pool.runtime === "deno" &&
+    delay * threads >= worker.busy * RECALL_SECONDS_MIN;
+  return delay >= (areCheapToMove && thieves.delay === 0 ? IDLE_BACKLOG : LONG_BACKLOG);
 }
 
 /** Whether tasks wait for resources on some workers, and not on others. */

@@ -29,3 +29,18 @@ Deno.test("No worker is turned away when dozens fetch a small result", () => exp
 
 Deno.test("Steps that need a GPU spread without a wait for stealing", () =>
   expectParallel(4, 8, { resources: { GPU: 1 } }));
+
+Deno.test("Hundreds of steps don't wait on one worker while the threads of others idle", async () => {
+  await using cluster = await TestCluster.start({
+    nWorkers: 4,
+    threadsPerWorker: 100,
+    taskDuration: 0,
+    latency: 0.2,
+  });
+  const { client, now: began } = cluster;
+  const model = client.submit(combine, []);
+  await client.gather(
+    Array.from({ length: 780 }, (_, i) => client.submit(step, 80 + i * 37 % 40 + i / 1e4, model)),
+  );
+  assert(cluster.now - began < 400, `It took ${cluster.now - began} ms`);
+});
