@@ -26,8 +26,6 @@ export class TaskPrefix {
   durationAverage: number;
   /** Longest time that a running task was reported to take so far, -1 if unknown. */
   maxExecTime: number = -1;
-  /** When a task had a result last, as `tickOf` counts; null if none had. */
-  resultAt: number | null = null;
   /** Number of tasks that workers are busy with, long-running ones excluded. */
   processing = 0;
   /** How long tasks ran that have a result. */

@@ -6,7 +6,6 @@
 
 import { assert } from "../../internal/assert.ts";
 import { Heap, type HeapItem } from "../../internal/heap.ts";
-import { avoids, isLastTry } from "./last_tries.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { stuckSeconds } from "./moving_costs.ts";
 import { MANY_WORKERS, occupancy, poolOf, possibleWorkers, secondsForResources } from "./placement.ts";
@@ -133,7 +132,7 @@ export class Thieves {
 
   /** Returns the one that could begin a task first; undefined if none may run it. */
   best(ts: TaskState): Thief | undefined {
-    const candidates = isLastTry(ts) ? this.#forLastTry(ts) : this.#candidates(ts);
+    const candidates = this.#candidates(ts);
     this.steps += (1 + candidates.size) * (1 + ts.dependencies.size);
     return earliest(ts, candidates);
   }
@@ -174,16 +173,6 @@ export class Thieves {
       }
     }
     return found;
-  }
-
-  /** The first may be one on which the task would fail, so some others are compared, too. */
-  #forLastTry(ts: TaskState): Set<Thief> {
-    const { processingOn: ws } = ts;
-    const others = this.#thoseAllowed(ts) === undefined
-      ? Iterator.from(this.#byDelay.values()).take(MANY_WORKERS)
-      : [];
-    const isSafe = ({ worker }: Thief) => ws === null || !avoids(this.#m, ts, worker, ws);
-    return new Set([...this.#candidates(ts), ...others].filter(isSafe));
   }
 
   #thoseWith(dts: TaskState): Iterable<Thief> {

@@ -9,7 +9,6 @@ import { assert, assertTask } from "../../internal/assert.ts";
 import { noteSmallResult } from "./carried_inputs.ts";
 import { spanOfTask } from "./spans.ts";
 import { InputsTooLarge } from "./errors.ts";
-import { isLastTry, noteSuccess, workerForLastTry } from "./last_tries.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { computeAgain, findDetour } from "./detour.ts";
 import { notePlaced, promoteFollower } from "./followers.ts";
@@ -107,9 +106,8 @@ function refuse(m: SchedulerMachine, ts: TaskState, ws: WorkerState, error: Erro
   m.recommendations.add(ts, State.ERRED);
 }
 
-/** Gives a task to a worker. Only its last try may go to another than the chosen one. */
-export function place(m: SchedulerMachine, ts: TaskState, chosen: WorkerState): void {
-  const ws = isLastTry(ts) ? workerForLastTry(m, ts, chosen) : chosen;
+/** Gives a task to a worker. */
+export function place(m: SchedulerMachine, ts: TaskState, ws: WorkerState): void {
   assert(ws.pool.running.has(ws), "A task is placed on a worker that takes none");
   assert(ts.waitingOn.size === 0, "A task is placed before its inputs are there");
   ws.pool.placements++;
@@ -142,7 +140,6 @@ export function processingMemory(m: SchedulerMachine, ts: TaskState, finished: T
   }
   spanOfTask(m, ts)?.addResult(finished);
   ws.progressAt = m.now;
-  noteSuccess(m, prefix, ws);
   noteWarm(ws, ts);
   m.turns.ended(ts);
   ts.setNbytes(Math.max(finished.nbytes, 0));

@@ -18,7 +18,6 @@ import type { Pool } from "./pool.ts";
 import type { Claims } from "./resource_demand.ts";
 import { Members } from "../../internal/members.ts";
 import { TaskLine } from "./task_line.ts";
-import type { TaskPrefix } from "./task_prefix.ts";
 import type { TaskState } from "./task_state.ts";
 import { HeldTasks } from "./task_set.ts";
 import { Urgencies } from "./urgencies.ts";
@@ -133,8 +132,6 @@ export class WorkerState {
   readonly hasWhat: HeldTasks = new HeldTasks();
   /** The actors among `processing` and `hasWhat`. */
   readonly actors: Set<TaskState> = new Set();
-  /** Number of runs of each function that have failed here since its last result; null if none ever did. */
-  failureStreaks: WeakMap<TaskPrefix, number> | null = null;
   /** Number of keys that it was told to free. */
   frees = 0;
   /** The number of those that it has dealt with, by its last answer to `COUNT_OF_FREES`. */

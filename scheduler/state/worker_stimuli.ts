@@ -26,7 +26,6 @@ import { checkData } from "./data.ts";
 import { canComputeAgain, computeAgain } from "./detour.ts";
 import { isEmptied, mustRunElsewhere } from "./emptied.ts";
 import { TaskTooLarge } from "./errors.ts";
-import { noteFailure } from "./last_tries.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { noteMissedTurn } from "./missed_turns.ts";
 import { COUNT_OF_FREES } from "./outbox.ts";
@@ -164,7 +163,6 @@ function inputUnreadable(m: SchedulerMachine, ts: TaskState, ws: WorkerState, me
 function failTask(m: SchedulerMachine, ts: TaskState, ws: WorkerState, message: TaskErred): void {
   assert(ts.processingOn === ws, "A task fails on a worker that does not run it");
   ts.failures++;
-  noteFailure(ts.group.prefix, ws);
   if (mayRetry(m, ts, message)) transition(m, ts, State.WAITING);
   else {
     // Unchecked fields: missing ones become null.
