@@ -62,7 +62,7 @@ export class FlushTiming {
   async #flushWhenQuiet(until: number): Promise<void> {
     do {
       await undefined;
-      if (this.#quiet === 0) this.#lastAt = this.#now();
+      this.#lastAt = this.#now();
     } while (++this.#quiet < QUIET_MICROTASKS && this.#lastAt < until);
     this.#flushNow();
   }

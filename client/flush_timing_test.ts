@@ -31,3 +31,11 @@ Deno.test("FlushTiming holds nothing back in a loop that computes between its re
 Deno.test("FlushTiming holds nothing back in a loop that waits for answers", async () => {
   assertEquals(await served(even(5, 0), (timing) => timing.endBurst()), even(5, 1));
 });
+
+Deno.test("FlushTiming ends its wait if the program computes between microtasks", async () => {
+  let [now, flushedAt] = [0, 0];
+  const timing = new FlushTiming(() => now, () => flushedAt = now);
+  for (let i = 0; i < 6; i++) await timing.request(now);
+  for (; now < 1000; now += 25) await undefined;
+  assertEquals(flushedAt, 25);
+});
