@@ -109,11 +109,9 @@ function wantedWorkers(m: SchedulerMachine, seconds: number): number {
   const workers = [...m.workers.values()];
   const threads = sum(workers, ({ nthreads }) => nthreads);
   const waiting = m.queuedCount;
-  let work = sum(m.pools, (pool) => totalOccupancy(m, pool));
+  let work = sum(m.pools, (pool) => totalOccupancy(m, pool)) + laterWork(m, seconds);
   for (const { counts, prefix } of m.groups.values()) {
     work += ((counts[State.QUEUED] ?? 0) + (counts[State.NO_WORKER] ?? 0)) * prefix.duration;
-    // Dask leaves out tasks that wait for inputs, so its clusters hardly grow for chains or rounds.
-    if (prefix.hasLearned) work += (counts[State.WAITING] ?? 0) * prefix.duration;
   }
   const tasks = waiting + sum(workers, ({ processing }) => processing.size);
   const cores = Math.min(Math.ceil(work / seconds), tasks);
@@ -131,4 +129,19 @@ function wantedWorkers(m: SchedulerMachine, seconds: number): number {
   );
   // Workers that can't be closed are wanted, too, such as one that makes the tasks of a graph.
   return wanted >= workers.length ? wanted : workers.length - workersToClose(m, {}).length;
+}
+
+/**
+ * Returns the work of tasks that wait for inputs, as far as it could be done within `seconds`. Dask leaves it
+ * out, so its clusters hardly grow for chains or rounds.
+ */
+function laterWork(m: SchedulerMachine, seconds: number): number {
+  const running = Iterator.from(m.groups.values()).filter(({ prefix }) =>
+    prefix.processing > 0 && prefix.hasLearned
+  );
+  return sum([...Map.groupBy(running, ({ prefix }) => prefix)], ([{ duration, processing }, groups]) => {
+    const waiting = sum(groups, ({ counts }) => counts[State.WAITING] ?? 0);
+    // No more of a function's tasks are expected to be ready at a time than are now: it may be a serial step.
+    return Math.min(waiting * duration, processing * seconds);
+  });
 }

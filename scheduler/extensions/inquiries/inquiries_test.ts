@@ -84,6 +84,9 @@ Deno.test("Inquiries counts later steps of chains as work, but wants no more thr
     messages: [taskFinished("x-0", runId, 8, 0.2)],
   });
   assertEquals(fixture.answer("adaptive_target"), 6);
+  const others = Array.from({ length: 10 }, (_, i) => [`y-${i}`, [], "g"] as const);
+  fixture.handle({ op: "client-messages", client: ALICE, messages: [updateGraph(others)] });
+  assertEquals(fixture.answer("adaptive_target"), 8, "threads for these would not help the chains");
 });
 
 Deno.test("Inquiries notes the resources of a worker that takes no tasks at the moment", () => {
