@@ -250,8 +250,9 @@ export class ClientState {
     }
     // Futures of one task can have inputs with other signals: then each needs a want of its own.
     if (this.#isShared(key, canceller, canceller !== undefined && inputs.length > 0)) return;
-    // Of two tasks with one key, the first can be refused, and the second not. Numbers tell them apart.
-    if (this.#isCancelling && this.#keys.get(key)?.last === this.#outbox.last) this.#outbox.endGraph();
+    // Two wants of one key can end differently, by a refusal or a signal. Numbers tell them apart.
+    const sharesNoWants = this.#isCancelling || this.#fence === this.#outbox.last;
+    if (sharesNoWants && this.#keys.get(key)?.last === this.#outbox.last) this.#outbox.endGraph();
     this.#outbox.addTask(fn, row, annotations, this.#functions.has(fn.hash));
     this.#functions.send(fn.hash);
     this.#functions.add(fn.hash);
@@ -288,7 +289,6 @@ export class ClientState {
   #isShared(key: Key, canceller: object | undefined, needsOwn = false): boolean { // hot: per task
     if (canceller !== this.#canceller) {
       this.#canceller = canceller;
-      this.#outbox.endGraph();
       this.#fence = this.#outbox.last;
     }
     const want = this.#isCancelling ? undefined : this.#keys.get(key)?.newest;

@@ -88,3 +88,19 @@ for (const [name, loop] of Object.entries(LOOPS)) {
     assert(bytes < 130 && writes < 0.2, `${bytes} bytes and ${writes} writes per task`);
   });
 }
+
+Deno.test("Tasks with a signal each share a message, and a repeated one is still cancelled by itself", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 2, seed: 1 });
+  using traffic = new Traffic();
+  const submit = (x: number, { signal } = new AbortController()) =>
+    cluster.client.with({ signal }).submit(inc, x);
+  const end = new AbortController();
+  const aborted = [submit(7, end)];
+  const futures = Array.from({ length: TASKS }, (_, i) => submit(i));
+  aborted.push(submit(8, end));
+  end.abort();
+  assertEquals((await cluster.client.gather(futures)).slice(7, 9), [8, 9]);
+  assertEquals(aborted.map(({ status }) => status), ["cancelled", "cancelled"]);
+  const each = traffic.bytes("client") / TASKS;
+  assert(each < 60, `${each} bytes per task`);
+});
