@@ -15,6 +15,8 @@ import type { KeyState } from "../state/key_state.ts";
 
 /** Up to this many fetches run alone, so that a small result does not wait for a large one. */
 const ALONE_MAX = 8;
+/** Results of up to this many bytes are joined as soon as one fetch runs alone. */
+const SMALL_BYTES = 2 ** 14;
 /** A call for more results than these is worth requests of its own. */
 const FEW_MAX = 32;
 /** Maximum number of results that are fetched together. */
@@ -27,11 +29,16 @@ const COPIED_BYTES = 2 ** 26;
 /** Fetched results, still serialized. */
 export type Fetched = Map<KeyState, Serialized>;
 
-/** Adds the results of finished tasks to `fetched`. Returns the tasks whose results no holder gave. */
+/**
+ * Adds the results of finished tasks to `fetched`. Returns the tasks whose results no holder gave.
+ *
+ * @param isGivenUp Whether nobody waits for a key any more, though somebody does for others.
+ */
 export type Fetch = (
   states: readonly KeyState[],
   fetched: Fetched,
   signal: AbortSignal | undefined,
+  isGivenUp?: (key: Key) => boolean,
 ) => Promise<KeyState[]>;
 
 /** Results of one worker that were asked for at the same moment. */
@@ -72,7 +79,7 @@ export class JointFetches {
     isSmall = false,
   ): Promise<KeyState[]> => {
     const [state] = states;
-    if (state !== undefined && states.length <= FEW_MAX && (isSmall || this.#alone >= ALONE_MAX)) {
+    if (state !== undefined && states.length <= FEW_MAX && (isSmall || this.#isBusyFor(states))) {
       const missing = states.length === 1
         ? await this.#join(state, fetched, signal)
         : await this.#joinEach(states, fetched, signal);
@@ -85,6 +92,10 @@ export class JointFetches {
       this.#alone--;
     }
   };
+
+  #isBusyFor(states: readonly KeyState[]): boolean {
+    return this.#alone >= (states.every(({ nbytes }) => nbytes <= SMALL_BYTES) ? 1 : ALONE_MAX);
+  }
 
   /** Resolves to undefined if one of the results must be fetched alone. */
   async #joinEach(
@@ -110,8 +121,7 @@ export class JointFetches {
     try {
       const missing = await orAborted(joint.missing, signal);
       const value = joint.fetched.get(state);
-      const left = (joint.takers.get(key) as number) - 1;
-      joint.takers.set(key, left);
+      const left = removeTaker(joint, key);
       if (value === undefined) return missing.includes(state) ? [state] : [];
       // Each caller may change its memory, so all but the last need a copy.
       if (left > 0) joint.copied += value.nbytes;
@@ -119,10 +129,12 @@ export class JointFetches {
       fetched.set(state, left === 0 ? value : isolated(value));
       return [];
     } catch (error) {
-      if (signal?.aborted === true && --joint.callers === 0) joint.givenUp.abort(signal.reason);
-      if (signal?.aborted === true || joint.takers.size === 1 || error instanceof CommTimeoutError) {
+      if (signal?.aborted === true) {
+        removeTaker(joint, key);
+        if (--joint.callers === 0) joint.givenUp.abort(signal.reason);
         throw error;
       }
+      if (joint.takers.size === 1 || error instanceof CommTimeoutError) throw error;
       return undefined; // the error may be that of another result
     }
   }
@@ -134,7 +146,8 @@ export class JointFetches {
     if (hasRoom) return open;
     const missing = Promise.resolve().then(() => {
       if (this.#open.get(worker) === joint) this.#open.delete(worker);
-      return this.#fetch([...joint.states], joint.fetched, joint.givenUp.signal);
+      const isGivenUp = (key: Key) => joint.takers.get(key) === 0;
+      return this.#fetch([...joint.states], joint.fetched, joint.givenUp.signal, isGivenUp);
     });
     missing.catch(() => {}); // all callers may have given up
     const givenUp = new AbortController();
@@ -152,4 +165,11 @@ export class JointFetches {
     this.#open.set(worker, joint);
     return joint;
   }
+}
+
+/** Returns the number of callers who still wait for a key. */
+function removeTaker({ takers }: Joint, key: Key): number {
+  const left = (takers.get(key) as number) - 1;
+  takers.set(key, left);
+  return left;
 }

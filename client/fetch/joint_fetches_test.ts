@@ -20,7 +20,7 @@ function stateOf(key: string, nbytes = 9): KeyState {
 }
 
 /** Fetches of which so many are under way that further ones are joined. */
-function busyFetches() {
+function busyFetches(underWay = 8) {
   const asked: Asked[] = [];
   const joint = new JointFetches((states, fetched, signal) => {
     const { promise, resolve, reject: fail } = Promise.withResolvers<KeyState[]>();
@@ -40,8 +40,8 @@ function busyFetches() {
     const missing = await joint.fetch([state], fetched, signal);
     return missing.length > 0 ? "missing" : fetched.get(state);
   };
-  for (let i = 0; i < 8; i++) void fetch(`z${i}`);
-  assertEquals(asked.splice(0).length, 8);
+  for (let i = 0; i < underWay; i++) void fetch(`z${i}`);
+  assertEquals(asked.splice(0).length, underWay);
   const news = async () => {
     await nextTurn(); // fetches begin in microtasks, which have all run by then
     return asked.splice(0);
@@ -138,4 +138,10 @@ Deno.test("JointFetches joins calls for a few results, and asks alone for the re
   asked[1]?.fail(new Error("too large together"));
   for (const { end } of await news()) end();
   assertEquals(await all, [["a1", "a2"], ["a3 b1", ""], ["a4 b2", ""]]);
+});
+
+Deno.test("JointFetches joins small results as soon as one fetch is under way", async () => {
+  const { fetch, news } = busyFetches(0);
+  for (const [i, nbytes] of [2000, 2000, 1e7, 2000].entries()) void fetch(`a${i}`, undefined, nbytes);
+  assertEquals((await news()).map(({ keys }) => keys), ["a0", "a2", "a1 a3"]);
 });

@@ -91,6 +91,7 @@ export class ResultFetcher {
     states: readonly KeyState[],
     fetched: Fetched,
     signal: AbortSignal | undefined,
+    isGivenUp?: (key: Key) => boolean,
   ): Promise<KeyState[]> {
     const wanted: Wanted = new TextMap();
     let nbytes = 0;
@@ -109,6 +110,8 @@ export class ResultFetcher {
     if (wanted.size === 0) return [];
     if (this.#routes.shouldGather(nbytes, holder)) await this.#byShortcut(wanted, fetched, signal);
     if (wanted.size > 0) await this.#directly(wanted, fetched, signal);
+    // These were probably released. The scheduler would log an error, and the other callers would wait.
+    for (const key of wanted.keys()) if (isGivenUp?.(key) === true) wanted.delete(key);
     const missing: KeyState[][] = [];
     while (wanted.size > 0) missing.push(await this.#fromScheduler(wanted, fetched, signal));
     return missing.flat();

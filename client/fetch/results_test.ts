@@ -29,8 +29,8 @@ import { KeyRecord, Want } from "../state/key_state.ts";
 const WORKER = "tls://127.0.0.1:1" as Address;
 const NOWHERE = "tcp://127.0.0.1:1" as Address;
 
-function finished(workers: readonly Address[]): Want {
-  const record = new KeyRecord("x" as Key, 0);
+function finished(workers: readonly Address[], key = "x"): Want {
+  const record = new KeyRecord(key as Key, 0);
   record.workers = workers;
   record.status = "finished";
   return new Want(record, 0, 0, undefined);
@@ -176,4 +176,26 @@ Deno.test("Rounds waits longer each time, and gives up when the holders stay the
   assertEquals(error.address, state.workers[0]);
   state.record.workers = [];
   assertStrictEquals(rounds.failed(state, failureOf), 0);
+});
+
+Deno.test("ResultFetcher does not ask the scheduler for a joined result that its caller gave up", async () => {
+  const asked = new Set<Address>();
+  const states = Array.from({ length: 10 }, (_, i) => finished([WORKER], `x${i}`));
+  const data = Object.fromEntries(states.slice(0, -1).map(({ key }) => [key, serializeValue(7)]));
+  const pool = {
+    openComms: [] as Comm[],
+    call(address: Address): Promise<unknown> {
+      asked.add(address);
+      return nextTurn({ status: "OK", data });
+    },
+  } as Pick<ConnectionPool, "call" | "openComms">;
+  const fetcher = new ResultFetcher(pool, NOWHERE, systemPlatform);
+  const last = new AbortController();
+  for (const { record } of states) record.nbytes = 2000;
+  const fetches = states.map((state, i) =>
+    fetcher.fetch([state], new Map(), i === 9 ? last.signal : undefined)
+  );
+  last.abort();
+  const failed = (await Promise.allSettled(fetches)).filter(({ status }) => status === "rejected");
+  assertEquals([failed.length, [...asked]], [1, [WORKER]]);
 });
