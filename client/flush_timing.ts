@@ -43,12 +43,16 @@ export class FlushTiming {
     return this.#isDue && this.#count > PROMPT_FLUSHES;
   }
 
-  /** Asks for a flush. The time `now` is read only if none is due. */
-  request(now: number): void { // hot: per task
+  /**
+   * Asks for a flush. The arguments count only if none is due.
+   *
+   * @param mayWait False for Dask's scheduler: see `Outbox.mayMixCallers`.
+   */
+  request(now: number, mayWait = true): void { // hot: per task
     this.#quiet = 0;
     if (this.#isDue) return;
     this.#isDue = true;
-    this.#count = now - this.#lastAt < BURST_MS ? this.#count + 1 : 1;
+    this.#count = mayWait && now - this.#lastAt < BURST_MS ? this.#count + 1 : 1;
     this.#lastAt = now;
     if (this.#count <= PROMPT_FLUSHES) queueMicrotask(this.#flushNow);
     else void this.#flushWhenQuiet(now + BURST_MS);

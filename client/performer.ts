@@ -38,6 +38,7 @@ export interface PerformerParts {
 
 /** Takes messages for the scheduler. */
 interface Outlet {
+  readonly isPython: boolean;
   send(messages: readonly ClientStreamMessage[]): void;
   hurry(): void;
 }
@@ -95,7 +96,7 @@ export class Performer {
     if (!this.#flushes.isDue) this.#turn = this.#clock.now();
     const effects = this.#state.handle(stimuli, this.#turn);
     if (effects.messages.length > 0) this.link.send(effects.messages);
-    if (effects.isFlushDue) this.#flushes.request(this.#turn);
+    if (effects.isFlushDue) this.#flushes.request(this.#turn, !this.link.isPython);
     if (effects.nextDeadline !== this.#deadline) this.#setTimer(effects.nextDeadline);
     this.watchers.tell(effects.ended);
     if (effects.changed.length > 0) this.changes.tell(effects.changed);

@@ -57,7 +57,7 @@ export class ClientState {
   /** Number of the last message that the scheduler has handled. */
   #heard: number;
   readonly #cancellations = new Cancellations();
-  /** The last message before a flush, a cancellation or another canceller: newer wants can be shared. */
+  /** The last message at a flush, a cancellation or a new canceller. Wants of later ones can be shared. */
   #fence = 0;
   /** The `canceller` of the last task. */
   #canceller: object | undefined = undefined;
@@ -251,8 +251,8 @@ export class ClientState {
     // Futures of one task can have inputs with other signals: then each needs a want of its own.
     if (this.#isShared(key, canceller, canceller !== undefined && inputs.length > 0)) return;
     // Two wants of one key can end differently, by a refusal or a signal. Numbers tell them apart.
-    const sharesNoWants = this.#isCancelling || this.#fence === this.#outbox.last;
-    if (sharesNoWants && this.#keys.get(key)?.last === this.#outbox.last) this.#outbox.endGraph();
+    const mayGetSecondWant = this.#isCancelling || this.#fence === this.#outbox.last;
+    if (mayGetSecondWant && this.#keys.get(key)?.last === this.#outbox.last) this.#outbox.endGraph();
     this.#outbox.addTask(fn, row, annotations, this.#functions.has(fn.hash));
     this.#functions.send(fn.hash);
     this.#functions.add(fn.hash);
@@ -289,6 +289,7 @@ export class ClientState {
   #isShared(key: Key, canceller: object | undefined, needsOwn = false): boolean { // hot: per task
     if (canceller !== this.#canceller) {
       this.#canceller = canceller;
+      if (!this.#outbox.mayMixCallers) this.#outbox.endGraph();
       this.#fence = this.#outbox.last;
     }
     const want = this.#isCancelling ? undefined : this.#keys.get(key)?.newest;

@@ -69,6 +69,11 @@ export class Outbox {
     this.#tellsNumbers = tellsNumbers;
   }
 
+  /** Whether unrelated tasks may share a graph. Dask's scheduler refuses and orders a graph as a whole. */
+  get mayMixCallers(): boolean {
+    return this.#tellsNumbers;
+  }
+
   /** Number of messages. */
   get size(): number {
     return this.#messages.length;
@@ -113,7 +118,8 @@ export class Outbox {
    * so that a loop which submits and releases in turn makes two messages.
    */
   releaseKey(key: Key, isFinished = false): void { // hot: per task
-    const mayPass = this.#behind === undefined || (isFinished && !this.#behind.has(key));
+    const mayPass = this.#behind === undefined ||
+      (isFinished && this.mayMixCallers && !this.#behind.has(key));
     if (this.#release === undefined || !mayPass) {
       const release: GrowingRelease = { op: "client-releases-keys", keys: [] };
       this.push(release);

@@ -23,8 +23,8 @@ Deno.test("Outbox gives no task an annotation of its neighbour, whichever that i
  * Returns the messages for some steps. `+x<y` submits `x` with the input `y`, `?x` asks for it, `-x` releases
  * it when it has finished, and `~x` before that.
  */
-function messagesOf(steps: string): string {
-  const outbox = new Outbox(true);
+function messagesOf(steps: string, tellsNumbers = true): string {
+  const outbox = new Outbox(tellsNumbers);
   for (const step of steps.split(" ")) {
     const [key, ...inputs] = step.slice(1).split("<") as [Key, ...Key[]];
     const row: TaskRow = [key, new Uint8Array(), inputs.map((input, i) => [input, i])];
@@ -48,4 +48,8 @@ Deno.test("Outbox lets no release pass what may need its key", () => {
   assertEquals(messagesOf("-a +x ~b"), "-a +x -b", "x may be running for b");
   assertEquals(messagesOf("-a ?b +x -b"), "-a ? +x -b");
   assertEquals(messagesOf(`-a +x${"<m".repeat(2000)}<b -b`), "-a +x -b");
+});
+
+Deno.test("Outbox keeps tasks apart for Dask's scheduler, which would cancel all for one", () => {
+  assertEquals(messagesOf("-a +x -b +y", false), "-a +x -b +y");
 });
