@@ -47,6 +47,6 @@ export function workersInTurn({ running, workers, placements }: Pool): Iterable<
 }
 
 /** Returns some idle workers, and those whose turn it is. */
-export function someWorkers(pool: Pool): Set<WorkerState> {
+export function idleOrInTurn(pool: Pool): Set<WorkerState> {
   return new Set([...pool.idle.values().take(MANY_WORKERS), ...workersInTurn(pool)]);
 }

@@ -9,6 +9,9 @@ import type { SchedulerMachine } from "./machine.ts";
 import type { TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
+/** Shorter tasks are not asked back. That takes three messages, and their turn would come earlier. */
+export const RECALL_SECONDS_MIN = 0.005;
+
 /** How much longer a task takes if its inputs have to be fetched first, by level. Those of Dask. */
 export const COST_MULTIPLIERS: readonly number[] = Array.from(
   { length: 15 },
@@ -57,7 +60,7 @@ export function levelOf(m: SchedulerMachine, { dependencies, group }: TaskState)
 }
 
 /** Notes that a task is asked back for another worker. It would have taken `seconds` where it is. */
-export function noteMove(
+export function noteRecall(
   m: SchedulerMachine,
   ts: TaskState,
   to: WorkerState,

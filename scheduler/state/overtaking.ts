@@ -9,8 +9,8 @@
  */
 
 import type { SchedulerMachine } from "./machine.ts";
-import { isMovableAnywhere, mayMoveTasks, someWorkers } from "./movable.ts";
-import { noteMove, secondsToFetch } from "./moving_costs.ts";
+import { idleOrInTurn, isMovableAnywhere, mayMoveTasks } from "./movable.ts";
+import { noteRecall, secondsToFetch } from "./moving_costs.ts";
 import type { Pool } from "./pool.ts";
 import { hasFreeThread, isWorthFetching, spread, SPREAD_SECONDS_MIN } from "./spreading.ts";
 import type { TaskState } from "./task_state.ts";
@@ -111,7 +111,7 @@ function recall(
   promised.set(ws, (promised.get(ws) ?? 0) - delayBy(ts, ws));
   promised.set(to, (promised.get(to) ?? 0) + delayBy(ts, to));
   m.urgentWaits.set(ts, (m.urgentWaits.get(ts) ?? 0) + secondsWaited(m, ws));
-  noteMove(m, ts, to);
+  noteRecall(m, ts, to);
   return true;
 }
 
@@ -133,7 +133,7 @@ function* candidates(
   seconds: number,
 ): Iterable<WorkerState> {
   const resultBytes = ts.dependents.size === 0 ? 0 : ts.group.largestBytes;
-  for (const other of someWorkers(ws.pool)) {
+  for (const other of idleOrInTurn(ws.pool)) {
     const isCheap = (shareOfInputs(ts, other) + resultBytes) / m.bandwidth <= TRANSFER_SHARE * seconds;
     if (other !== ws && (isCheap || hasFreeThread(other)) && isWorthFetching(m, ts, other, seconds)) {
       yield other;

@@ -8,7 +8,7 @@
 
 import { canRunElsewhere } from "./detour.ts";
 import type { SchedulerMachine } from "./machine.ts";
-import { noteMove } from "./moving_costs.ts";
+import { noteRecall } from "./moving_costs.ts";
 import { secondsForResources } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import { Demand } from "./resource_demand.ts";
@@ -78,7 +78,7 @@ export class ResourceLook {
         stays++;
         continue;
       }
-      noteMove(m, ts, thief.worker);
+      noteRecall(m, ts, thief.worker);
       this.#thieves.give(thief, ts);
       chosen.push(ts);
       stays = 0;

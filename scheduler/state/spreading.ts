@@ -10,7 +10,7 @@
 
 import type { SchedulerMachine } from "./machine.ts";
 import { hasPlainInputs, isMovable, isMovableAnywhere, mayMoveTasks, workersInTurn } from "./movable.ts";
-import { noteMove, secondsToFetch } from "./moving_costs.ts";
+import { noteRecall, RECALL_SECONDS_MIN, secondsToFetch } from "./moving_costs.ts";
 import { hasResources, MANY_WORKERS, secondsForResources } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import { inputBytes, type TaskState } from "./task_state.ts";
@@ -25,8 +25,6 @@ const FETCH_SECONDS_MAX = 0.25;
 const GUESSED_FETCH_SECONDS_MAX = 0.02;
 /** Shorter tasks stay with their inputs. They can't be handed out much faster than one worker runs them. */
 export const SPREAD_SECONDS_MIN = 0.0002;
-/** Shorter tasks are not asked back. That takes three messages, and their turn would come earlier. */
-export const RECALL_SECONDS_MIN = 0.005;
 /** Maximum number of tasks that are looked at for one free thread. */
 const EXAMINED_MAX = 256;
 /** Shorter tasks stay on a Python worker, which takes some milliseconds to fetch anything. */
@@ -70,7 +68,7 @@ export function recallForFreedThreads(m: SchedulerMachine): void {
     if (to.busy + count >= to.nthreads || !to.pool.running.has(to) || !maySpread(m, to.pool)) continue;
     const ts = latestWaiting(m, to);
     if (ts === null || ts.processingOn === null) continue;
-    noteMove(m, ts, to);
+    noteRecall(m, ts, to);
     m.outbox.tellWorker(ts.processingOn, { op: "recall-tasks", keys: [ts.key], stimulus_id: m.stimulusId });
   }
 }

@@ -19,12 +19,18 @@ import { assert } from "../../internal/assert.ts";
 import type { Key } from "../../messages/common.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { canRunElsewhere } from "./detour.ts";
-import { COST_MULTIPLIERS, levelOf, noteMove, secondsToFetch, stuckSeconds } from "./moving_costs.ts";
+import {
+  COST_MULTIPLIERS,
+  levelOf,
+  noteRecall,
+  RECALL_SECONDS_MIN,
+  secondsToFetch,
+  stuckSeconds,
+} from "./moving_costs.ts";
 import { urgentTasksToMove } from "./overtaking.ts";
 import { occupancy, threadsInUse } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import { ResourceLook } from "./resource_stealing.ts";
-import { RECALL_SECONDS_MIN } from "./spreading.ts";
 import type { TaskState } from "./task_state.ts";
 import { Thieves } from "./thieves.ts";
 import type { WorkerState } from "./worker_state.ts";
@@ -34,8 +40,10 @@ const FIRST_LOOK = 0.1;
 
 /** Seconds of known work from which on tasks move although the worker makes progress. */
 const LONG_BACKLOG = 0.5;
-/** The same while a thread of another worker has nothing to do, if the tasks are worth their messages. */
-const IDLE_BACKLOG = 0.05;
+/** The same while a thread of another worker has nothing to do. */
+const SHORT_BACKLOG = 0.05;
+/** Highest level of tasks that leave such a backlog: a fetch may take a sixteenth of their time. */
+const SHORT_BACKLOG_LEVEL = 2;
 
 /** Maximum number of tasks of a worker that are looked at: the last ones, which would wait longest. */
 const LOOKED_AT = 4096;
@@ -92,26 +100,21 @@ function stealWithin(m: SchedulerMachine, pool: Pool): number {
   for (const victim of victims.sort(mostFirst)) {
     const { worker } = victim;
     const waitsUntil = worker.progressAt + m.stealingInterval;
-    if (victim.threads > 0 && m.now < waitsUntil && !hasBacklog(victim, thieves)) {
+    const isEarly = victim.threads > 0 && m.now < waitsUntil && victim.delay < LONG_BACKLOG;
+    if (isEarly) {
       lookAgain(m, waitsUntil);
-      continue;
+      if (thieves.delay > 0 || !victim.hasShortBacklog) continue;
     }
     if (left === 0 || thieves.delay >= victim.delay) break; // the others have less to do
     seen += Math.min(worker.processing.size, LOOKED_AT);
-    const keys = tasksToMove(m, victim, thieves, left);
+    const tasks = cheapestFirst(m, worker, isEarly ? SHORT_BACKLOG_LEVEL : Infinity);
+    const keys = tasksToMove(m, tasks, victim, thieves, left);
     if (keys.length === 0) continue;
     left -= keys.length;
     assert(left >= 0, "More tasks are recalled in one look than may be");
     askFor(m, worker, keys);
   }
   return seen;
-}
-
-/** Whether a worker has so much work that tasks move although it makes progress. */
-function hasBacklog({ delay, threads, worker }: Victim, thieves: Thieves): boolean {
-  const areCheapToMove = worker.pool.runtime === "deno" &&
-    delay * threads >= worker.busy * RECALL_SECONDS_MIN;
-  return delay >= (areCheapToMove && thieves.delay === 0 ? IDLE_BACKLOG : LONG_BACKLOG);
 }
 
 /** Whether tasks wait for resources on some workers, and not on others. */
@@ -186,6 +189,13 @@ class Victim {
     return this.threads === 0 ? Infinity : this.#seconds / this.threads + this.#stuck;
   }
 
+  /** Whether it has work enough for idle threads, in tasks that are long enough to be asked back. */
+  get hasShortBacklog(): boolean {
+    const { pool, busy } = this.worker;
+    return pool.runtime === "deno" && this.delay >= SHORT_BACKLOG &&
+      this.#seconds >= busy * RECALL_SECONDS_MIN;
+  }
+
   /** A task that takes so long is to leave. */
   give(seconds: number): void {
     this.#waiting--;
@@ -197,11 +207,17 @@ function mostFirst(left: Victim, right: Victim): number {
   return left.delay === right.delay ? 0 : right.delay - left.delay; // both can be infinite
 }
 
-/** Returns up to `most` tasks of a worker that others could begin earlier, in their order. */
-function tasksToMove(m: SchedulerMachine, victim: Victim, thieves: Thieves, most: number): Key[] {
+/** Returns up to `most` of the `tasks` of a worker that others could begin earlier, in their order. */
+function tasksToMove(
+  m: SchedulerMachine,
+  tasks: readonly TaskState[],
+  victim: Victim,
+  thieves: Thieves,
+  most: number,
+): Key[] {
   const { worker } = victim;
   const chosen = new Set<TaskState>();
-  for (const ts of cheapestFirst(m, worker)) {
+  for (const ts of tasks) {
     if (chosen.size === most || !victim.isCrowded || thieves.delay >= victim.delay) break;
     const thief = thieves.best(ts);
     if (thief === undefined) continue;
@@ -216,7 +232,7 @@ function tasksToMove(m: SchedulerMachine, victim: Victim, thieves: Thieves, most
     if (!m.reach.isWhole(m.now) && !canRunElsewhere(m, ts, worker)) continue;
     assert(ts.processingOn === worker, "A task is recalled from a worker that does not have it");
     assert(!worker.recalled.has(ts), "A task is recalled twice");
-    noteMove(m, ts, thief.worker, cost);
+    noteRecall(m, ts, thief.worker, cost);
     chosen.add(ts);
     victim.give(cost);
     thieves.give(thief, ts);
@@ -229,7 +245,11 @@ function tasksToMove(m: SchedulerMachine, victim: Victim, thieves: Thieves, most
  * Returns tasks of a worker, and first those that are cheapest to move. Of equal ones the last are first: the
  * others may have begun.
  */
-function cheapestFirst(m: SchedulerMachine, { processing, recalled, longRunning }: WorkerState): TaskState[] {
+function cheapestFirst(
+  m: SchedulerMachine,
+  { processing, recalled, longRunning }: WorkerState,
+  highestLevel: number,
+): TaskState[] {
   const levels: TaskState[][] = COST_MULTIPLIERS.map(() => []);
   const tasks = Array.from(processing);
   let left = LOOKED_AT;
@@ -238,5 +258,5 @@ function cheapestFirst(m: SchedulerMachine, { processing, recalled, longRunning 
     levels[levelOf(m, ts)]?.push(ts);
     left--;
   }
-  return levels.flat();
+  return levels.slice(0, highestLevel + 1).flat();
 }

@@ -1,8 +1,9 @@
 /** Rounds in which all workers take one small result, as in training a model. */
 
-import { assert } from "@std/assert";
-import type { Future, TaskOptions } from "../../mod.ts";
+import { assert, assertEquals } from "@std/assert";
+import { type Future, type TaskOptions, wait } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
+import { Traffic } from "./traffic.ts";
 
 const ROUNDS = 10;
 const STEP_MS = 20;
@@ -43,4 +44,20 @@ Deno.test("Hundreds of steps don't wait on one worker while the threads of other
     Array.from({ length: 780 }, (_, i) => client.submit(step, 80 + i * 37 % 40 + i / 1e4, model)),
   );
   assert(cluster.now - began < 400, `It took ${cluster.now - began} ms`);
+});
+
+Deno.test("Steps with large inputs stay in a short backlog, as the link may be slower than assumed", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 3, threadsPerWorker: 1, taskDuration: 0 });
+  const client = cluster.client.with({ pure: false });
+  const use = (_input: unknown) => new Promise((done) => setTimeout(done, 10));
+  using first = client.submit(use, 0); // so that the duration is known
+  await wait([first]);
+  const inputs = client.with({ workers: ["w1"] }).map(
+    (n) => new Uint8Array(n),
+    new Array<number>(40).fill(2e6),
+  );
+  await wait(inputs);
+  using traffic = new Traffic();
+  await wait(client.map(use, inputs));
+  assertEquals(traffic.bytes("worker", "worker"), 0);
 });
