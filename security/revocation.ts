@@ -121,7 +121,7 @@ function refuseUnknown(extensions: DerReader): void {
 }
 
 /** The file that was parsed last. Each reload reads it, and a refused one is tried again and again. */
-let latest: { readonly digest: string; readonly lists: readonly RevocationList[] } | undefined;
+let lastParsed: { readonly digest: string; readonly lists: readonly RevocationList[] } | undefined;
 
 /**
  * Reads the file of `tlsCrlFile`, or takes it as PEM text if it has a newline.
@@ -133,8 +133,8 @@ export async function readLists(value: string): Promise<RevocationList[]> {
   const label = `"tlsCrlFile" file "${value}"`;
   const bytes = await readBytes(label, value, MAX_BYTES);
   const digest = createHash("sha256").update(bytes).digest("hex");
-  if (latest?.digest !== digest) latest = { digest, lists: parseLists(bytes, label) };
-  return [...latest.lists];
+  if (lastParsed?.digest !== digest) lastParsed = { digest, lists: parseLists(bytes, label) };
+  return [...lastParsed.lists];
 }
 
 /**

@@ -13,7 +13,7 @@ import { isolated } from "../../protocol/payload_copies.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import type { KeyState } from "../state/key_state.ts";
 
-/** Up to this many fetches run alone, so that a small result does not wait for a large one. */
+/** Up to this many fetches run alone, so that no result waits for a much larger one. */
 const ALONE_MAX = 8;
 /** Results of up to this many bytes are joined as soon as one fetch runs alone. */
 const SMALL_BYTES = 2 ** 14;
@@ -79,7 +79,7 @@ export class JointFetches {
     isSmall = false,
   ): Promise<KeyState[]> => {
     const [state] = states;
-    if (state !== undefined && states.length <= FEW_MAX && (isSmall || this.#isBusyFor(states))) {
+    if (state !== undefined && states.length <= FEW_MAX && (isSmall || this.#shouldJoin(states))) {
       const missing = states.length === 1
         ? await this.#join(state, fetched, signal)
         : await this.#joinEach(states, fetched, signal);
@@ -93,7 +93,7 @@ export class JointFetches {
     }
   };
 
-  #isBusyFor(states: readonly KeyState[]): boolean {
+  #shouldJoin(states: readonly KeyState[]): boolean {
     return this.#alone >= (states.every(({ nbytes }) => nbytes <= SMALL_BYTES) ? 1 : ALONE_MAX);
   }
 

@@ -57,7 +57,8 @@ export class Pulse {
     }
     const thread = SharedThread.join((message) => {
       logger.debug(`No signs of life while the program is busy: ${message}`);
-      void promised.then(() => this.#promise(false)); // on another link it could overtake
+      // Only after the promise below has arrived: the two requests may take different links.
+      void promised.then(() => this.#promise(false));
     });
     const context = this.#context;
     // A copy, because the record may have methods.

@@ -9,7 +9,7 @@ import { runtime, type Thread } from "../../internal/runtime.ts";
 import type { PulseCommand, PulseFailure, PulseTask } from "./thread.ts";
 
 /** A client's use of the thread. */
-export interface Share {
+export interface ThreadUse {
   /** Begins the signs of life, or gives them other certificates. */
   send(task: PulseTask): void;
   /** Ends them. Idempotent. */
@@ -37,7 +37,7 @@ export class SharedThread {
   }
 
   /** Adds a client to the thread, which is started if none runs. */
-  static join(onFailure: OnFailure): Share {
+  static join(onFailure: OnFailure): ThreadUse {
     const shared = SharedThread.#current ??= new SharedThread();
     const id = ++shared.#lastId;
     shared.#users.set(id, onFailure);

@@ -102,6 +102,7 @@ export class SchedulerControl implements AsyncDisposable {
 
   /** Returns the names of the workers that have neither tasks nor actors. */
   idleWorkers(signal?: AbortSignal): Promise<readonly string[]> {
+    // Without a target the scheduler names only idle ones; with this ratio, whatever results they hold.
     return this.#closable({ target: undefined, memory_ratio: 0 }, signal);
   }
 

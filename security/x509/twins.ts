@@ -26,12 +26,12 @@ export function fingerprints(certificate: Uint8Array): string[] {
 }
 
 /** Each rule with a fingerprint asks for them, at each handshake. */
-const known = new WeakMap<Certificate, readonly string[]>();
+const byCertificate = new WeakMap<Certificate, readonly string[]>();
 
 /** Returns the {@linkcode fingerprints} of a certificate as {@linkcode hexOf} writes them. */
 export function hexFingerprints(certificate: Certificate): readonly string[] {
-  let found = known.get(certificate);
-  if (found === undefined) known.set(certificate, found = fingerprints(certificate.raw).map(hexOf));
+  let found = byCertificate.get(certificate);
+  if (found === undefined) byCertificate.set(certificate, found = fingerprints(certificate.raw).map(hexOf));
   return found;
 }
 

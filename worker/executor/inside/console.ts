@@ -51,7 +51,7 @@ export function captureConsole(write: Write): void {
     const isStateless = STATELESS.includes(name);
     Reflect.set(console, name, (...args: unknown[]) => {
       level = LEVELS[name] ?? "info";
-      if (isStateless && limits[level].refuses()) return;
+      if (isStateless && limits[level].dropIfFull()) return;
       return method.apply(inner, args);
     });
   }
@@ -70,13 +70,13 @@ class Limit {
 
   /** Counts a line as written, if there is room for it. */
   take(): boolean {
-    if (this.refuses()) return false;
+    if (this.dropIfFull()) return false;
     this.#taken++;
     return true;
   }
 
   /** Counts a line as left out, if there is no room for it. */
-  refuses(): boolean {
+  dropIfFull(): boolean {
     const second = Math.floor(performance.now() / 1000);
     if (second !== this.#second) {
       if (this.#refused > 0) this.#write("warning", `(${this.#refused} more lines)`);
