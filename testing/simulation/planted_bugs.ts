@@ -549,7 +549,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "a worker that registers again is told at its old link",
     seeds: 40,
-    sign: /not come to an end|holds|keeps|functions/,
+    sign: /not come to an end|Tasks waited|holds|keeps|functions/,
     make: () => new ShellBug(keepFirstStream),
   },
   {
