@@ -7,12 +7,16 @@
  */
 
 import { KeyTable } from "../internal/key_table.ts";
+import { Edges } from "../internal/order/edges.ts";
+import { frugalOrder } from "../internal/order/frugal_order.ts";
 import { isRecord, type RawMessage } from "./common.ts";
 
 /** Number of tasks or keys in a part, if no other size is asked for. */
 export const PART_SIZE = 1000;
 /** Number of rows of a graph that are looked at in one go. */
 const ROWS_AT_ONCE = 10_000;
+/** A large graph that holds no more results, as a tree does, is not worth the search for a better order. */
+const FEW_RESULTS = 64;
 
 /** The parts of a message, in order; `undefined` where others can have their turn. */
 export type Parts = Iterable<RawMessage | undefined>;
@@ -121,8 +125,8 @@ type RawRow = readonly unknown[];
 
 /**
  * Cuts a graph. Its tasks come in the order in which a scheduler would run them: as they were submitted, but
- * a task that takes results directly behind the last of them. So a task must stand behind those that it
- * refers to.
+ * a task that takes results directly behind the last of them; or in an order that holds far fewer results. So
+ * a task must stand behind those that it refers to.
  *
  * @param size See {@linkcode Cut}. Without it, the tasks within a part are grouped by function.
  */
@@ -152,7 +156,7 @@ function* cutGraph(
   yield* cutList({ ...message, groups: [] }, "functions", functions, size);
   const rows: RawRow[] = [];
   const hashes: unknown[] = [];
-  let isLinked = false;
+  let edges = 0;
   // One loop: V8 deoptimized at each end of an inner one, and there can be a group for each row.
   for (let group = 0, at = 0; group < groups.length;) {
     const { function: hash, tasks } = groups[group] as { function: unknown; tasks: readonly unknown[] };
@@ -164,12 +168,12 @@ function* cutGraph(
     const item = tasks[at++];
     const row: RawRow = Array.isArray(item) ? item : [];
     const references = row[2];
-    isLinked ||= Array.isArray(references) && references.length > 0;
+    if (Array.isArray(references)) edges += references.length;
     rows.push(row);
     hashes.push(hash);
     if (rows.length % ROWS_AT_ONCE === 0) yield undefined;
   }
-  const order = isLinked ? yield* orderOf(rows) : undefined; // without links, it is that of the message
+  const order = edges > 0 ? yield* orderOf(rows, edges) : undefined; // else it is that of the message
   for (let start = 0; start < rows.length; start += size) {
     const part: { readonly function: unknown; readonly tasks: RawRow[] }[] = [];
     const byFunction = new Map<unknown, RawRow[]>();
@@ -191,8 +195,8 @@ function* cutGraph(
   }
 }
 
-/** Returns the indices of rows in the order in which their tasks run. */
-function* orderOf(rows: readonly RawRow[]): Generator<undefined, Uint32Array> {
+/** Returns the indices of rows in the order in which their tasks run. They have `edges` references. */
+function* orderOf(rows: readonly RawRow[], edges: number): Generator<undefined, Uint32Array> {
   /**
    * For each row, the last one that it needs and that needs no other; its own index if it takes no results.
    */
@@ -200,6 +204,7 @@ function* orderOf(rows: readonly RawRow[]): Generator<undefined, Uint32Array> {
   /** Of the first `known` rows, by key. */
   const indices = new KeyTable<string, number>();
   let known = 0;
+  const inputs = new Edges(rows.length, edges);
   for (let i = 0; i < rows.length; i++) {
     const row = rows[i] as RawRow;
     const references: readonly unknown[] = Array.isArray(row[2]) ? row[2] : [];
@@ -217,12 +222,16 @@ function* orderOf(rows: readonly RawRow[]): Generator<undefined, Uint32Array> {
         }
         index = typeof reference[0] === "string" ? indices.get(reference[0]) : undefined;
       }
-      if (index !== undefined) needed = Math.max(needed, last[index] ?? 0);
+      if (index === undefined) continue;
+      needed = Math.max(needed, last[index] ?? 0);
+      inputs.add(index);
     }
+    inputs.endList();
     last[i] = needed < 0 ? i : needed;
     if (i % ROWS_AT_ONCE === 0) yield undefined;
   }
-  return sortedBy(last);
+  // Here, as one part does not show which of its results the later ones take.
+  return yield* frugalOrder(inputs, sortedBy(last), FEW_RESULTS);
 }
 
 /** Returns the indices of `places` by their values, and in order where these are equal. */

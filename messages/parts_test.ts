@@ -221,3 +221,13 @@ Deno.test("clientStreamParts leaves graphs that its parser has to refuse", () =>
   assertEquals(odd.length, 2);
   assertEquals((odd[0]?.["groups"] as { tasks: unknown[] }[])[0]?.tasks[0], []);
 });
+
+Deno.test("clientStreamParts puts inputs into the part of the task that takes them", () => {
+  const [left, right, sums] = [names(PART_SIZE, "a"), names(PART_SIZE, "b"), names(PART_SIZE, "c")];
+  const tasks = [
+    ...[...left, ...right].map((key) => [key, ARGS, []]),
+    ...sums.map((key, i) => [key, ARGS, [[left[i], 0], [right[i], 1]]]),
+  ];
+  const parts = all(clientStreamParts(graph([{ function: "f", tasks }])));
+  assertEquals(keysIn(parts), sums.flatMap((key, i) => [left[i], right[i], key]));
+});

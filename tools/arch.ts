@@ -99,7 +99,7 @@ const rules: Rules = {
     },
     { folder: "scheduler/python", imports: ["scheduler/state", ...roles] },
     { folder: "scheduler/extensions", imports: ["scheduler/state", ...state], pure: true },
-    { folder: "scheduler/state", imports: state, pure: true },
+    { folder: "scheduler/state", imports: ["internal/order", ...state], pure: true },
     {
       folder: "worker",
       imports: [
@@ -148,9 +148,10 @@ const rules: Rules = {
     { folder: "security/material", imports: material },
     { folder: "security/x509", imports: ["internal"] },
     { folder: "config", imports: config },
-    { folder: "messages", imports: messages, pure: true },
+    { folder: "messages", imports: ["internal/order", ...messages], pure: true },
     { folder: "protocol", imports: protocol, pure: true },
     { folder: "telemetry", imports: ["internal"] },
+    { folder: "internal/order", imports: ["internal"], pure: true },
     { folder: "internal/syntax", imports: [], pure: true },
     { folder: "internal", imports: [] },
   ],

@@ -6,9 +6,10 @@
  */
 
 import { assert } from "../../internal/assert.ts";
+import { Edges } from "../../internal/order/edges.ts";
+import { frugalOrderAtOnce } from "../../internal/order/frugal_order.ts";
 import { keepSpecimen } from "../../internal/specimens.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
-import { frugalOrder, heldResults } from "./frugal_order.ts";
 import type { TaskRow } from "../../messages/client_scheduler.ts";
 import type { TaskState } from "./task_state.ts";
 
@@ -83,20 +84,23 @@ export function orderRows(rows: readonly GraphRow[]): void {
   if (sorted.every(({ refusal }) => refusal === "")) saveMemory(rows);
 }
 
-/** Number of results that are no burden. */
-const FEW = 10;
-/** How many times fewer results another order must hold, to be worth more than that of the program. */
-const FAR_FEWER = 2;
-
+/** Gives rows other positions, if far fewer results are held then. */
 function saveMemory(rows: readonly GraphRow[]): void {
-  const submitted = new Array<GraphRow>(rows.length);
-  for (const row of rows) submitted[row.order] = row;
-  const { most, needed } = heldResults(submitted);
-  if (most <= Math.max(FEW, FAR_FEWER * needed)) return;
-  const order = (row: GraphRow, i: number) => row.order = i;
-  const frugal = frugalOrder(submitted);
-  frugal.forEach(order);
-  if (heldResults(frugal).most * FAR_FEWER > most) submitted.forEach(order);
+  const byOrder = new Array<GraphRow>(rows.length);
+  const submitted = new Uint32Array(rows.length);
+  let edges = 0;
+  for (const row of rows) {
+    byOrder[row.order] = row;
+    submitted[row.order] = row.order;
+    edges += row.dependencies.length;
+  }
+  const inputs = new Edges(rows.length, edges);
+  for (const { dependencies } of byOrder) {
+    for (const { order } of dependencies) inputs.add(order);
+    inputs.endList();
+  }
+  const order = frugalOrderAtOnce(inputs, submitted);
+  if (order !== submitted) order.forEach((task, place) => (byOrder[task] as GraphRow).order = place);
 }
 
 /** Adds a row to `sorted`, after the rows that it depends on. */

@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import type { FunctionHash, Key } from "../../messages/common.ts";
+import { GRAPH_SHAPES } from "../../testing/graph_shapes.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { type GraphRowSpec, updateGraph } from "../../testing/scheduler_simulation.ts";
-import { frugalOrder, heldResults, type Orderable } from "./frugal_order.ts";
 import { GraphRow, orderRows } from "./order.ts";
 
 /** Rows of a graph, given as the numbers of the rows before each that it depends on. */
@@ -28,40 +28,13 @@ function columns(size: number): GraphRowSpec[] {
   ];
 }
 
-const GRAPHS = fc.array(
-  fc.array(fc.double({ min: 0, max: 1, noNaN: true, maxExcluded: true }), { maxLength: 4 }),
-  {
-    maxLength: 120,
-  },
-).map((graph) => graph.map((inputs, i) => i === 0 ? [] : inputs.map((share) => Math.floor(share * i))));
-
-Deno.test("orderRows and frugalOrder put each task behind those whose results it takes", () => {
-  fc.assert(fc.property(GRAPHS, (graph) => {
+Deno.test("orderRows puts each task behind those whose results it takes", () => {
+  fc.assert(fc.property(GRAPH_SHAPES, (graph) => {
     const rows = rowsOf(graph);
     orderRows(rows);
-    for (const reordered of [false, true]) {
-      const sorted = rows.toSorted((a, b) => a.order - b.order);
-      if (reordered) frugalOrder(sorted).forEach((row, i) => row.order = i);
-      assertEquals(rows.map(({ order }) => order).sort((a, b) => a - b), rows.map((_, i) => i));
-      for (const { dependencies, order } of rows) assert(dependencies.every((input) => input.order < order));
-    }
+    assertEquals(rows.map(({ order }) => order).sort((a, b) => a - b), rows.map((_, i) => i));
+    for (const { dependencies, order } of rows) assert(dependencies.every((input) => input.order < order));
   }));
-});
-
-Deno.test("heldResults counts the results that are there and not used up", () => {
-  const of = (...graph: number[][]) => {
-    const tasks: (Orderable & { dependencies: Orderable[] })[] = graph.map((_, order) => ({
-      dependencies: [],
-      order,
-    }));
-    graph.forEach((inputs, i) =>
-      tasks[i]?.dependencies.push(...inputs.map((input) => tasks[input] as Orderable))
-    );
-    return heldResults(tasks);
-  };
-  assertEquals(of([], [], [], [0, 1, 2]), { most: 3, needed: 3 });
-  assertEquals(of([], [0], [], [2], [1, 3]), { most: 3, needed: 2 });
-  assertEquals(of([], [], []), { most: 0, needed: 0 });
 });
 
 Deno.test("SchedulerState holds few results of a graph whose inputs come in another order than they are used", () => {
@@ -84,10 +57,4 @@ Deno.test("SchedulerState holds few results of a graph whose inputs come in anot
     most <= size + 4,
     `${most} of ${size * size} blocks were held; in the order of submission it is ${size * size - size}`,
   );
-});
-
-Deno.test("frugalOrder runs the last task that takes a result at once, which frees it", () => {
-  const rows = rowsOf([[], [0], [], [1, 2], [0], [3, 4]]);
-  rows.forEach((row, i) => row.order = i);
-  assertEquals(frugalOrder(rows).map(({ order }) => order), [0, 1, 4, 2, 3, 5]);
 });

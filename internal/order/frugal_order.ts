@@ -1,0 +1,102 @@
+/**
+ * Chooses between the order in which tasks were submitted, and one that holds fewer results
+ * (`docs/decisions/0048-order-gives-way-to-memory.md`).
+ *
+ * @module
+ */
+
+import { assert } from "../assert.ts";
+import type { Edges } from "./edges.ts";
+import { Walk } from "./walk.ts";
+
+/** Number of results that are no burden. */
+const FEW = 10;
+/** How many times fewer results another order must hold, to be worth more than that of the program. */
+const FAR_FEWER = 2;
+/** A task with more inputs collects results. These are held in any order, and are often small. */
+const COLLECTOR_INPUTS = 10;
+/** Number of tasks that are put in order between two pauses. */
+const TASKS_AT_ONCE = 10_000;
+
+/** Numbers of results that are held at most, if tasks run one by one. */
+export interface HeldResults {
+  /** In one order. */
+  readonly all: number;
+  /** The same without those that wait only for a collector, whose number can hide the others. */
+  readonly passing: number;
+  /** In any order, because one task takes them. */
+  readonly needed: number;
+}
+
+/** Counts the results that are held if tasks run in `order`. */
+export function heldResults(inputs: Edges, order: Uint32Array): HeldResults {
+  let needed = 0;
+  for (let task = 0; task < order.length; task++) needed = Math.max(needed, inputs.count(task));
+  const all = peakOf(inputs, order, needed);
+  return { all, passing: needed > COLLECTOR_INPUTS ? peakOf(inputs, order, COLLECTOR_INPUTS) : all, needed };
+}
+
+/** Goes backwards, so that the last use of a result is met first. Tasks wider than `widest` hold nothing. */
+function peakOf(inputs: Edges, order: Uint32Array, widest: number): number {
+  const isUsed = new Uint8Array(order.length);
+  let held = 0;
+  let peak = 0;
+  for (let place = order.length - 1; place >= 0; place--) { // hot: per task
+    const task = order[place] as number;
+    const count = inputs.count(task);
+    for (let i = 0; i < count && count <= widest; i++) {
+      const input = inputs.at(task, i);
+      if (isUsed[input] === 0) held++;
+      isUsed[input] = 1;
+    }
+    peak = Math.max(peak, held);
+    if (isUsed[task] === 1) held--;
+  }
+  assert(held === 0, "A result is used before it is made");
+  return peak;
+}
+
+/**
+ * Returns an order that holds far fewer results than `submitted`; else that one. Yields where others can
+ * have their turn.
+ *
+ * @param submitted All tasks, each behind its inputs.
+ * @param few Number of held results that are not worth a search.
+ */
+export function* frugalOrder(
+  inputs: Edges,
+  submitted: Uint32Array,
+  few: number = FEW,
+): Generator<undefined, Uint32Array> {
+  const before = heldResults(inputs, submitted);
+  const hidesMany = before.needed > COLLECTOR_INPUTS && before.passing > few;
+  if (before.all <= Math.max(few, FAR_FEWER * before.needed) && !hidesMany) return submitted;
+  yield;
+  const [order, held] = yield* bestWalk(inputs, submitted);
+  const isBetter = held.all * FAR_FEWER <= before.all ||
+    (hidesMany && held.passing * FAR_FEWER <= before.passing && held.all <= before.all + FEW);
+  return isBetter ? order : submitted;
+}
+
+/** Detours help some graphs and harm others, so both ways are tried. */
+function* bestWalk(inputs: Edges, submitted: Uint32Array): Generator<undefined, [Uint32Array, HeldResults]> {
+  const users = inputs.reversed(submitted);
+  const winding = new Walk(inputs, users, submitted, true);
+  const first = yield* finish(winding, inputs);
+  if (!winding.tookDetour) return [winding.order, first];
+  const straight = new Walk(inputs, users, submitted, false);
+  const second = yield* finish(straight, inputs);
+  const isFirstBetter = first.all + first.passing < second.all + second.passing;
+  return isFirstBetter ? [winding.order, first] : [straight.order, second];
+}
+
+function* finish(walk: Walk, inputs: Edges): Generator<undefined, HeldResults> {
+  do yield; while (walk.advance(TASKS_AT_ONCE));
+  return heldResults(inputs, walk.order);
+}
+
+/** As {@linkcode frugalOrder}, without pauses: for small graphs. */
+export function frugalOrderAtOnce(inputs: Edges, submitted: Uint32Array): Uint32Array {
+  const search = frugalOrder(inputs, submitted);
+  for (let step = search.next();; step = search.next()) if (step.done) return step.value;
+}

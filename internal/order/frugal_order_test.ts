@@ -1,0 +1,73 @@
+import { assert, assertEquals, assertStrictEquals } from "@std/assert";
+import fc from "fast-check";
+import { GRAPH_SHAPES, type GraphShape } from "../../testing/graph_shapes.ts";
+import { Edges } from "./edges.ts";
+import { frugalOrder, frugalOrderAtOnce, heldResults } from "./frugal_order.ts";
+import { Walk } from "./walk.ts";
+
+const range = (length: number, first = 0) => Array.from({ length }, (_, i) => first + i);
+const roots = (count: number): number[][] => range(count).map(() => []);
+/** Two maps, and a map over both. */
+const zip = (pairs: number) => [...roots(2 * pairs), ...range(pairs).map((i) => [i, pairs + i])];
+
+function submit(graph: GraphShape): [Edges, Uint32Array] {
+  const inputs = new Edges(graph.length, graph.flat().length);
+  for (const list of graph) {
+    for (const input of list) inputs.add(input);
+    inputs.endList();
+  }
+  return [inputs, Uint32Array.from(graph.keys())];
+}
+
+function walk(graph: GraphShape, takesDetours: boolean): number[] {
+  const [inputs, submitted] = submit(graph);
+  const walk = new Walk(inputs, inputs.reversed(submitted), submitted, takesDetours);
+  while (walk.advance(7));
+  return [...walk.order];
+}
+
+function heldAfterOrdering(graph: GraphShape) {
+  const [inputs, submitted] = submit(graph);
+  return heldResults(inputs, frugalOrderAtOnce(inputs, submitted));
+}
+
+Deno.test("Walk puts each task once, and behind those whose results it takes", () => {
+  fc.assert(fc.property(GRAPH_SHAPES, fc.boolean(), (graph, takesDetours) => {
+    const order = walk(graph, takesDetours);
+    assertEquals(order.toSorted((a, b) => a - b), range(graph.length));
+    order.forEach((task, place) => assert(graph[task]?.every((input) => order.indexOf(input) < place)));
+  }));
+});
+
+Deno.test("Walk runs the last task that takes a result at once, which frees it", () => {
+  assertEquals(walk([[], [0], [], [1, 2], [0], [3, 4]], false), [0, 1, 4, 2, 3, 5]);
+});
+
+Deno.test("heldResults counts the results that are there and not used up", () => {
+  const of = (...graph: number[][]) => heldResults(...submit(graph));
+  assertEquals(of([], [], [], [0, 1, 2]), { all: 3, passing: 3, needed: 3 });
+  assertEquals(of([], [0], [], [2], [1, 3]), { all: 3, passing: 3, needed: 2 });
+  assertEquals(of([], [], []), { all: 0, passing: 0, needed: 0 });
+  assertEquals(of(...roots(20), [0], range(21)), { all: 21, passing: 1, needed: 21 });
+});
+
+Deno.test("frugalOrder keeps the order of submission if that holds few results, or no other holds far fewer", () => {
+  const allToAll = [...roots(30), ...range(900).map((i) => [i % 30, Math.floor(i / 30)])];
+  for (const graph of [zip(5), [...roots(100), range(100)], allToAll]) {
+    const [inputs, submitted] = submit(graph);
+    assertStrictEquals(frugalOrderAtOnce(inputs, submitted), submitted);
+  }
+});
+
+Deno.test("frugalOrder uses inputs up although a last task collects all results", () => {
+  assertEquals(heldAfterOrdering([...zip(100), [...range(100, 200), 0]]).passing, 2);
+});
+
+Deno.test("frugalOrder gives inputs to all their users before it goes on to a distant goal", () => {
+  const [first, second] = [range(100).map((i) => [i]), range(100).map((i) => [i, 100 + i])];
+  assertEquals(heldAfterOrdering([...roots(200), ...first, ...second, range(200, 200)]).passing, 2);
+});
+
+Deno.test("frugalOrder pauses before its search, and for each 10,000 tasks", () => {
+  assertEquals([...frugalOrder(...submit(zip(10_000)))].length, 1 + 3);
+});
