@@ -7,6 +7,7 @@
 
 import { assert } from "../../internal/assert.ts";
 import { TextSet } from "../../internal/text_map.ts";
+import { delaysFold } from "./folds.ts";
 import type { SchedulerMachine } from "./machine.ts";
 import { takeOwedTurn } from "./missed_turns.ts";
 import type { Pool } from "./pool.ts";
@@ -105,10 +106,11 @@ export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: T
   const busy = ws.claims === null ? ws.busy : ws.busy - countBehindSeceded(ws);
   assert(busy >= 0, "A worker has more tasks that left their threads than tasks");
   if (nthreads === 0) return true;
+  const next = candidate ?? ws.pool.queued.peek();
+  if (busy >= nthreads && next !== undefined && delaysFold(next, ws)) return true;
   if (busy < Math.max(Math.ceil(m.workerSaturation * nthreads), 1)) return false;
   // All tasks of a worker that died are suspects. If they stayed together, all would fail for one.
   if (candidate !== undefined && candidate.suspicious > 0) return true;
-  const next = candidate ?? ws.pool.queued.peek();
   const most = ws.pool.runtime === "python" ? pythonTasksPerThread(m, ws, next) : MAX_SHORT_TASKS_PER_THREAD;
   if (busy >= nthreads * most) return true;
   if (next !== undefined && busy * next.argumentBytes >= AHEAD_BYTES) return true;
@@ -133,12 +135,17 @@ function countBehindSeceded(ws: WorkerState): number {
 // hot: per task
 function pythonTasksPerThread(m: SchedulerMachine, ws: WorkerState, next: TaskState | undefined): number {
   if (next === undefined || m.allowedFailures === 0) return 0;
-  const { group: { largestBytes, counts }, dependents } = next;
+  const { group: { largestBytes, counts, hasSeceded }, dependents } = next;
+  // They only look short. All would begin before their subtasks arrive, each in a thread of its own.
+  if (hasSeceded) return 0;
   if (counts[State.MEMORY] === 0 || largestBytes >= LARGE_BYTES || dependents.size > FEW_DEPENDENTS) return 0;
   // As in Dask, chains end before further ones begin.
   if (dependents.list.some((dependent) => isNextInChain(dependent, next))) return 0;
   // One that was full gets many tasks at once later. They are neighbours, whose results are used together.
-  return ws.pool.notFull.has(ws) ? MAX_PYTHON_TASKS_PER_THREAD : MAX_PYTHON_TASKS_PER_THREAD / 2;
+  const { notFull, queued, nthreads } = ws.pool;
+  const most = notFull.has(ws) ? MAX_PYTHON_TASKS_PER_THREAD : MAX_PYTHON_TASKS_PER_THREAD / 2;
+  // The first worker that reports must not get all that is left: later tasks run where these results are.
+  return Math.min(most, (queued.size + (counts[State.PROCESSING] ?? 0)) / nthreads);
 }
 
 /** Whether a task needs only `input`, and perhaps a few results that many tasks share, such as settings. */

@@ -211,6 +211,22 @@ Deno.test("A Python worker that is full of short tasks gets the next ones when h
   assertEquals(counts, [62, 33, 33, 33, 33, 3]);
 });
 
+Deno.test("The first Python worker that reports gets only its share of the short tasks", () => {
+  const fixture = new Fixture([A, B, C]);
+  const names = Array.from({ length: 61 }, (_, i) => `x-${i}`);
+  fixture.finish(tasksIn(fixture.submit(names.map((key) => [key]), names))[0] ?? "");
+  assertEquals(Math.max(...[...fixture.state.workers.values()].map((ws) => ws.processing.size)), 20);
+});
+
+Deno.test("A Python worker gets tasks that secede by Dask's rule, however soon they do", () => {
+  const fixture = new Fixture([A]);
+  const [first = "", second = ""] = submitMany(fixture, "x");
+  const key = first as Key;
+  const run_id = fixture.state.tasks.get(key)?.runId ?? -1;
+  fixture.worker(A, { op: "long-running", key, run_id, compute_duration: 0.001, stimulus_id: "s" });
+  assertEquals(tasksIn(fixture.finish(second)).length, 1);
+});
+
 Deno.test("Small results of one group say nothing about another group of the same name in Python", () => {
   const fixture = new Fixture([A]);
   const given = submitMany(fixture, `ones-${"a1".repeat(16)}`);

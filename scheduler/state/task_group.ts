@@ -42,6 +42,8 @@ export class TaskGroup {
   heldBytes = 0;
   /** Bytes of the largest result since the group was last empty. */
   largestBytes = 0;
+  /** Whether a task has left its thread since the group was last empty. */
+  hasSeceded = false;
   /** Number of tasks whose results are waited for. */
   waitedFor = 0;
   /** What counts for its placement. */
@@ -118,6 +120,7 @@ export class TaskGroup {
     this.isLarge = false;
     this.heldBytes = 0;
     this.largestBytes = 0;
+    this.hasSeceded = false;
     this.dependencies = NO_GROUPS;
     this.lastWorker = null;
     this.span = null;

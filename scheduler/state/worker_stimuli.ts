@@ -311,6 +311,7 @@ function longRunning(m: SchedulerMachine, ws: WorkerState, message: LongRunning)
   if (ts === undefined || ts.processingOn !== ws || ts.runId !== message.run_id) return;
   assert(ts.state === State.PROCESSING, "A task leaves the thread pool of its worker, and is not to run");
   if (message.compute_duration !== null) ts.group.prefix.addDuration(message.compute_duration);
+  ts.group.hasSeceded = true;
   addToLongRunning(m, ts, ws);
 }
 
