@@ -72,9 +72,14 @@ export interface TaskGroupRows {
   readonly function: FunctionHash;
   /** One row per task. */
   readonly tasks: readonly TaskRow[];
+  /** Index of their options in {@linkcode UpdateGraph.variants}. Default: they have those of the graph. */
+  readonly variant?: number;
 }
 
-/** Options of all tasks of a graph, in the spelling of Dask's annotations. */
+/** Maximum number of {@linkcode UpdateGraph.variants}: each part of a graph repeats them. */
+export const VARIANTS_MAX = 15;
+
+/** Options of tasks, in the spelling of Dask's annotations. */
 export interface GraphAnnotations {
   /** Higher runs earlier. Default: 0. */
   readonly priority?: number;
@@ -109,8 +114,10 @@ export interface UpdateGraph extends Numbered {
   readonly groups: readonly TaskGroupRows[];
   /** Function bodies that this client has not sent yet, or has released since. */
   readonly functions: readonly HashedBody[];
-  /** Options of all tasks. */
+  /** Options of the tasks whose group names no variant. */
   readonly annotations: GraphAnnotations;
+  /** Other options, with the same priority. Only tasks of one message are put in order together. */
+  readonly variants?: readonly GraphAnnotations[];
   /** Seconds within which graphs share a generation. */
   readonly fifo_timeout: number;
 }
@@ -285,8 +292,14 @@ export function takesResults({ groups }: UpdateGraph): boolean { // hot: per bat
 
 function parseUpdateGraph(message: RawMessage): UpdateGraph | PickledGraph {
   if ("expr_ser" in message) return parsePickledGraph(message);
+  const annotations = checkRecord(message, "annotations");
+  checkAnnotations(annotations);
+  const variants = message["variants"] === undefined ? undefined : checkVariants(message, annotations);
   for (const group of checkArray(message, "groups")) {
-    const { function: hash, tasks } = (group ?? {}) as RawMessage;
+    const { function: hash, tasks, variant } = (group ?? {}) as RawMessage;
+    if (variant !== undefined && (typeof variant !== "number" || variants?.[variant] === undefined)) {
+      throw new MessageError(`Cannot handle "update-graph": a "variant" is no index of "variants"`);
+    }
     const raw = { op: "update-graph", function: hash, tasks }; // no spread: see `internal/specimens.ts`
     checkName(raw, "function");
     for (const row of checkArray(raw, "tasks")) {
@@ -301,10 +314,22 @@ function parseUpdateGraph(message: RawMessage): UpdateGraph | PickledGraph {
     }
   }
   checkBodies(message);
-  checkAnnotations(checkRecord(message, "annotations"));
   checkNumber(message, "fifo_timeout");
   numberOf(message);
   return message as unknown as UpdateGraph;
+}
+
+function checkVariants(message: RawMessage, { priority }: RawMessage): readonly unknown[] {
+  const variants = checkArray(message, "variants");
+  for (const variant of variants) {
+    if (variants.length > VARIANTS_MAX || !isRecord(variant) || variant["priority"] !== priority) {
+      throw new MessageError(
+        `Cannot handle "update-graph": "variants" must be at most ${VARIANTS_MAX} maps with the graph's priority`,
+      );
+    }
+    checkAnnotations(variant);
+  }
+  return variants;
 }
 
 /** Workers that a graph can name: they are looked through for each task. */

@@ -9,6 +9,7 @@
 import { KeyTable } from "../internal/key_table.ts";
 import { Edges } from "../internal/order/edges.ts";
 import { frugalOrder } from "../internal/order/frugal_order.ts";
+import { keepSpecimen } from "../internal/specimens.ts";
 import { isRecord, type RawMessage } from "./common.ts";
 
 /** Number of tasks or keys in a part, if no other size is asked for. */
@@ -155,11 +156,12 @@ function* cutGraph(
 ): Parts {
   yield* cutList({ ...message, groups: [] }, "functions", functions, size);
   const rows: RawRow[] = [];
-  const hashes: unknown[] = [];
+  const sources: RawMessage[] = []; // the group of each row
   let edges = 0;
   // One loop: V8 deoptimized at each end of an inner one, and there can be a group for each row.
   for (let group = 0, at = 0; group < groups.length;) {
-    const { function: hash, tasks } = groups[group] as { function: unknown; tasks: readonly unknown[] };
+    const source = groups[group] as RawMessage;
+    const tasks = source["tasks"] as readonly unknown[];
     if (at === tasks.length) {
       group++;
       at = 0;
@@ -170,30 +172,52 @@ function* cutGraph(
     const references = row[2];
     if (Array.isArray(references)) edges += references.length;
     rows.push(row);
-    hashes.push(hash);
+    sources.push(source);
     if (rows.length % ROWS_AT_ONCE === 0) yield undefined;
   }
   const order = edges > 0 ? yield* orderOf(rows, edges) : undefined; // else it is that of the message
   for (let start = 0; start < rows.length; start += size) {
-    const part: { readonly function: unknown; readonly tasks: RawRow[] }[] = [];
-    const byFunction = new Map<unknown, RawRow[]>();
-    let hash: unknown;
-    let tasks: RawRow[] | undefined;
+    const part = new PartGroups(mayRegroup);
     for (let i = start; i < Math.min(start + size, rows.length); i++) {
       const index = order?.[i] ?? i;
-      if (tasks === undefined || hashes[index] !== hash) {
-        hash = hashes[index];
-        tasks = mayRegroup ? byFunction.get(hash) : undefined;
-        if (tasks === undefined) {
-          byFunction.set(hash, tasks = []);
-          part.push({ function: hash, tasks });
-        }
-      }
-      tasks.push(rows[index] as RawRow);
+      part.add(rows[index] as RawRow, sources[index] as RawMessage);
     }
-    yield { ...message, groups: part, functions: [] };
+    yield { ...message, groups: part.groups, functions: [] };
   }
 }
+
+/** A group of a graph that was not checked. */
+interface RawGroup {
+  readonly function: unknown;
+  readonly tasks: RawRow[];
+  readonly variant?: unknown;
+}
+
+/** The groups of one part, while rows are added. */
+class PartGroups {
+  readonly groups: RawGroup[] = [];
+  /** The last group of each function, if rows may join an earlier one than the last of all. */
+  readonly #byFunction: Map<unknown, RawGroup> | undefined;
+  #current: RawGroup | undefined = undefined;
+
+  constructor(mayRegroup: boolean) {
+    this.#byFunction = mayRegroup ? new Map() : undefined;
+  }
+
+  /** Adds a row with the function and the options of the group that it came in. */
+  add(row: RawRow, { function: hash, variant }: RawMessage): void { // hot: per task
+    let group = this.#current?.function === hash ? this.#current : this.#byFunction?.get(hash);
+    if (group === undefined || group.variant !== variant) {
+      group = variant === undefined ? { function: hash, tasks: [] } : { function: hash, tasks: [], variant };
+      this.groups.push(group);
+      this.#byFunction?.set(hash, group);
+    }
+    group.tasks.push(row);
+    this.#current = group;
+  }
+}
+
+keepSpecimen(new PartGroups(true));
 
 /** Returns the indices of rows in the order in which their tasks run. They have `edges` references. */
 function* orderOf(rows: readonly RawRow[], edges: number): Generator<undefined, Uint32Array> {

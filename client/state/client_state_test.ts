@@ -93,7 +93,7 @@ Deno.test("ClientState sends the tasks of one turn as one graph, grouped by func
   assertEquals(bodiesIn(client.flush()), []);
 });
 
-Deno.test("ClientState sends tasks with other annotations as another graph, with equal ones as the same", () => {
+Deno.test("ClientState sends tasks with other annotations as another group, with equal ones as the same", () => {
   const client = new Client();
   client.submit(INC, "a", { priority: 1, workers: ["x"] });
   client.submit(INC, "b", { priority: 1, workers: ["x"] });
@@ -103,18 +103,19 @@ Deno.test("ClientState sends tasks with other annotations as another graph, with
   const graphs = client.flush();
   assertEquals(
     graphs.map((graph) => graph.op === "update-graph" ? graph.groups.map(({ tasks }) => tasks.length) : []),
-    [[2], [1], [1], [1]],
+    [[2, 1, 1, 1]],
   );
+  const groupsSent = () => client.flush().flatMap((sent) => "groups" in sent ? sent.groups : []).length;
   client.submit(INC, "f", { workers: ["x"], allow_other_workers: true });
   client.submit(INC, "g", { workers: ["x"] });
   client.submit(INC, "h", {});
   client.submit(INC, "i", { priority: 2 });
   client.submit(INC, "j", { priority: 2 });
-  assertEquals(client.flush().length, 4);
+  assertEquals(groupsSent(), 4);
   client.submit(INC, "k", { workers: ["x", "y"] });
   client.submit(INC, "l", { workers: ["x", "z"] });
   client.submit(INC, "m", { workers: ["x"] });
-  assertEquals(client.flush().length, 3);
+  assertEquals(groupsSent(), 3);
 });
 
 Deno.test("ClientState sends nothing before the turn is over, and says that it waits", () => {

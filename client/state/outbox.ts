@@ -9,17 +9,19 @@
 
 import { assert } from "../../internal/assert.ts";
 import { KeyTable } from "../../internal/key_table.ts";
-import type {
-  CancelKeys,
-  ClientDesiresKeys,
-  ClientReleasesKeys,
-  ClientStreamMessage,
-  GraphAnnotations,
-  TaskRow,
-  UpdateData,
-  UpdateGraph,
+import {
+  type CancelKeys,
+  type ClientDesiresKeys,
+  type ClientReleasesKeys,
+  type ClientStreamMessage,
+  type GraphAnnotations,
+  type TaskGroupRows,
+  type TaskRow,
+  type UpdateData,
+  type UpdateGraph,
+  VARIANTS_MAX,
 } from "../../messages/client_scheduler.ts";
-import type { FunctionHash, Key } from "../../messages/common.ts";
+import { isRecord, type Key } from "../../messages/common.ts";
 import type { HashedBody } from "../../messages/run_spec.ts";
 import type { CoordinationMessage } from "../../messages/coordination.ts";
 import type { FunctionBody } from "./stimulus.ts";
@@ -32,8 +34,9 @@ const PASSED_MAX = 1000;
 
 /** {@linkcode UpdateGraph} while rows are added to it. */
 interface GrowingGraph extends UpdateGraph {
-  readonly groups: { readonly function: FunctionHash; readonly tasks: TaskRow[] }[];
+  readonly groups: (TaskGroupRows & { readonly tasks: TaskRow[] })[];
   readonly functions: HashedBody[];
+  variants?: GraphAnnotations[];
 }
 
 /** {@linkcode ClientReleasesKeys} while keys are added to it. */
@@ -85,12 +88,18 @@ export class Outbox {
    */
   // hot: per task
   addTask(fn: FunctionBody, row: TaskRow, annotations: GraphAnnotations, hasBody: boolean): void {
-    const graph = this.#graphWith(annotations);
+    let graph = this.#graph ?? this.#newGraph(annotations);
+    let variant: number | undefined;
+    if (!isSameData(graph.annotations, annotations)) {
+      variant = this.mayMixCallers ? variantIn(graph, annotations) : undefined;
+      if (variant === undefined) graph = this.#newGraph(annotations);
+    }
     assert(graph === this.#messages.at(-1), "Tasks are added to the last message only");
     if (!hasBody) graph.functions.push([fn.hash, fn.body]);
     const group = graph.groups.at(-1);
-    if (group?.function === fn.hash) group.tasks.push(row);
-    else graph.groups.push({ function: fn.hash, tasks: [row] });
+    if (group?.function === fn.hash && group.variant === variant) group.tasks.push(row);
+    else if (variant === undefined) graph.groups.push({ function: fn.hash, tasks: [row] });
+    else graph.groups.push({ function: fn.hash, tasks: [row], variant });
     if (this.#release !== undefined) this.#noteBehind(row);
   }
 
@@ -214,8 +223,7 @@ export class Outbox {
     return messages;
   }
 
-  #graphWith(annotations: GraphAnnotations): GrowingGraph {
-    if (this.#graph !== undefined && isSame(this.#graph.annotations, annotations)) return this.#graph;
+  #newGraph(annotations: GraphAnnotations): GrowingGraph {
     const graph: GrowingGraph = {
       op: "update-graph",
       groups: [],
@@ -230,15 +238,25 @@ export class Outbox {
   }
 }
 
-/** Whether two sets of annotations are equal. Usually they are the same object. */
-function isSame(a: GraphAnnotations, b: GraphAnnotations): boolean {
-  if (a === b) return true;
-  // No list of names: a task would run with the options of its neighbour for one that is missing there.
-  const names = Object.keys(a) as (keyof GraphAnnotations)[];
-  return names.length === Object.keys(b).length &&
-    names.every((name) => name in b && (a[name] === b[name] || areSameLists(a[name], b[name])));
+/** Returns the index of annotations among a graph's variants, and adds them; undefined if they don't fit. */
+function variantIn(graph: GrowingGraph, annotations: GraphAnnotations): number | undefined {
+  if (annotations.priority !== graph.annotations.priority) return undefined;
+  const variants = graph.variants ??= [];
+  const same = variants.indexOf(annotations);
+  const index = same >= 0 ? same : variants.findIndex((variant) => isSameData(variant, annotations));
+  if (index >= 0) return index;
+  return variants.length < VARIANTS_MAX ? variants.push(annotations) - 1 : undefined;
 }
 
-function areSameLists(a: unknown, b: unknown): boolean {
-  return Array.isArray(a) && Array.isArray(b) && a.length === b.length && a.every((item, i) => item === b[i]);
+/** Whether two annotations, or parts of them, are equal. They hold only what JSON can. */
+function isSameData(a: unknown, b: unknown): boolean { // hot: per task
+  if (a === b) return true;
+  if (Array.isArray(a)) {
+    return Array.isArray(b) && a.length === b.length && a.every((item, i) => isSameData(item, b[i]));
+  }
+  if (!isRecord(a) || !isRecord(b)) return false;
+  // No list of names: a task would run with the options of its neighbour for one that is missing there.
+  const names = Object.keys(a);
+  return names.length === Object.keys(b).length &&
+    names.every((name) => Object.hasOwn(b, name) && isSameData(a[name], b[name]));
 }

@@ -1,10 +1,19 @@
 import { assertEquals } from "@std/assert";
-import type { GraphAnnotations, TaskRow } from "../../messages/client_scheduler.ts";
+import type { GraphAnnotations, TaskRow, UpdateGraph } from "../../messages/client_scheduler.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import type { RetryPolicy } from "../../messages/retry_policy.ts";
 import { Outbox } from "./outbox.ts";
 
 const fn = { hash: "aa" as FunctionHash, body: new Uint8Array([1]) };
+
+/** Adds a task with each of `given`. Returns the options of the tasks of each graph. */
+function optionsSent(given: readonly GraphAnnotations[], tellsNumbers = true): unknown[][] {
+  const outbox = new Outbox(tellsNumbers);
+  for (const annotations of given) outbox.addTask(fn, [] as unknown as TaskRow, annotations, true);
+  return (outbox.take() as UpdateGraph[]).map(({ groups, annotations, variants }) =>
+    groups.flatMap(({ tasks, variant = -1 }) => tasks.map(() => variants?.[variant] ?? annotations))
+  );
+}
 
 Deno.test("Outbox gives no task an annotation of its neighbour, whichever that is", () => {
   const all: Required<GraphAnnotations> = {
@@ -12,11 +21,17 @@ Deno.test("Outbox gives no task an annotation of its neighbour, whichever that i
     ...{ retry_policy: {} as RetryPolicy, actor: true, timeout: 1, permissions: {}, own: { a: 1 } },
   };
   for (const [name, value] of Object.entries(all)) {
-    const outbox = new Outbox(true);
     const given = [{}, { [name]: value }, {}];
-    for (const annotations of given) outbox.addTask(fn, [] as unknown as TaskRow, annotations, true);
-    assertEquals(outbox.take().map((graph) => graph.op === "update-graph" && graph.annotations), given);
+    const apart = given.map((annotations) => [annotations]);
+    assertEquals(optionsSent(given), name === "priority" ? apart : [given]);
+    assertEquals(optionsSent(given, false), apart, "for Dask's scheduler");
   }
+});
+
+Deno.test("Outbox puts up to 16 different sets of options into one graph, however often each comes", () => {
+  const options = (kinds: number) => Array.from({ length: 32 }, (_, i) => ({ own: { ids: [i % kinds] } }));
+  assertEquals(optionsSent(options(16)), [options(16)]);
+  assertEquals(optionsSent(options(32)), [options(32).slice(0, 16), options(32).slice(16)]);
 });
 
 /**

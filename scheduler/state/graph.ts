@@ -13,10 +13,11 @@ import {
   type GraphAnnotations,
   takesResults,
   taskCount,
+  type TaskGroupRows,
   type TaskRow,
   type UpdateGraph,
 } from "../../messages/client_scheduler.ts";
-import { EMPTY, type FunctionHash, type Key } from "../../messages/common.ts";
+import { EMPTY, type Key } from "../../messages/common.ts";
 import type { RunSpec } from "../../messages/run_spec.ts";
 import { Pickled } from "../../protocol/serialized.ts";
 import type { ClientState } from "./client_state.ts";
@@ -61,7 +62,7 @@ export function addTasks(m: SchedulerMachine, cs: ClientState, message: UpdateGr
   const tasks = takesResults(message) ? addLinked(m, cs, message) : addAlone(m, cs, message);
   if (tasks.known.length > 0) {
     beginGeneration(m, message.fifo_timeout);
-    tellIgnoredOptions(m, cs, message.annotations, tasks.known);
+    tellIgnoredOptions(m, cs, message, tasks.known);
   }
   for (const ts of tasks.known) if (ts.hasLostDependencies) linkAgain(m, ts);
   return tasks;
@@ -75,20 +76,20 @@ function addAlone(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): G
   const [created, known]: [TaskState[], TaskState[]] = [[], []];
   const { sequence } = m;
   let maker: TaskMaker | undefined; // a graph of which nothing is taken begins no generation
-  for (const { function: hash, tasks } of message.groups) {
-    const refusal = m.extensions.refusal(hash);
-    for (const row of tasks) { // hot: per task
+  for (const group of message.groups) {
+    const refusal = m.extensions.refusal(group.function);
+    for (const row of group.tasks) { // hot: per task
       const ts = m.tasks.get(row[0]);
       if (ts === undefined && refusal === "") {
         maker ??= new TaskMaker(m, cs, message);
-        created.push(maker.make(hash, row, created.length));
+        created.push(maker.make(group, row, created.length));
       } else if (ts === undefined) m.outbox.cancelKey(cs, row[0], refusal);
       else if (ts.sequence < sequence) known.push(ts); // else it is twice in this message
     }
   }
   maker?.end(created);
-  const group = created[0]?.group;
-  if (group !== undefined && message.more === true && message.groups.length === 1) group.isLarge = true;
+  const first = created[0];
+  if (first !== undefined && message.more === true && message.groups.length === 1) first.group.isLarge = true;
   tellRedefined(m, cs, message, known);
   return { created, known };
 }
@@ -116,13 +117,13 @@ function collectRows(
   byKey: KeyTable<Key, GraphRow>,
 ): GraphRow[] {
   const rows: GraphRow[] = [];
-  for (const { function: hash, tasks } of message.groups) {
-    const refusal = m.extensions.refusal(hash);
-    for (const row of tasks) {
+  for (const group of message.groups) {
+    const refusal = m.extensions.refusal(group.function);
+    for (const row of group.tasks) {
       const ts = m.tasks.get(row[0]);
       if (ts !== undefined) known.push(ts);
       else if (!byKey.has(row[0])) {
-        const made = new GraphRow(hash, row, refusal);
+        const made = new GraphRow(group, row, refusal);
         byKey.set(row[0], made);
         rows.push(made);
       }
@@ -171,10 +172,12 @@ class TaskMaker {
   readonly #m: SchedulerMachine;
   readonly #place: Place;
   readonly #details: TaskDetails;
+  readonly #variants: readonly TaskDetails[] | undefined;
   /** Number of places that the tasks take up; refused ones can leave gaps between them. */
   #count = 0;
 
-  constructor(m: SchedulerMachine, cs: ClientState, { annotations, fifo_timeout: timeout }: UpdateGraph) {
+  constructor(m: SchedulerMachine, cs: ClientState, message: UpdateGraph) {
+    const { annotations, variants, fifo_timeout: timeout } = message;
     const { priority } = annotations;
     // No negative zero, which takes more memory.
     const urgency = priority === undefined ? m.turns.urgencyOf(cs) : priority === 0 ? 0 : -priority;
@@ -182,23 +185,28 @@ class TaskMaker {
     this.#m = m;
     this.#place = m.turns.place(cs, urgency, { generation, isJoined: false });
     this.#details = detailsOf(cs, annotations);
+    this.#variants = variants?.map((variant) => detailsOf(cs, variant));
   }
 
   /** Makes the task with the number `order` in the graph. */
-  make(hash: FunctionHash, [key, args, references]: TaskRow, order: number): TaskState { // hot: per task
+  make(rows: TaskGroupRows, [key, args, references]: TaskRow, order: number): TaskState { // hot: per task
+    const { function: hash, variant } = rows;
+    const details = variant === undefined ? this.#details : this.#variants?.[variant];
+    assert(details !== undefined, "A task names options that its graph lacks");
     assert(order >= 0, "A task is made that has no place in the order");
     if (order >= this.#count) this.#count = order + 1;
     const { groups } = this.#m;
     const isPython = args instanceof Pickled;
     const spec: RunSpec = isPython ? args : [hash, args, references];
     const group = isPython ? groups.ofName(key) : groups.ofFunction(hash, key);
-    return this.#m.addTask(key, spec, group, this.#place.priority(order), this.#details);
+    return this.#m.addTask(key, spec, group, this.#place.priority(order), details);
   }
 
   /** These are all. */
   end(created: readonly TaskState[]): void {
     this.#place.occupy(this.#count);
-    if (this.#details.annotations["span"] !== undefined) joinSpans(this.#m, created, []);
+    const mayHaveSpans = this.#variants !== undefined || this.#details.annotations["span"] !== undefined;
+    if (mayHaveSpans) joinSpans(this.#m, created, []);
   }
 }
 
@@ -212,7 +220,7 @@ function createTasks(
   const created: TaskState[] = [];
   for (const row of rows) {
     assert(row.refusal === "", "A task is made that was refused");
-    created.push(row.task = maker.make(row.hash, row.row, row.order));
+    created.push(row.task = maker.make(row.group, row.row, row.order));
   }
   maker.end(created);
   for (const { task, dependencies, row: [, , references] } of rows) {

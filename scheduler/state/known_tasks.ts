@@ -49,6 +49,23 @@ export function tellRedefined(
 export function tellIgnoredOptions(
   m: SchedulerMachine,
   cs: ClientState,
+  { groups, annotations, variants }: UpdateGraph,
+  known: readonly TaskState[],
+): void {
+  if (variants === undefined) return compareOptions(m, cs, annotations, known);
+  const asked = new Map<Key, GraphAnnotations | undefined>();
+  for (const { variant, tasks } of groups) {
+    if (variant === undefined) continue;
+    for (const [key] of tasks) asked.set(key, variants[variant]);
+  }
+  for (const [options, tasks] of Map.groupBy(known, ({ key }) => asked.get(key) ?? annotations)) {
+    compareOptions(m, cs, options, tasks);
+  }
+}
+
+function compareOptions(
+  m: SchedulerMachine,
+  cs: ClientState,
   asked: GraphAnnotations,
   known: readonly TaskState[],
 ): void {

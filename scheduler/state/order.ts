@@ -10,7 +10,7 @@ import { Edges } from "../../internal/order/edges.ts";
 import { frugalOrderAtOnce } from "../../internal/order/frugal_order.ts";
 import { keepSpecimen } from "../../internal/specimens.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
-import type { TaskRow } from "../../messages/client_scheduler.ts";
+import type { TaskGroupRows, TaskRow } from "../../messages/client_scheduler.ts";
 import type { TaskState } from "./task_state.ts";
 
 /** Shared by rows that depend on no other. */
@@ -20,8 +20,8 @@ const NO_ROWS: readonly GraphRow[] = [];
 export class GraphRow {
   /** Its key. */
   readonly key: Key;
-  /** Its function. */
-  readonly hash: FunctionHash;
+  /** Its function and its options. */
+  readonly group: TaskGroupRows;
   /** As it was sent. */
   readonly row: TaskRow;
   /** Dependencies that are new tasks of the graph, too. */
@@ -41,9 +41,9 @@ export class GraphRow {
   /** What was made of it; null if nothing was. */
   task: TaskState | null = null;
 
-  constructor(hash: FunctionHash, row: TaskRow, refusal: string) {
+  constructor(group: TaskGroupRows, row: TaskRow, refusal: string) {
     this.key = row[0];
-    this.hash = hash;
+    this.group = group;
     this.row = row;
     this.refusal = refusal;
   }
@@ -55,7 +55,9 @@ export class GraphRow {
   }
 }
 
-keepSpecimen(new GraphRow("" as FunctionHash, ["" as Key, new Uint8Array(), []], ""));
+keepSpecimen(
+  new GraphRow({ function: "" as FunctionHash, tasks: [] }, ["" as Key, new Uint8Array(), []], ""),
+);
 
 /**
  * Sets the position of each row, and refuses rows that depend on themselves or on refused rows.

@@ -9,7 +9,7 @@ import { GraphRow, orderRows } from "./order.ts";
 /** Rows of a graph, given as the numbers of the rows before each that it depends on. */
 function rowsOf(graph: readonly (readonly number[])[]): GraphRow[] {
   const rows = graph.map((_, i) =>
-    new GraphRow("f" as FunctionHash, [`${i}` as Key, new Uint8Array(), []], "")
+    new GraphRow({ function: "f" as FunctionHash, tasks: [] }, [`${i}` as Key, new Uint8Array(), []], "")
   );
   graph.forEach((inputs, i) => {
     for (const input of inputs) rows[i]?.addDependency(rows[input] as GraphRow);

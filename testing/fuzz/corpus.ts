@@ -163,9 +163,10 @@ function ownMessages(): unknown[] {
       groups: [{
         function: HASHES[0],
         tasks: [["inc-1", args, []], ["inc-2", args, [["inc-1", 1, "rows", 0]]]],
-      }],
+      }, { function: HASHES[0], tasks: [["inc-3", args, []]], variant: 0 }],
       functions: [[HASHES[0], BODIES[0]]],
       annotations: { priority: 1, own: { team: "a" } },
+      variants: [{ priority: 1, retries: 1 }],
       fifo_timeout: 0.1,
       number: 1,
     }],
