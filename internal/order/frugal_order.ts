@@ -15,6 +15,8 @@ const FEW = 10;
 const FAR_FEWER = 2;
 /** A task with more inputs collects results. These are held in any order, and are often small. */
 const COLLECTOR_INPUTS = 10;
+/** A result with more users may be cut into pieces by them, and be far larger than each. */
+const FEW_USERS = 4;
 /** Number of tasks that are put in order between two pauses. */
 const TASKS_AT_ONCE = 10_000;
 
@@ -36,8 +38,13 @@ export function heldResults(inputs: Edges, order: Uint32Array): HeldResults {
   return { all, passing: needed > COLLECTOR_INPUTS ? peakOf(inputs, order, COLLECTOR_INPUTS) : all, needed };
 }
 
-/** Goes backwards, so that the last use of a result is met first. Tasks wider than `widest` hold nothing. */
-function peakOf(inputs: Edges, order: Uint32Array, widest: number): number {
+/**
+ * Goes backwards, so that the last use of a result is met first.
+ *
+ * @param widest Tasks with more inputs hold none.
+ * @param users If given, only results with many users count.
+ */
+function peakOf(inputs: Edges, order: Uint32Array, widest: number, users?: Edges): number {
   const isUsed = new Uint8Array(order.length);
   let held = 0;
   let peak = 0;
@@ -46,8 +53,9 @@ function peakOf(inputs: Edges, order: Uint32Array, widest: number): number {
     const count = inputs.count(task);
     for (let i = 0; i < count && count <= widest; i++) {
       const input = inputs.at(task, i);
-      if (isUsed[input] === 0) held++;
+      if (isUsed[input] === 1 || (users !== undefined && users.count(input) <= FEW_USERS)) continue;
       isUsed[input] = 1;
+      held++;
     }
     peak = Math.max(peak, held);
     if (isUsed[task] === 1) held--;
@@ -72,15 +80,22 @@ export function* frugalOrder(
   const hidesMany = before.needed > COLLECTOR_INPUTS && before.passing > few;
   if (before.all <= Math.max(few, FAR_FEWER * before.needed) && !hidesMany) return submitted;
   yield;
-  const [order, held] = yield* bestWalk(inputs, submitted);
+  const users = inputs.reversed(submitted);
+  const [order, held] = yield* bestWalk(inputs, users, submitted);
   const isBetter = held.all * FAR_FEWER <= before.all ||
     (hidesMany && held.passing * FAR_FEWER <= before.passing && held.all <= before.all + FEW);
-  return isBetter ? order : submitted;
+  if (!isBetter) return submitted;
+  // A shuffle holds few pieces if it keeps all its inputs. But then it reads each again for each output.
+  const widelyUsed = (tasks: Uint32Array) => peakOf(inputs, tasks, before.needed, users);
+  return widelyUsed(order) > Math.max(FEW, FAR_FEWER * widelyUsed(submitted)) ? submitted : order;
 }
 
 /** Detours help some graphs and harm others, so both ways are tried. */
-function* bestWalk(inputs: Edges, submitted: Uint32Array): Generator<undefined, [Uint32Array, HeldResults]> {
-  const users = inputs.reversed(submitted);
+function* bestWalk(
+  inputs: Edges,
+  users: Edges,
+  submitted: Uint32Array,
+): Generator<undefined, [Uint32Array, HeldResults]> {
   const winding = new Walk(inputs, users, submitted, true);
   const first = yield* finish(winding, inputs);
   if (!winding.tookDetour) return [winding.order, first];

@@ -59,6 +59,13 @@ Deno.test("frugalOrder keeps the order of submission if that holds few results, 
   }
 });
 
+Deno.test("frugalOrder leaves a shuffle as it is: column by column, it would read each input again and again", () => {
+  const cuts = range(20).flatMap((row) => [[], ...range(20).map(() => [21 * row])]);
+  const joins = range(20, 1).map((column) => range(20).map((row) => 21 * row + column));
+  const [inputs, submitted] = submit([...cuts, ...joins]);
+  assert(frugalOrderAtOnce(inputs, submitted) === submitted);
+});
+
 Deno.test("frugalOrder uses inputs up although a last task collects all results", () => {
   assertEquals(heldAfterOrdering([...zip(100), [...range(100, 200), 0]]).passing, 2);
 });
