@@ -16,6 +16,7 @@ import { MemoryGuard, type MemoryGuardParts } from "./memory_guard.ts";
 import { machineMemory, parseMemoryLimit } from "./memory_limit.ts";
 import { type MemoryThresholds, TRANSFER_SHARE } from "./memory_pressure.ts";
 import { MemoryStore } from "./memory_store.ts";
+import { mayReuseMemory, trimWhenQuiet } from "./reused_memory.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import type { Store } from "./store.ts";
@@ -55,6 +56,7 @@ export class WorkerMemory implements AsyncDisposable {
   readonly #scope: Scope | undefined;
   readonly #trimmer: Trimmer;
   #guard: MemoryGuard | undefined;
+  #stopTrims: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
   private constructor(
@@ -134,6 +136,10 @@ export class WorkerMemory implements AsyncDisposable {
   ): void {
     const { store, limit } = this;
     const terminate = hasNanny ? this.#settings.terminate : Infinity;
+    if (hasNanny && mayReuseMemory(limit)) {
+      const room = () => (limit || Infinity) * terminate - does.used();
+      this.#stopTrims = trimWhenQuiet(this.#clock, () => this.#trimmer.trim(room()));
+    }
     if (limit === 0) return;
     this.#guard = new MemoryGuard({
       clock: this.#clock,
@@ -159,6 +165,7 @@ export class WorkerMemory implements AsyncDisposable {
 
   async #close(): Promise<void> {
     this.#guard?.[Symbol.dispose]();
+    this.#stopTrims?.();
     this.#trimmer[Symbol.dispose]();
     await this.#scope?.close();
     if (!(this.store instanceof SpillingStore)) return;
