@@ -9,6 +9,7 @@ import time
 from datetime import datetime
 
 import numpy
+from dask import delayed
 from distributed import Client, Lock, Queue, wait, worker_client
 from distributed.security import Security
 
@@ -215,6 +216,17 @@ async def urgent(client, count, start):
 
 async def run(client, count, start):
     return sum([len(await client.run(lambda: 1)) for _ in range(count)]) == 2 * count
+
+
+async def arrays(client, count, start):
+    def total(i):
+        array = delayed(numpy.full)(1_000_000, float(i))
+        for _ in range(3):
+            array = delayed(numpy.add)(array, 1)
+        return delayed(numpy.sum)(array)
+
+    sums = await client.gather(client.compute([total(i) for i in range(count)]))
+    return sums == [(i + 3) * 1_000_000 for i in range(count)]
 
 
 async def spill(client, count, start):

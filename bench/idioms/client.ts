@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type Actor, type Client, type Future, wait, workerClient } from "../../mod.ts";
+import { type Actor, type Client, delayed, type Future, wait, workerClient } from "../../mod.ts";
 import { connectByArguments } from "../connect.ts";
 
 /** Does something `count` times. What it does before it calls `start` is not timed. */
@@ -200,6 +200,21 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     let answers = 0;
     for (let i = 0; i < count; i++) answers += Object.keys(await client.run(() => 1)).length;
     return answers === 2 * count;
+  },
+  async arrays(client, count) {
+    const make = delayed((i: number) => new Float64Array(1_000_000).fill(i), { pure: false });
+    const increase = delayed((array: Float64Array) => {
+      const next = new Float64Array(array.length);
+      for (let i = 0; i < array.length; i++) next[i] = array[i] as number + 1;
+      return next;
+    });
+    const total = delayed((array: Float64Array) => {
+      let sum = 0;
+      for (let i = 0; i < array.length; i++) sum += array[i] as number;
+      return sum;
+    });
+    const sums = client.compute(indices(count).map((i) => total(increase(increase(increase(make(i)))))));
+    return (await client.gather(sums)).every((sum, i) => sum === (i + 3) * 1_000_000);
   },
   async spill(client, count) {
     const firsts = bytesOf(client, count, 2 ** 20);

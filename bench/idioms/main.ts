@@ -37,6 +37,7 @@ const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] 
   ["actor", 500, "calls of an actor, one after the other"],
   ["weights", 100, "tasks that each fetch 1 MB from an actor, and send it as much"],
   ["run", 100, "calls of `client.run`, one after the other, after the first"],
+  ["arrays", 100, "arrays of 8 MB, each made, increased three times and added up; workers with 4 GiB"],
   ["spill", 1200, "results of 1 MiB, most of them written to disk and read again"],
 ];
 
@@ -50,14 +51,23 @@ const rounds = wholeNumber("rounds", text["rounds"] ?? "3", 1, 100);
 await using certificates = await makeCertificates();
 const python = await pythonWithDask();
 const [loadBefore = 0] = Deno.loadavg();
-const memory = { limit: "500MiB", folder: certificates.folder };
-const common = { protocol: "tls", certificates, python, nannies: true, memory } as const;
-await using theirs = await startCluster({ kind: "python", ...common });
-await using ours = await startCluster({ kind: "deno", ...common });
+const common = { protocol: "tls", certificates, python, nannies: true } as const;
+
+/** Starts a cluster of each kind, whose workers have this memory limit. */
+async function startBoth(stack: AsyncDisposableStack, limit: string): Promise<[Cluster, Cluster]> {
+  const options = { ...common, memory: { limit, folder: certificates.folder } };
+  const theirs = stack.use(await startCluster({ kind: "python", ...options }));
+  return [theirs, stack.use(await startCluster({ kind: "deno", ...options }))];
+}
+
+await using forAll = new AsyncDisposableStack();
+const small = await startBoth(forAll, "500MiB");
 
 const lines = ["| what | Python Dask | here | better by |", "|---|--:|--:|--:|"];
 for (const [name, count, what] of IDIOMS) {
   if (text["only"] !== undefined && text["only"] !== name) continue;
+  await using forOne = new AsyncDisposableStack();
+  const [theirs, ours] = name === "arrays" ? await startBoth(forOne, "4GiB") : small;
   const seconds = (cluster: Cluster, program: string) =>
     printedBy<number>({ command: [...cluster.clientCommand(`idioms/${program}`), name, String(count)] });
   const [dask, here]: [number[], number[]] = [[], []];
