@@ -39,3 +39,10 @@ Deno.test("FlushTiming ends its wait if the program computes between microtasks"
   for (; now < 1000; now += 25) await undefined;
   assertEquals(flushedAt, 25);
 });
+
+Deno.test("FlushTiming holds nothing back if it may not wait", async () => {
+  let flushes = 0;
+  const timing = new FlushTiming(() => 0, () => flushes++);
+  for (let i = 0; i < 6; i++) await timing.request(0, false);
+  assertEquals(flushes, 6);
+});

@@ -35,6 +35,7 @@ const TARGET: Kind = {
 /**
  * Watches the cluster until the result is disposed of, then writes a report: what ran on which thread, sums
  * by prefix, and the memory of the workers. It is one HTML file that needs neither a network nor a script.
+ * It counts only the runs that the scheduler still has: by default the last 100,000.
  * Works with Dask's own scheduler, too. Source:
  * https://distributed.dask.org/en/stable/diagnosing-performance.html#performance-reports
  *

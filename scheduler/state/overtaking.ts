@@ -9,8 +9,9 @@
  */
 
 import type { SchedulerMachine } from "./machine.ts";
-import { idleOrInTurn, isMovableAnywhere, mayMoveTasks } from "./movable.ts";
+import { isMovableAnywhere, mayMoveTasks, workersInTurn } from "./movable.ts";
 import { noteRecall, secondsToFetch } from "./moving_costs.ts";
+import { MANY_WORKERS } from "./placement.ts";
 import type { Pool } from "./pool.ts";
 import { hasFreeThread, isWorthFetching, spread, SPREAD_SECONDS_MIN } from "./spreading.ts";
 import type { TaskState } from "./task_state.ts";
@@ -133,7 +134,7 @@ function* candidates(
   seconds: number,
 ): Iterable<WorkerState> {
   const resultBytes = ts.dependents.size === 0 ? 0 : ts.group.largestBytes;
-  for (const other of idleOrInTurn(ws.pool)) {
+  for (const other of new Set([...ws.pool.idle.values().take(MANY_WORKERS), ...workersInTurn(ws.pool)])) {
     const isCheap = (shareOfInputs(ts, other) + resultBytes) / m.bandwidth <= TRANSFER_SHARE * seconds;
     if (other !== ws && (isCheap || hasFreeThread(other)) && isWorthFetching(m, ts, other, seconds)) {
       yield other;

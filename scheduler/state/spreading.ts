@@ -9,7 +9,7 @@
  */
 
 import type { SchedulerMachine } from "./machine.ts";
-import { hasPlainInputs, isMovable, isMovableAnywhere, mayMoveTasks, workersInTurn } from "./movable.ts";
+import { isMovable, isMovableAnywhere, mayMoveTasks, workersInTurn } from "./movable.ts";
 import { noteRecall, RECALL_SECONDS_MIN, secondsToFetch } from "./moving_costs.ts";
 import { hasResources, MANY_WORKERS, secondsForResources } from "./placement.ts";
 import type { Pool } from "./pool.ts";
@@ -29,6 +29,11 @@ export const SPREAD_SECONDS_MIN = 0.0002;
 const EXAMINED_MAX = 256;
 /** Shorter tasks stay on a Python worker, which takes some milliseconds to fetch anything. */
 const PYTHON_SECONDS_MIN = 0.01;
+/** Types that Python's workers measure. Others may be huge and count as 48 bytes, or have no pickle. */
+const PYTHON_DATA_TYPES: readonly string[] = [
+  ...["NoneType", "bool", "bytes", "float", "int", "str", "numpy.float64", "numpy.int64", "numpy.ndarray"],
+  ...["pandas.DataFrame", "pandas.Series", "pandas.core.frame.DataFrame", "pandas.core.series.Series"],
+];
 
 /** Returns the worker for a task: `holder`, chosen for its inputs, or one that would begin it earlier. */
 // hot: per task
@@ -110,6 +115,11 @@ function maySpread(m: SchedulerMachine, pool: Pool): boolean {
 function isMovableInPython(m: SchedulerMachine, ts: TaskState): boolean {
   return ts.resources === null && ts.group.prefix.durationAverage >= PYTHON_SECONDS_MIN &&
     hasPlainInputs(m, ts);
+}
+
+/** Whether all inputs of a Python task are known to have a pickle, and about the size that was reported. */
+function hasPlainInputs(m: SchedulerMachine, { dependencies }: TaskState): boolean {
+  return dependencies.list.every((dts) => PYTHON_DATA_TYPES.some((name) => m.hasType(dts, name)));
 }
 
 /** Whether a task takes much longer than its share of the fetches. One fetch serves all tasks that wait. */
