@@ -39,6 +39,8 @@ const LARGE_BYTES = 2 ** 20;
 const FEW_DEPENDENTS = 8;
 /** Inputs with more dependents than that which a task can have, and still count as a link of a chain. */
 const SHARED_INPUTS_MAX = 7;
+/** Workers of this package soon pass smaller results on, if the tasks that take them are spread unevenly. */
+const STAYING_BYTES = 64 * 1024;
 /** Maximum number of inputs of a task that count as partners. */
 const PARTNERS_MAX = 4;
 /** If it takes so many times as long to make a result as to move it, the move does not matter. */
@@ -113,8 +115,17 @@ export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: T
   if (candidate !== undefined && candidate.suspicious > 0) return true;
   const most = ws.pool.runtime === "python" ? pythonTasksPerThread(m, ws, next) : MAX_SHORT_TASKS_PER_THREAD;
   if (busy >= nthreads * most) return true;
-  if (next !== undefined && busy * next.argumentBytes >= AHEAD_BYTES) return true;
+  if (next !== undefined && (busy * next.argumentBytes >= AHEAD_BYTES || hasItsShare(ws, next))) return true;
   return ws.prefixCounts.fills(nthreads, m.workerQueueTime);
+}
+
+/**
+ * Whether a worker has its share of the tasks that are left. Else the first one that reports could get them
+ * all, and with their results all later work on these.
+ */
+function hasItsShare({ busy, nthreads, pool }: WorkerState, { group }: TaskState): boolean { // hot: per task
+  if (group.largestBytes < STAYING_BYTES && pool.runtime === "deno") return false;
+  return busy * pool.nthreads >= (pool.queued.size + (group.counts[State.PROCESSING] ?? 0)) * nthreads;
 }
 
 /**
@@ -142,10 +153,7 @@ function pythonTasksPerThread(m: SchedulerMachine, ws: WorkerState, next: TaskSt
   // As in Dask, chains end before further ones begin.
   if (dependents.list.some((dependent) => isNextInChain(dependent, next))) return 0;
   // One that was full gets many tasks at once later. They are neighbours, whose results are used together.
-  const { notFull, queued, nthreads } = ws.pool;
-  const most = notFull.has(ws) ? MAX_PYTHON_TASKS_PER_THREAD : MAX_PYTHON_TASKS_PER_THREAD / 2;
-  // The first worker that reports must not get all that is left: later tasks run where these results are.
-  return Math.min(most, (queued.size + (counts[State.PROCESSING] ?? 0)) / nthreads);
+  return ws.pool.notFull.has(ws) ? MAX_PYTHON_TASKS_PER_THREAD : MAX_PYTHON_TASKS_PER_THREAD / 2;
 }
 
 /** Whether a task needs only `input`, and perhaps a few results that many tasks share, such as settings. */
