@@ -31,6 +31,8 @@ const FIFO_TIMEOUT = 0.1;
 
 /** Maximum number of keys in the graphs that a release passes. Larger ones are worth their own messages. */
 const PASSED_MAX = 1000;
+/** Options that name more workers have a graph to themselves. If it is too large, no other task fails. */
+const SHARED_NAMES_MAX = 100;
 
 /** {@linkcode UpdateGraph} while rows are added to it. */
 interface GrowingGraph extends UpdateGraph {
@@ -88,13 +90,9 @@ export class Outbox {
    */
   // hot: per task
   addTask(fn: FunctionBody, row: TaskRow, annotations: GraphAnnotations, hasBody: boolean): void {
-    let graph = this.#graph ?? this.#newGraph(annotations);
-    let variant: number | undefined;
-    if (!isSameData(graph.annotations, annotations)) {
-      variant = this.mayMixCallers ? variantIn(graph, annotations) : undefined;
-      if (variant === undefined) graph = this.#newGraph(annotations);
-    }
-    assert(graph === this.#messages.at(-1), "Tasks are added to the last message only");
+    const variant = this.#makeRoomFor(annotations);
+    const graph = this.#graph;
+    assert(graph && graph === this.#messages.at(-1), "Tasks are added to the last message only");
     if (!hasBody) graph.functions.push([fn.hash, fn.body]);
     const group = graph.groups.at(-1);
     if (group?.function === fn.hash && group.variant === variant) group.tasks.push(row);
@@ -223,7 +221,22 @@ export class Outbox {
     return messages;
   }
 
-  #newGraph(annotations: GraphAnnotations): GrowingGraph {
+  /** Makes the last message a graph with these options. Returns their variant, if they are one. */
+  #makeRoomFor(annotations: GraphAnnotations): number | undefined { // hot: per task
+    const graph = this.#graph;
+    if (graph === undefined) return this.#beginGraph(annotations);
+    if (graph.annotations === annotations) return undefined;
+    const { variants = [] } = graph;
+    let index = variants.indexOf(annotations); // usually it is the same object, and comparing can take long
+    if (index < 0) index = variants.findIndex((variant) => isSameData(variant, annotations));
+    if (index >= 0) return index;
+    if (isSameData(graph.annotations, annotations)) return undefined;
+    const fits = this.mayMixCallers && variants.length < VARIANTS_MAX &&
+      mayShare(graph.annotations, annotations);
+    return fits ? (graph.variants = variants).push(annotations) - 1 : this.#beginGraph(annotations);
+  }
+
+  #beginGraph(annotations: GraphAnnotations): undefined {
     const graph: GrowingGraph = {
       op: "update-graph",
       groups: [],
@@ -234,18 +247,12 @@ export class Outbox {
     };
     this.#messages.push(graph);
     this.#graph = graph;
-    return graph;
   }
 }
 
-/** Returns the index of annotations among a graph's variants, and adds them; undefined if they don't fit. */
-function variantIn(graph: GrowingGraph, annotations: GraphAnnotations): number | undefined {
-  if (annotations.priority !== graph.annotations.priority) return undefined;
-  const variants = graph.variants ??= [];
-  const same = variants.indexOf(annotations);
-  const index = same >= 0 ? same : variants.findIndex((variant) => isSameData(variant, annotations));
-  if (index >= 0) return index;
-  return variants.length < VARIANTS_MAX ? variants.push(annotations) - 1 : undefined;
+/** Whether tasks with these different options can be in one graph. */
+function mayShare(a: GraphAnnotations, b: GraphAnnotations): boolean {
+  return a.priority === b.priority && [a, b].every(({ workers = [] }) => workers.length <= SHARED_NAMES_MAX);
 }
 
 /** Whether two annotations, or parts of them, are equal. They hold only what JSON can. */

@@ -68,3 +68,8 @@ Deno.test("Outbox lets no release pass what may need its key", () => {
 Deno.test("Outbox keeps tasks apart for Dask's scheduler, which would cancel all for one", () => {
   assertEquals(messagesOf("-a +x -b +y", false), "-a +x -b +y");
 });
+
+Deno.test("Outbox gives options that name very many workers a graph of their own", () => {
+  const many = { workers: Array.from({ length: 101 }, (_, i) => `${i}`) };
+  assertEquals(optionsSent([{}, many, many, {}]), [[{}], [many, many], [{}]]);
+});

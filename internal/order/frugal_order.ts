@@ -81,7 +81,7 @@ export function* frugalOrder(
   if (before.all <= Math.max(few, FAR_FEWER * before.needed) && !hidesMany) return submitted;
   yield;
   const users = inputs.reversed(submitted);
-  const [order, held] = yield* bestWalk(inputs, users, submitted);
+  const { order, ...held } = yield* bestWalk(inputs, users, submitted);
   const isBetter = held.all * FAR_FEWER <= before.all ||
     (hidesMany && held.passing * FAR_FEWER <= before.passing && held.all <= before.all + FEW);
   if (!isBetter) return submitted;
@@ -90,24 +90,24 @@ export function* frugalOrder(
   return widelyUsed(order) > Math.max(FEW, FAR_FEWER * widelyUsed(submitted)) ? submitted : order;
 }
 
-/** Detours help some graphs and harm others, so both ways are tried. */
-function* bestWalk(
-  inputs: Edges,
-  users: Edges,
-  submitted: Uint32Array,
-): Generator<undefined, [Uint32Array, HeldResults]> {
-  const winding = new Walk(inputs, users, submitted, true);
-  const first = yield* finish(winding, inputs);
-  if (!winding.tookDetour) return [winding.order, first];
-  const straight = new Walk(inputs, users, submitted, false);
-  const second = yield* finish(straight, inputs);
-  const isFirstBetter = first.all + first.passing < second.all + second.passing;
-  return isFirstBetter ? [winding.order, first] : [straight.order, second];
+/** An order, and what it holds. */
+interface Candidate extends HeldResults {
+  readonly order: Uint32Array;
 }
 
-function* finish(walk: Walk, inputs: Edges): Generator<undefined, HeldResults> {
+/** Detours help some graphs and harm others, so both ways are tried. */
+function* bestWalk(inputs: Edges, users: Edges, submitted: Uint32Array): Generator<undefined, Candidate> {
+  const winding = new Walk(inputs, users, submitted, true);
+  const first = yield* finish(winding, inputs);
+  if (!winding.tookDetour) return first;
+  const second = yield* finish(new Walk(inputs, users, submitted, false), inputs);
+  return first.all + first.passing < second.all + second.passing ? first : second;
+}
+
+function* finish(walk: Walk, inputs: Edges): Generator<undefined, Candidate> {
   do yield; while (walk.advance(TASKS_AT_ONCE));
-  return heldResults(inputs, walk.order);
+  const order = walk.order();
+  return { order, ...heldResults(inputs, order) };
 }
 
 /** As {@linkcode frugalOrder}, without pauses: for small graphs. */

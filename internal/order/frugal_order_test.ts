@@ -23,7 +23,7 @@ function walk(graph: GraphShape, takesDetours: boolean): number[] {
   const [inputs, submitted] = submit(graph);
   const walk = new Walk(inputs, inputs.reversed(submitted), submitted, takesDetours);
   while (walk.advance(7));
-  return [...walk.order];
+  return [...walk.order()];
 }
 
 function heldAfterOrdering(graph: GraphShape) {
@@ -64,6 +64,12 @@ Deno.test("frugalOrder leaves a shuffle as it is: column by column, it would rea
   const joins = range(20, 1).map((column) => range(20).map((row) => 21 * row + column));
   const [inputs, submitted] = submit([...cuts, ...joins]);
   assert(frugalOrderAtOnce(inputs, submitted) === submitted);
+});
+
+Deno.test("frugalOrder keeps unrelated work before a graph of which only one input was submitted earlier", () => {
+  const stores = range(50).map((i) => [3 + i, 53 + i, 0]);
+  const order = frugalOrderAtOnce(...submit([[], [], [1], ...roots(100), ...stores]));
+  assertEquals([...order.subarray(0, 6)], [1, 2, 0, 3, 53, 103]);
 });
 
 Deno.test("frugalOrder uses inputs up although a last task collects all results", () => {

@@ -18,18 +18,22 @@ const NONE = -1;
 
 /** One walk through a graph without cycles. */
 export class Walk {
-  /** The tasks in their new order, when the walk has ended. */
-  readonly order: Uint32Array;
   /** Whether it has taken a detour. */
   tookDetour = false;
   readonly #inputs: Edges;
   readonly #users: Edges;
   readonly #submitted: Uint32Array;
   readonly #takesDetours: boolean;
-  /** Number of tasks in `order`, and of those in `#submitted` that the walk has set out for. */
+  /** The tasks that are done, in their order. */
+  readonly #walked: Uint32Array;
+  /** Number of those, and of those in `#submitted` that the walk has set out for. */
   #placed = 0;
   #begun = 0;
   readonly #isDone: Uint8Array;
+  /** Where the present component begins in `#walked`. All tasks that are connected follow each other. */
+  #component = 0;
+  /** The same for each task that is done. */
+  readonly #componentOf: Uint32Array;
   /** For each task, the number of its inputs and of its users that are done. */
   readonly #inputsDone: Uint32Array;
   readonly #usersDone: Uint32Array;
@@ -56,8 +60,9 @@ export class Walk {
     this.#users = users;
     this.#submitted = submitted;
     this.#takesDetours = takesDetours;
-    this.order = new Uint32Array(length);
+    this.#walked = new Uint32Array(length);
     this.#isDone = new Uint8Array(length);
+    this.#componentOf = new Uint32Array(length);
     this.#inputsDone = new Uint32Array(length);
     this.#usersDone = new Uint32Array(length);
     this.#inputAt = new Uint32Array(length);
@@ -66,9 +71,28 @@ export class Walk {
 
   /** Puts up to `count` further tasks in order. Returns whether some are left. */
   advance(count: number): boolean {
-    const until = Math.min(this.#placed + count, this.order.length);
+    const until = Math.min(this.#placed + count, this.#walked.length);
     while (this.#placed < until) this.#step();
-    return until < this.order.length;
+    return until < this.#walked.length;
+  }
+
+  /**
+   * Returns all tasks, when none is left. Components are sorted by their last submitted task: by the first,
+   * one early input would pull a whole graph before unrelated work.
+   */
+  order(): Uint32Array {
+    const { length } = this.#walked;
+    const sizes = new Uint32Array(length);
+    for (let task = 0; task < length; task++) (sizes[this.#componentOf[task] as number] as number)++;
+    const order = new Uint32Array(length);
+    for (let i = length - 1, place = length; place > 0; i--) {
+      const start = this.#componentOf[this.#submitted[i] as number] as number;
+      for (let j = sizes[start] as number - 1; j >= 0; j--) {
+        order[--place] = this.#walked[start + j] as number;
+      }
+      sizes[start] = 0;
+    }
+    return order;
   }
 
   #step(): void { // hot: per task
@@ -83,7 +107,10 @@ export class Walk {
       const user = this.#next(this.#users, this.#userAt, this.#results.at(-1) as number);
       if (user === NONE) this.#results.pop();
       else goals.push(user);
-    } else goals.push(this.#submitted[this.#begun++] as number);
+    } else {
+      this.#component = this.#placed;
+      goals.push(this.#submitted[this.#begun++] as number);
+    }
   }
 
   /** Returns the first entry of a task's list that is not done. */
@@ -99,7 +126,8 @@ export class Walk {
     if (this.#isDone[task] === 1) return;
     assert(this.#isReady(task), "A task is in order before its inputs");
     this.#isDone[task] = 1;
-    this.order[this.#placed++] = task;
+    this.#walked[this.#placed++] = task;
+    this.#componentOf[task] = this.#component;
     this.#results.push(task);
     const inputs = this.#inputs;
     const users = this.#users;

@@ -14,12 +14,15 @@ import type { WorkerState } from "./worker_state.ts";
 const LATE_STEPS = 2;
 /** Shorter tasks would lose too much by a round trip between each two. */
 const LONG_SECONDS = 0.01;
+/** Smaller inputs may pile up: the thread would be idle while a step fetches one. */
+const BYTES_MIN = 64 * 1024;
 /** Maximum number of a worker's tasks that are looked at: the last ones. */
 const EXAMINED_MAX = 32;
 
 /** Whether a queued task would hold up a late fold by waiting on this worker. */
 export function delaysFold(queued: TaskState, ws: WorkerState): boolean { // hot: per task
-  return queued.dependents.size > 0 && queued.group.prefix.durationAverage >= LONG_SECONDS &&
+  const { largestBytes, prefix } = queued.group;
+  return largestBytes >= BYTES_MIN && queued.dependents.size > 0 && prefix.durationAverage >= LONG_SECONDS &&
     ws.processing.latest(EXAMINED_MAX).some(isLateStep);
 }
 
@@ -31,5 +34,5 @@ function isLateStep(ts: TaskState): boolean {
     if (next?.group !== ts.group || next.dependencies.size < 2 || next.waitingOn.size !== 1) return false;
     step = next;
   }
-  return true;
+  return ts.dependencies.size > 0;
 }

@@ -6,11 +6,11 @@ const LOADS = Array.from({ length: 20 }, (_, i): GraphRowSpec => [`load-${i}`, [
 const STEPS = LOADS.map(([load], i): GraphRowSpec => [`sum-${i}`, i === 0 ? [load] : [`sum-${i - 1}`, load]]);
 
 /** Returns how many loads wait behind the first step of a fold, after `count` loads of so many seconds. */
-function loadsWaiting(count: number, seconds: number): number {
+function loadsWaiting(count: number, seconds: number, nbytes = 1e6): number {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A, 1);
   fixture.client(ALICE, updateGraph([...LOADS, ...STEPS]));
-  for (let i = 0; i < count; i++) fixture.finish(`load-${i}`, 8, seconds);
+  for (let i = 0; i < count; i++) fixture.finish(`load-${i}`, nbytes, seconds);
   return LOADS.filter(([key]) => fixture.stateOf(key) === "processing").length;
 }
 
@@ -18,6 +18,6 @@ Deno.test("delaysFold keeps long tasks from the worker of a fold when the inputs
   assertEquals([loadsWaiting(2, 1), loadsWaiting(3, 1)], [1, 0]);
 });
 
-Deno.test("delaysFold lets short tasks wait there", () => {
-  assertEquals(loadsWaiting(3, 0.001), 1);
+Deno.test("delaysFold lets short tasks wait there, and those with small results", () => {
+  assertEquals([loadsWaiting(3, 0.001), loadsWaiting(3, 1, 8)], [1, 1]);
 });

@@ -208,8 +208,10 @@ function checkPool(check: Check, m: SchedulerMachine, pool: Pool): void {
   for (const ts of unrunnable) check(ts.state === State.NO_WORKER, `"${ts.key}" has no worker`);
   if (queued.size > 0) {
     for (const ws of running) {
-      const spare = ws.busy < Math.ceil(m.workerSaturation * ws.nthreads);
-      check(!spare || isWorkerFull(m, ws), `${ws.address} has room, and tasks are queued`);
+      if (ws.busy >= Math.ceil(m.workerSaturation * ws.nthreads)) continue;
+      // It may have been passed over for the step of a fold, and is looked at again when a task ends there.
+      const mayFold = ws.busy >= ws.nthreads && [...ws.processing].some((ts) => ts.dependencies.size > 0);
+      check(mayFold || isWorkerFull(m, ws), `${ws.address} has room, and tasks are queued`);
     }
   }
   const threads = sum(workers, (ws) => ws.nthreads);
