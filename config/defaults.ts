@@ -101,8 +101,6 @@ export const DEFAULTS: ConfigSection = {
         MALLOC_TRIM_THRESHOLD_: 65_536,
         // Else TLS gets the memory for each slice of a large message from the system again: not Dask's.
         MALLOC_TOP_PAD_: 2 * 2 ** 20,
-        // Else each array gets new memory from the system. Left out with a small limit: not Dask's.
-        MALLOC_MMAP_THRESHOLD_: 32 * 2 ** 20,
         OMP_NUM_THREADS: 1,
         MKL_NUM_THREADS: 1,
         OPENBLAS_NUM_THREADS: 1,

@@ -19,6 +19,9 @@ const LITTLE_BYTES = 2 ** 20;
 /** Bytes of garbage for which a thread interrupts its work. */
 const BUSY_BYTES = 512 * 2 ** 20;
 
+/** Minimum bytes of a buffer that is used for a further result. `malloc` reuses smaller ones by itself. */
+export const RECYCLED_BYTES_MIN: number = 128 * 1024;
+
 /** Bytes that this thread has dropped since it looked. */
 let dropped = 0;
 /** The same at the last call of {@linkcode freeIfIdle}. */

@@ -14,8 +14,6 @@ import type { NannyPlugin } from "../plugins/plugins.ts";
 import { ARGV, MODULES, type PreloadOptions, preloadsOf } from "../plugins/preload.ts";
 import type { KnownNeed } from "../processes/flags.ts";
 import { executorKindOf } from "../worker/executors.ts";
-import { machineMemory, parseMemoryLimit } from "../worker/memory/memory_limit.ts";
-import { mayReuseMemory } from "../worker/memory/reused_memory.ts";
 import { WORKER_OPTIONS, type WorkerOptions } from "../worker/options.ts";
 import type { SupervisorOptions } from "./state/supervisor.ts";
 
@@ -103,28 +101,16 @@ export function restartsAfterLifetime({ lifetimeRestart }: NannyOptions, config:
  * of its arenas, so that a worker would reach its memory limit without results.
  */
 const TRIM: readonly string[] = ["MALLOC_TRIM_THRESHOLD_", "MALLOC_TOP_PAD_"];
-/** Lets glibc use the memory of arrays again, which it does by itself only without {@linkcode TRIM}. */
-const REUSE = "MALLOC_MMAP_THRESHOLD_";
-
-/** Whether the worker's limit leaves room for that. */
-async function hasAmpleMemory({ memoryLimit = "auto", nthreads }: NannyOptions): Promise<boolean> {
-  const machine = await machineMemory();
-  try {
-    return mayReuseMemory(parseMemoryLimit(memoryLimit, nthreads ?? machine.cores, machine));
-  } catch { // the worker says what is wrong with it, or has the permission to see more
-    return false;
-  }
-}
 
 /**
  * Returns environment variables for the worker's process. As in Dask, `env` counts more than what this
  * process has, and that counts more than the configuration. If this process may not see its own variables,
- * built-in settings are left out but for those of `malloc`.
+ * built-in settings are left out but for those that the memory limit relies on.
  *
  * @throws {ConfigError} If a setting is no text or number.
  */
 export async function environmentOf(
-  options: NannyOptions,
+  { env = {} }: NannyOptions,
   config: Config,
 ): Promise<Record<string, string>> {
   const found: Record<string, string> = {};
@@ -135,14 +121,11 @@ export async function environmentOf(
         throw new ConfigError(`"${section}.${name}" must be a text (${config.origin(`${section}.${name}`)})`);
       }
       const { state } = await Deno.permissions.query({ name: "env", variable: name });
-      const suits = name === REUSE
-        ? await hasAmpleMemory(options)
-        : state === "granted" || TRIM.includes(name);
-      if (!suits && !config.isGiven(`${section}.${name}`)) continue;
+      if (state !== "granted" && !TRIM.includes(name) && !config.isGiven(`${section}.${name}`)) continue;
       if (state !== "granted" || Deno.env.get(name) === undefined) found[name] = String(value);
     }
   }
-  return { ...found, ...options.env };
+  return { ...found, ...env };
 }
 
 /** Options of {@linkcode NannyOptions} that the worker's process does not get, or in another form. */

@@ -45,12 +45,10 @@ Deno.test({
     assertEquals(await environmentOf({}, NONE), {
       MALLOC_TRIM_THRESHOLD_: "65536",
       MALLOC_TOP_PAD_: "2097152",
-      MALLOC_MMAP_THRESHOLD_: "33554432",
     });
     assertEquals(await environmentOf({ env: { MALLOC_TRIM_THRESHOLD_: "1" } }, NONE), {
       MALLOC_TRIM_THRESHOLD_: "1",
       MALLOC_TOP_PAD_: "2097152",
-      MALLOC_MMAP_THRESHOLD_: "33554432",
     });
   },
 });
@@ -77,10 +75,4 @@ Deno.test("fromWorker reads messages of a worker's process, and drops what is no
   for (const odd of [null, "up", {}, { ...up, address: 1 }, { op: "alive" }, { op: "failed" }, { op: "x" }]) {
     assertEquals(fromWorker(odd), undefined);
   }
-});
-
-Deno.test("environmentOf has the memory of arrays reused, unless the worker's limit is small", async () => {
-  const reuses = async (memoryLimit: number | string) =>
-    "MALLOC_MMAP_THRESHOLD_" in await environmentOf({ memoryLimit }, NONE);
-  assertEquals([await reuses(0), await reuses("2GB"), await reuses("1GiB")], [true, true, false]);
 });

@@ -72,7 +72,7 @@ const rules: Rules = {
     },
     { folder: "deploy/roles", imports: started },
     { folder: "deploy/state", imports: ["internal"], pure: true },
-    { folder: "nanny", imports: ["nanny/state", "worker/executor/threads", "worker/memory", ...nanny] },
+    { folder: "nanny", imports: ["nanny/state", "worker/executor/threads", ...nanny] },
     { folder: "nanny/state", imports: [], pure: true },
     { folder: "client/pulse", imports: roles },
     { folder: "client/fetch", imports: fetching },

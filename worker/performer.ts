@@ -29,6 +29,7 @@ import type { Actors } from "./actors.ts";
 import { bandwidthAfter } from "./bandwidth.ts";
 import type { ExecutionOutcome, ExecutionRequest, Executor, Threads } from "./executor/executor.ts";
 import { TaskPermissionError } from "./executor/processes/permission_error.ts";
+import { RECYCLED_BYTES_MIN } from "../internal/shared_memory.ts";
 import { withoutFrames } from "../internal/own_frames.ts";
 import { FineMetrics } from "./fine_metrics.ts";
 import { GivenValues, type Giver } from "./given_values.ts";
@@ -36,6 +37,7 @@ import type { Execute, GatherDep, Instruction, SchedulerMessage } from "./state/
 import type { Stimulus } from "./state/stimulus.ts";
 import type { WorkerState } from "./state/worker_state.ts";
 import { keepable } from "./memory/keepable.ts";
+import type { Recycler } from "./memory/recycler.ts";
 import type { Store } from "./memory/store.ts";
 import { Operands, type Values } from "./operands.ts";
 import type { WorkerSettings } from "./options.ts";
@@ -96,6 +98,7 @@ export class Performer {
   /** The functions of tasks from Dask's own scheduler, which come packed. */
   readonly #packedFunctions = new WeakMap<object, NativeSpec[0]>();
   readonly #operands: Operands;
+  readonly #recycler: Recycler | undefined;
   readonly #given: GivenValues;
   /**
    * The machine's time when the clock is 0. The machine counts seconds since the epoch, and its time never
@@ -122,6 +125,7 @@ export class Performer {
     this.executor = parts.executor;
     this.bandwidth = parts.settings.bandwidth;
     this.#operands = new Operands(parts.store, parts.scope);
+    this.#recycler = parts.executor.takesSpares === true ? parts.store.recycler : undefined;
     this.#given = new GivenValues({
       clock: parts.clock,
       store: parts.store,
@@ -287,12 +291,25 @@ export class Performer {
       if (read === undefined) return this.handle([this.#withdrawn(execute.key, execute.run_id)]);
       const request = requestOf(execute, this.#specOf(execute), read, traceparent);
       if (execute.actor) this.#makeActor(request);
-      else this.executor.execute([request]);
+      else this.executor.execute([this.#withSpares(request)]);
     });
     if (values === undefined) return;
     const request = requestOf(execute, spec, values, traceparent);
     if (execute.actor) this.#makeActor(request);
-    else requests.push(request);
+    else requests.push(this.#withSpares(request));
+  }
+
+  #withSpares(request: ExecutionRequest): ExecutionRequest { // hot: per task
+    const spares = this.#recycler?.begin(request.key, request.functionHash, request.dependencies);
+    return spares === undefined ? request : { ...request, spares };
+  }
+
+  #tellRecycler(outcome: ExecutionOutcome): void { // hot: per task
+    if (outcome.kind !== "success") return this.#recycler?.end(outcome.key, undefined);
+    const { key, result, isSelfContained } = outcome;
+    this.#recycler?.end(key, isSelfContained === true ? result : undefined);
+    const hash = result.nbytes < RECYCLED_BYTES_MIN ? undefined : this.#hashOf(key);
+    if (hash !== undefined) this.#recycler?.learn(hash, result);
   }
 
   #makeActor(request: ExecutionRequest): void {
@@ -367,6 +384,7 @@ export class Performer {
     for (let i = 0; i < batch.length; i++) { // hot: per task
       const outcome = batch[i] as ExecutionOutcome;
       this.#operands.release(outcome.key);
+      this.#tellRecycler(outcome);
       stimuli[i] = this.#ended(outcome, stimulusId);
     }
     this.handle(stimuli);
@@ -455,9 +473,13 @@ export class Performer {
 
   /** Returns the name of the function of a running task. */
   functionOf(key: Key): string {
-    const spec = this.#parts.state.executingTask(key)?.runSpec;
-    const hash = spec && (isNative(spec) ? spec[0] : this.#packedFunctions.get(spec));
+    const hash = this.#hashOf(key);
     return describeFunction(hash === undefined ? undefined : this.executor.functionBody(hash));
+  }
+
+  #hashOf(key: Key): NativeSpec[0] | undefined {
+    const spec = this.#parts.state.executingTask(key)?.runSpec;
+    return spec && (isNative(spec) ? spec[0] : this.#packedFunctions.get(spec));
   }
 
   async #gather({ worker, keys }: GatherDep, signal: AbortSignal): Promise<void> {

@@ -24,9 +24,7 @@ const OURS = [
   "distributed.worker.actor-threads",
   "distributed.client.reconnect",
   "distributed.nanny.hang-timeout",
-  ...["GLIBC_TUNABLES", "MALLOC_MMAP_THRESHOLD_", "MALLOC_TOP_PAD_"].map((name) =>
-    `distributed.nanny.pre-spawn-environ.${name}`
-  ),
+  ...["GLIBC_TUNABLES", "MALLOC_TOP_PAD_"].map((name) => `distributed.nanny.pre-spawn-environ.${name}`),
   "distributed.scheduler.client-ttl",
   "distributed.scheduler.many-inputs",
   "distributed.scheduler.transition-counter-max",

@@ -58,6 +58,11 @@ export interface ExecutionRequest {
    * It never runs twice. Default: it follows none.
    */
   readonly after?: Key | undefined;
+  /**
+   * Shared memory for large frames of its result; only where {@linkcode Executor.takesSpares}. An empty list
+   * only asks for {@linkcode ExecutionSuccess.isSelfContained}.
+   */
+  readonly spares?: readonly Uint8Array[];
 }
 
 /** A task returned. */
@@ -70,6 +75,8 @@ export interface ExecutionSuccess {
   readonly runId: number;
   /** The result; its frames belong to the receiver. */
   readonly result: Serialized;
+  /** Whether neither the result nor anything that the task left is in memory of others. Default: unknown. */
+  readonly isSelfContained?: boolean;
   /** Name of the result's type. */
   readonly typename: string;
   /** Begin, seconds since the epoch. */
@@ -154,6 +161,8 @@ export interface Executor extends AsyncDisposable {
   readonly isSandbox?: boolean;
   /** Whether requests can have {@linkcode ExecutionRequest.after}. Default: false. */
   readonly runsSeries?: boolean;
+  /** Whether requests can have {@linkcode ExecutionRequest.spares}. Default: false. */
+  readonly takesSpares?: boolean;
   /** What other processes use for tasks, with those that have ended. Default: there are none. */
   readonly usage?: ProcessUsage;
   /** Takes over requests, in order of priority. Each has exactly one outcome. */

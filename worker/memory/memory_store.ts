@@ -10,12 +10,20 @@ import { KeyTable } from "../../internal/key_table.ts";
 import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
+import type { Recycler } from "./recycler.ts";
 import type { Held, Store, StoredBytes } from "./store.ts";
 
 /** Keeps results in memory, and answers at once. */
 export class MemoryStore implements Store {
+  /** See {@linkcode Store.recycler}. */
+  readonly recycler: Recycler | undefined;
   readonly #values = new KeyTable<Key, Serialized>();
   #memory = 0;
+
+  /** Creates an empty store. */
+  constructor(recycler?: Recycler) {
+    this.recycler = recycler;
+  }
 
   /** See {@linkcode Store.nbytes}. */
   get nbytes(): StoredBytes {
@@ -50,7 +58,8 @@ export class MemoryStore implements Store {
     if (value === undefined) return;
     this.#values.delete(key);
     this.#memory -= value.nbytes;
-    noteDropped(value.nbytes);
+    if (this.recycler === undefined) noteDropped(value.nbytes);
+    else this.recycler.release(value);
     assert(this.#memory >= 0, "A store has fewer bytes than none");
   }
 
@@ -60,7 +69,9 @@ export class MemoryStore implements Store {
     for (let i = 0; i < keys.length; i++) {
       const key = keys[i] as Key;
       const value = this.#values.get(key);
-      if (value !== undefined) values.push([key, value]);
+      if (value === undefined) continue;
+      this.recycler?.noteReader(value);
+      values.push([key, value]);
     }
     return new HeldInMemory(values);
   }

@@ -18,6 +18,7 @@ import type { Serialized } from "../../protocol/serialized.ts";
 import { HeldInMemory } from "./memory_store.ts";
 import type { ReadGate } from "./read_gate.ts";
 import { ReadRetries } from "./read_retries.ts";
+import type { Recycler } from "./recycler.ts";
 import type { Spilled, SpillFolder } from "./spill_folder.ts";
 import type { Held, Store, StoredBytes, Traffic } from "./store.ts";
 
@@ -45,6 +46,8 @@ export interface SpillingStoreParts {
   readonly maxSpill: number;
   /** Returns the gate at which reads wait for memory, if there is one. */
   readonly gate?: () => ReadGate | undefined;
+  /** See {@linkcode Store.recycler}. */
+  readonly recycler?: Recycler;
   /** Owns the writing. */
   readonly scope: Scope;
   /** Time. */
@@ -55,6 +58,8 @@ export interface SpillingStoreParts {
 
 /** Keeps results in memory up to a number of bytes, and the others on disk. */
 export class SpillingStore implements Store {
+  /** See {@linkcode Store.recycler}. */
+  readonly recycler: Recycler | undefined;
   readonly #parts: SpillingStoreParts;
   readonly #retries: ReadRetries;
   /** Results that are too small for the disk. */
@@ -83,6 +88,7 @@ export class SpillingStore implements Store {
   /** Creates an empty store. */
   constructor(parts: SpillingStoreParts) {
     this.#parts = parts;
+    this.recycler = parts.recycler;
     this.#retries = new ReadRetries(parts.clock, parts.scope.signal);
   }
 
@@ -156,6 +162,7 @@ export class SpillingStore implements Store {
       const value = this.#small.get(key) ?? this.#use(key) ?? this.#read(key);
       if (value === undefined) continue;
       if (value instanceof Promise) isWhole = false;
+      else this.recycler?.noteReader(value);
       found.push([key, value]);
     }
     return isWhole ? new HeldInMemory(found as Held["values"]) : readAll(found);
@@ -285,6 +292,7 @@ export class SpillingStore implements Store {
 
   async #writeBatch(batch: readonly (readonly [Key, Serialized])[]): Promise<void> {
     const values = batch.map(([, value]) => value);
+    for (const value of values) this.recycler?.noteReader(value);
     const begun = this.#parts.clock.now();
     const written = await this.#writeValues(values);
     this.#count(this.traffic.written, values, begun);
@@ -327,10 +335,12 @@ export class SpillingStore implements Store {
   }
 
   /** Counts a result that has left memory, for the disk or for good. Either makes room. */
-  #noteLeft({ nbytes }: Serialized): void { // hot: per task
+  #noteLeft(value: Serialized): void { // hot: per task
+    const { nbytes } = value;
     this.#memory -= nbytes;
     this.#excess = Math.max(this.#excess - nbytes, 0);
-    noteDropped(nbytes);
+    if (this.recycler === undefined) noteDropped(nbytes);
+    else this.recycler.release(value);
     assert(this.#memory >= 0, "A store has fewer bytes than none");
   }
 }

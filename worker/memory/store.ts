@@ -6,6 +6,7 @@
 
 import type { Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
+import type { Recycler } from "./recycler.ts";
 
 /** Bytes of results by the tier that they are in. */
 export interface StoredBytes {
@@ -37,6 +38,8 @@ export interface Store {
   readonly nbytes: StoredBytes;
   /** What was written to disk, and read again; absent if there is none. */
   readonly traffic?: { readonly written: Readonly<Traffic>; readonly read: Readonly<Traffic> };
+  /** Is told of each result that is handed out, or leaves memory; absent if no memory is used again. */
+  readonly recycler?: Recycler | undefined;
   /** Number of results. */
   readonly size: number;
   /** Keys of all results. */

@@ -16,7 +16,7 @@ import { MemoryGuard, type MemoryGuardParts } from "./memory_guard.ts";
 import { machineMemory, parseMemoryLimit } from "./memory_limit.ts";
 import { type MemoryThresholds, TRANSFER_SHARE } from "./memory_pressure.ts";
 import { MemoryStore } from "./memory_store.ts";
-import { mayReuseMemory, trimWhenQuiet } from "./reused_memory.ts";
+import { Recycler } from "./recycler.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import type { Store } from "./store.ts";
@@ -24,6 +24,10 @@ import { Trimmer } from "./trimmer.ts";
 import { makeParent, removeLeftOvers } from "./work_space.ts";
 
 const logger = getLogger("distributed.worker.memory");
+
+/** Maximum part of the limit, and maximum bytes, for buffers of released results that wait for new ones. */
+const SPARE_SHARE = 1 / 16;
+const SPARE_BYTES_MAX = 512 * 2 ** 20;
 
 /** What is said about a worker's memory. */
 export interface MemorySettings extends MemoryThresholds {
@@ -56,7 +60,6 @@ export class WorkerMemory implements AsyncDisposable {
   readonly #scope: Scope | undefined;
   readonly #trimmer: Trimmer;
   #guard: MemoryGuard | undefined;
-  #stopTrims: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
   private constructor(
@@ -71,8 +74,9 @@ export class WorkerMemory implements AsyncDisposable {
     this.#trimmer = new Trimmer(clock);
     this.limit = limit;
     this.directory = directory;
+    const recycler = new Recycler(clock, Math.min((limit || Infinity) * SPARE_SHARE, SPARE_BYTES_MAX));
     if (directory === "") {
-      this.store = new MemoryStore();
+      this.store = new MemoryStore(recycler);
       return;
     }
     this.#scope = new Scope();
@@ -81,6 +85,7 @@ export class WorkerMemory implements AsyncDisposable {
       target: limit * settings.target,
       maxSpill: settings.maxSpill,
       gate: () => this.#guard?.reads,
+      recycler,
       scope: this.#scope,
       clock,
       onLost,
@@ -136,10 +141,6 @@ export class WorkerMemory implements AsyncDisposable {
   ): void {
     const { store, limit } = this;
     const terminate = hasNanny ? this.#settings.terminate : Infinity;
-    if (hasNanny && mayReuseMemory(limit)) {
-      const room = () => (limit || Infinity) * terminate - does.used();
-      this.#stopTrims = trimWhenQuiet(this.#clock, () => this.#trimmer.trim(room()));
-    }
     if (limit === 0) return;
     this.#guard = new MemoryGuard({
       clock: this.#clock,
@@ -148,7 +149,10 @@ export class WorkerMemory implements AsyncDisposable {
       intervalMs: this.#settings.intervalMs,
       ...does,
       dropped: droppedBytes,
-      collect: makeRoom,
+      collect: (isPaused) => {
+        store.recycler?.clear();
+        makeRoom(isPaused);
+      },
       trim: (room) => this.#trimmer.trim(room),
       results: () => {
         const nbytes = store.nbytes.memory;
@@ -165,7 +169,7 @@ export class WorkerMemory implements AsyncDisposable {
 
   async #close(): Promise<void> {
     this.#guard?.[Symbol.dispose]();
-    this.#stopTrims?.();
+    this.store.recycler?.clear();
     this.#trimmer[Symbol.dispose]();
     await this.#scope?.close();
     if (!(this.store instanceof SpillingStore)) return;

@@ -39,6 +39,8 @@ export interface SlottedRequest {
   readonly slot: number;
   /** Whether no other task may run beside it. */
   readonly isAlone?: boolean;
+  /** Number of threads that may begin it, or may have begun it. Only the first gets its spares. */
+  readonly handovers?: number;
 }
 
 /** Packs tasks for one thread or process, and remembers which functions it has. */
@@ -92,7 +94,7 @@ export class TaskPacker<Large> {
       return index;
     };
     for (let i = 0; i < entries.length; i++) { // hot: per task
-      const { request, slot, body, isAlone = false } = entries[i] as SlottedRequest;
+      const { request, slot, body, isAlone = false, handovers } = entries[i] as SlottedRequest;
       const { functionHash, args } = request;
       let fn = functions.lastIndexOf(functionHash);
       if (fn < 0) {
@@ -113,11 +115,13 @@ export class TaskPacker<Large> {
         request.dependencies.length === 0 ? NONE : request.dependencies.map((input) => pack(input[1])),
       ];
       const { attempt = 1, timeout = Infinity, traceparent, carried, after } = request;
+      // An earlier run may still write to them, or have kept an input.
+      const spares = handovers === 1 ? request.spares : undefined;
       if (
         attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined || carried !== undefined ||
-        after !== undefined
+        after !== undefined || spares !== undefined
       ) {
-        task.push(extrasOf(request, isAlone, packer));
+        task.push(extrasOf(request, isAlone, spares, packer));
       }
       tasks.push(task);
     }
@@ -138,6 +142,7 @@ export class TaskPacker<Large> {
 function extrasOf<Large>(
   { attempt = 1, timeout = Infinity, traceparent, carried, after }: ExecutionRequest,
   isAlone: boolean,
+  spares: ExecutionRequest["spares"],
   packer: Packer<Large>,
 ): PackedExtras {
   return {
@@ -146,6 +151,7 @@ function extrasOf<Large>(
     ...isAlone && { alone: true },
     ...traceparent !== undefined && { traceparent },
     ...after !== undefined && { after },
+    ...spares !== undefined && { spares: spares.map((spare) => packer.frame(spare)) },
     ...carried !== undefined && { carried: [packer.frame(carried[0]), carried[0].byteLength, carried[1]] },
   };
 }
@@ -181,12 +187,14 @@ export function unpackOutcome(
   const payload = unpackPayload(bytes, row[9], row, 10, Copied.small);
   const start = (timeOrigin + row[2] / 1000) / 1000;
   const stop = (timeOrigin + row[3] / 1000) / 1000;
-  if (row[1] === OutcomeKind.success) {
+  const isSelfContained = row[1] === OutcomeKind.selfContained;
+  if (row[1] === OutcomeKind.success || isSelfContained) {
     return {
       kind: "success",
       key,
       runId,
       result: payload,
+      isSelfContained,
       typename: row[4],
       start,
       stop,

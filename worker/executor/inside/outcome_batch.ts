@@ -9,6 +9,7 @@ import type { Serialized } from "../../../protocol/serialized.ts";
 import type { Job } from "./job.ts";
 import { OutcomeKind, type PackedOutcome, Packer, type ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
+import { intoSpares, isSelfContained } from "./spare_memory.ts";
 
 /** Collects outcomes for one report. */
 export class OutcomeBatch<Large> {
@@ -41,21 +42,17 @@ export class OutcomeBatch<Large> {
    * throws and adds nothing.
    */
   // hot: per task
-  success(
-    { slot, start, called, waited }: Job,
-    ended: number,
-    stop: number,
-    typename: string,
-    result: Serialized,
-  ): void {
+  success(job: Job, ended: number, stop: number, typename: string, result: Serialized): void {
+    const { slot, start, called, waited, task } = job;
+    const spares = task.length > 7 ? task[7]?.spares : undefined;
     this.#add(
       slot,
-      OutcomeKind.success,
+      spares !== undefined && isSelfContained(job, result) ? OutcomeKind.selfContained : OutcomeKind.success,
       start,
       stop,
       typename,
       "",
-      result,
+      spares === undefined ? result : intoSpares(job, spares, result),
       called - start,
       waited,
       stop - ended,

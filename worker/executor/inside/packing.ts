@@ -54,6 +54,8 @@ export interface PackedExtras {
   readonly traceparent?: string;
   /** The task before it in a series; default: none. */
   readonly after?: Key;
+  /** Places of buffers that its result may be copied to; default: nobody reuses memory for it. */
+  readonly spares?: readonly number[];
   /** Inputs that it carries: the frame of their list, and their places; default: none. */
   readonly carried?: readonly [place: number, length: number, places: CarriedInputs[1]];
 }
@@ -104,6 +106,8 @@ export const OutcomeKind = {
   rescheduled: 3,
   /** The task did not begin, as its series had ended. */
   declined: 4,
+  /** As `success`, and nothing of the task refers to memory of other results. Only for tasks with spares. */
+  selfContained: 5,
 } as const;
 
 /**
@@ -409,7 +413,8 @@ export function largeFramesOf(bytes: PackedBytes, row: PackedValue): ArrayBuffer
   return buffers;
 }
 
-function bufferAt(bytes: PackedBytes, place: number): ArrayBufferLike {
+/** Returns the buffer of a large frame. */
+export function bufferAt(bytes: PackedBytes, place: number): ArrayBufferLike {
   const buffer = bytes.buffers[-place - 1];
   if (buffer === undefined) throw new RangeError(`A batch has no buffer ${-place - 1}`);
   return buffer;

@@ -238,6 +238,7 @@ export function outcomesFrom(text: string): readonly PackedOutcome[] {
     const row: unknown = rows[i];
     check(Array.isArray(row) && isText(row[4]) && isText(row[5]));
     check(row[1] !== OutcomeKind.declined); // processes run no series
+    check(row[1] !== OutcomeKind.selfContained); // and get no spares
     check(row[1] !== OutcomeKind.success || isName(row[4]));
     for (let at = 0; at < row.length; at++) check(typeof row[at] === "number" || at === 4 || at === 5);
     for (let at = 10; at < row.length; at += 2) check(isInteger(row[at]) && isInteger(row[at + 1]));

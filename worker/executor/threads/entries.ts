@@ -34,6 +34,8 @@ export class Entry {
   hasSeceded = false;
   /** Written by `blame.ts`. */
   doubts = 0;
+  /** Number of threads that have got it, without those from which it was taken back before it began. */
+  handovers = 0;
 
   /** Keeps a request and the body of its function. */
   constructor(request: ExecutionRequest, body: Uint8Array | undefined) {

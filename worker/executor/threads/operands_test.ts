@@ -417,3 +417,29 @@ Deno.test("A thread that decodes one operand for task after task says what to do
   }
   assertStringIncludes(lines.join(), "readOnly(fn)");
 });
+
+Deno.test("A task's result is copied to spare buffers of its sizes, each used once", async () => {
+  await using harness = await Harness.start();
+  const spares = [2 * SIZE, SIZE].map(sharedMemory);
+  const fn = (x: Uint8Array) => [1, 2].map((value) => new Uint8Array(x.length).fill(value));
+  const request = { ...requestFor(harness, fn, stored()), spares };
+  harness.executor.execute([request]);
+  const arrays = deserializeValue(success(await harness.outcome(request.key)).result) as Uint8Array[];
+  assertEquals([...arrays, ...spares].map((array) => array.at(-1)), [1, 2, 0, 1]);
+});
+
+Deno.test("A task is self-contained only if nothing of it can refer to its operand afterwards", async () => {
+  await using harness = await Harness.start();
+  const cases: readonly (readonly [AnyFunction, boolean])[] = [
+    [(x: Uint8Array) => x.slice(), true],
+    [(x: Uint8Array) => Reflect.set(globalThis, "copy", x.fill(1)), true],
+    [(x: Uint8Array) => ({ x }), false],
+    [(x: Uint8Array) => Reflect.set(globalThis, "first", () => x[0]), false],
+    [(x: Uint8Array) => void setTimeout(() => x[0]), false],
+  ];
+  for (const [fn, expected] of cases) {
+    const request = { ...requestFor(harness, fn, stored()), spares: [] };
+    harness.executor.execute([request]);
+    assertEquals(success(await harness.outcome(request.key)).isSelfContained, expected, String(fn));
+  }
+});

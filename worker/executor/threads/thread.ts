@@ -204,6 +204,7 @@ export class ExecutorThread {
     entry.thread = this;
     entry.slot = slot;
     entry.hasSeceded = false;
+    entry.handovers++;
     this.#entries.add(entry);
     this.#outbox.push(entry);
   }
@@ -225,6 +226,7 @@ export class ExecutorThread {
     const { slot } = entry;
     const before = Atomics.compareExchange(this.#slots.states, slot, SlotState.queued, SlotState.withdrawn);
     if (before !== SlotState.queued) return false;
+    entry.handovers--;
     this.#release(entry);
     return true;
   }

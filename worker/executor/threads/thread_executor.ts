@@ -62,6 +62,8 @@ export interface ThreadExecutorOptions extends ExecutorOptions {
 export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
   /** See {@linkcode Executor.runsSeries}. */
   readonly runsSeries: boolean;
+  /** See {@linkcode Executor.takesSpares}. */
+  readonly takesSpares = true;
   readonly #onThreads: (threads: Threads) => void;
   readonly #threadOptions: ThreadOptions;
   readonly #closeGraceMs: number;

@@ -1,0 +1,112 @@
+/**
+ * Gives the memory of released results to tasks, for their own results
+ * (`docs/decisions/0147-memory-of-arrays-is-reused.md`).
+ *
+ * Whoever still read that memory would get wrong numbers. So each reader of a result is counted, and only a
+ * task that is known to have kept nothing of it is taken off again. All other results become garbage.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../internal/clock.ts";
+import { KeyTable } from "../../internal/key_table.ts";
+import { noteDropped, RECYCLED_BYTES_MIN } from "../../internal/shared_memory.ts";
+import { sum } from "../../internal/sum.ts";
+import type { FunctionHash, Key } from "../../messages/common.ts";
+import type { Serialized } from "../../protocol/serialized.ts";
+import { SpareBuffers } from "./spare_buffers.ts";
+
+/** Maximum number of functions of which sizes of results are remembered. */
+const FUNCTIONS_MAX = 256;
+
+type Inputs = readonly (readonly [Key, Serialized])[];
+
+/** A task that the executor has. */
+interface Run {
+  readonly hash: FunctionHash;
+  readonly inputs: Inputs;
+  /** Sizes of the buffers that it got. */
+  readonly given: readonly number[];
+}
+
+/** Knows who may read the large results of one store. */
+export class Recycler {
+  readonly #spares: SpareBuffers;
+  /** Results that have their memory to themselves, each with the number of those who may still read it. */
+  readonly #readers = new WeakMap<Serialized, number>();
+  /** Sizes of the large frames of each function's last result, if it had some. */
+  readonly #sizes = new Map<FunctionHash, readonly number[]>();
+  readonly #runs = new KeyTable<Key, Run>();
+
+  /** Keeps at most `mostBytes` of released results. */
+  constructor(clock: Pick<Clock, "timer">, mostBytes: number) {
+    this.#spares = new SpareBuffers(clock, mostBytes);
+  }
+
+  /** The store hands a result to anybody: a task, a link or the disk. */
+  noteReader(value: Serialized): void { // hot: per input
+    this.#count(value, 1);
+  }
+
+  /** A result has left the store's memory. */
+  release(value: Serialized): void { // hot: per task
+    if (value.nbytes < RECYCLED_BYTES_MIN || this.#readers.get(value) !== 0) return noteDropped(value.nbytes);
+    this.#readers.delete(value);
+    for (const frame of value.frames) {
+      if (frame.length >= RECYCLED_BYTES_MIN) this.#spares.add(frame);
+      else noteDropped(frame.length);
+    }
+  }
+
+  /** Notes a result of a function, whose next one may be alike. */
+  learn(hash: FunctionHash, result: Serialized): void {
+    const sizes = sizesOf(result);
+    if (sizes.length === 0) return void this.#sizes.delete(hash);
+    if (this.#sizes.size === FUNCTIONS_MAX) this.#sizes.clear();
+    this.#sizes.set(hash, sizes);
+  }
+
+  /** A task goes to the executor. Returns buffers for its result; undefined if nothing of it is large. */
+  begin(key: Key, hash: FunctionHash, inputs: Inputs): Uint8Array[] | undefined { // hot: per task
+    const sizes = this.#sizes.size === 0 ? undefined : this.#sizes.get(hash);
+    if (sizes === undefined && !inputs.some(isLarge)) return undefined;
+    const spares = sizes?.flatMap((nbytes) => this.#spares.take(nbytes) ?? []) ?? [];
+    this.#runs.set(key, { hash, inputs, given: spares.map(({ length }) => length) });
+    return spares;
+  }
+
+  /**
+   * A task has left the executor, in whichever way.
+   *
+   * @param result Only if neither it nor anything else that the task left refers to memory of other results.
+   */
+  end(key: Key, result: Serialized | undefined): void { // hot: per task
+    const run = this.#runs.size === 0 ? undefined : this.#runs.get(key);
+    if (run === undefined) return;
+    this.#runs.delete(key);
+    const used = result === undefined ? [] : sizesOf(result);
+    noteDropped(sum(run.given, (nbytes) => used.includes(nbytes) ? 0 : nbytes));
+    if (result === undefined) return;
+    for (const [, input] of run.inputs) this.#count(input, -1);
+    if (used.length > 0) this.#readers.set(result, 0);
+    else this.#sizes.delete(run.hash);
+  }
+
+  /** Leaves the spare buffers to the next collection of garbage. */
+  clear(): void {
+    this.#spares.clear();
+  }
+
+  #count(value: Serialized, change: number): void { // hot: per input
+    const readers = value.nbytes < RECYCLED_BYTES_MIN ? undefined : this.#readers.get(value);
+    if (readers !== undefined) this.#readers.set(value, readers + change);
+  }
+}
+
+function isLarge(input: Inputs[number]): boolean {
+  return input[1].nbytes >= RECYCLED_BYTES_MIN;
+}
+
+function sizesOf({ frames }: Serialized): number[] {
+  return frames.map(({ length }) => length).filter((length) => length >= RECYCLED_BYTES_MIN);
+}

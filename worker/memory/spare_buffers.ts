@@ -1,0 +1,67 @@
+/**
+ * Buffers of released results, which wait a moment for a new result of their size.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../internal/clock.ts";
+import { noteDropped } from "../../internal/shared_memory.ts";
+import { sum } from "../../internal/sum.ts";
+
+/** Milliseconds for which a buffer is kept at least. It is dropped before twice that. */
+const KEPT_MS = 500;
+/** Maximum number of buffers. */
+const COUNT_MAX = 256;
+
+/** Buffers that nobody reads. What it does not keep or hand out, it notes as garbage. */
+export class SpareBuffers {
+  readonly #clock: Pick<Clock, "timer">;
+  readonly #mostBytes: number;
+  /** The oldest first. */
+  readonly #buffers: Uint8Array[] = [];
+  #nbytes = 0;
+  /** Number of the first of them that were there when the timer was set. */
+  #old = 0;
+  #cancelTimer: (() => void) | undefined;
+
+  /** Keeps at most `mostBytes`. */
+  constructor(clock: Pick<Clock, "timer">, mostBytes: number) {
+    this.#clock = clock;
+    this.#mostBytes = mostBytes;
+  }
+
+  /** Keeps a buffer, if there is room. */
+  add(buffer: Uint8Array): void {
+    const isFull = this.#buffers.length === COUNT_MAX || this.#nbytes + buffer.length > this.#mostBytes;
+    if (isFull) return noteDropped(buffer.length);
+    this.#buffers.push(buffer);
+    this.#nbytes += buffer.length;
+    if (this.#cancelTimer === undefined) this.#dropOldest(0);
+  }
+
+  /** Removes and returns the newest buffer of exactly this size, if there is one. */
+  take(nbytes: number): Uint8Array | undefined {
+    const index = this.#buffers.findLastIndex(({ length }) => length === nbytes);
+    if (index < 0) return undefined;
+    if (index < this.#old) this.#old--;
+    this.#nbytes -= nbytes;
+    return this.#buffers.splice(index, 1)[0];
+  }
+
+  /** Drops all buffers, and leaves no timer. */
+  clear(): void {
+    this.#dropOldest(Infinity);
+  }
+
+  /** Drops some now, and has the others dropped later. */
+  #dropOldest(count: number): void {
+    const nbytes = sum(this.#buffers.splice(0, count), ({ length }) => length);
+    this.#nbytes -= nbytes;
+    noteDropped(nbytes);
+    this.#old = this.#buffers.length;
+    this.#cancelTimer?.();
+    this.#cancelTimer = this.#old === 0
+      ? undefined
+      : this.#clock.timer(KEPT_MS, () => this.#dropOldest(this.#old));
+  }
+}
