@@ -39,8 +39,6 @@ const LARGE_BYTES = 2 ** 20;
 const FEW_DEPENDENTS = 8;
 /** Inputs with more dependents than that which a task can have, and still count as a link of a chain. */
 const SHARED_INPUTS_MAX = 7;
-/** Workers of this package soon pass smaller results on, if the tasks that take them are spread unevenly. */
-const STAYING_BYTES = 64 * 1024;
 /** Maximum number of inputs of a task that count as partners. */
 const PARTNERS_MAX = 4;
 /** If it takes so many times as long to make a result as to move it, the move does not matter. */
@@ -120,12 +118,14 @@ export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: T
 }
 
 /**
- * Whether a worker has its share of the tasks that are left. Else the first one that reports could get them
+ * Whether a worker has its share of the tasks of a group. Else the first one that reports could get them
  * all, and with their results all later work on these.
  */
-function hasItsShare({ busy, nthreads, pool }: WorkerState, { group }: TaskState): boolean { // hot: per task
-  if (group.largestBytes < STAYING_BYTES && pool.runtime === "deno") return false;
-  return busy * pool.nthreads >= (pool.queued.size + (group.counts[State.PROCESSING] ?? 0)) * nthreads;
+function hasItsShare(ws: WorkerState, { group }: TaskState): boolean { // hot: per task
+  const { pool } = ws;
+  if (pool.queued.size === 0) return false; // tasks that arrive are dealt out evenly
+  const share = group.taskCount * ws.nthreads / pool.nthreads;
+  return ws.busy + 1 >= share && ws.prefixCounts.of(group.prefix) + 1 >= share; // one has ended there
 }
 
 /**

@@ -1,14 +1,16 @@
 import { assertEquals } from "@std/assert";
 import { A, ALICE, B, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
-import { updateGraph } from "../../testing/scheduler_simulation.ts";
+import { type GraphRowSpec, updateGraph } from "../../testing/scheduler_simulation.ts";
 
-Deno.test("isWorkerFull gives the first worker that reports only its share of short tasks, unless results are small", () => {
-  const tasksOfWorkers = (nbytes: number) => {
+const map = (name: string, length: number) =>
+  Array.from({ length }, (_, i): GraphRowSpec => [`${name}-${i}`, [], name]);
+
+Deno.test("isWorkerFull gives the first worker that reports only its share of a group, whatever else is queued", () => {
+  for (const others of [0, 100]) {
     const fixture = new SchedulerFixture();
     for (const worker of [A, B]) fixture.addWorker(worker, 1);
-    fixture.client(ALICE, updateGraph(Array.from({ length: 41 }, (_, i) => [`x-${i}`])));
-    fixture.finish("x-0", nbytes);
-    return [...fixture.state.workers.values()].map(({ busy }) => busy).sort((a, b) => a - b);
-  };
-  assertEquals([tasksOfWorkers(1e6), tasksOfWorkers(8)], [[2, 20], [2, 38]]);
+    fixture.client(ALICE, updateGraph([...map("x", 40), ...map("y", others)]));
+    fixture.finish("x-0");
+    assertEquals([...fixture.state.workers.values()].map(({ busy }) => busy), [19, 2]);
+  }
 });

@@ -14,6 +14,8 @@ import type { WorkerState } from "./worker_state.ts";
 
 /** Seconds after its last result for which a worker counts as warm. */
 const WARM_SECONDS = 0.1;
+/** Workers take turns at a function of whose results so many bytes are held. */
+const KEPT_BYTES = 2 ** 20;
 
 /** Notes that a worker reports a result. Python's workers always take turns. */
 export function noteWarm(ws: WorkerState, { key }: TaskState): void { // hot: per task
@@ -31,5 +33,6 @@ export function warmWorker(m: SchedulerMachine, ts: TaskState, pool: Pool): Work
   const isAlone = ts.dependencies.size === 0 && m.recommendations.depth === 0 && pool.queued.size === 0;
   if (!isAlone || ws.processing.size > 0 || !pool.idle.has(ws) || ws.nthreads === 0) return null;
   // Results that are kept must not pile up on one worker.
+  if (ts.group.heldBytes >= KEPT_BYTES) return null;
   return m.tasks.get(pool.warmKey)?.whoHas.has(ws) === true ? null : ws;
 }

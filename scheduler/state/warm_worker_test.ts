@@ -50,6 +50,22 @@ Deno.test("Results that are kept are spread over the workers, whatever those hol
   }
 });
 
+Deno.test("Large results that are kept are spread, though other tasks run and are released in between", () => {
+  const cluster = new Fixture(3);
+  const holders = Array.from({ length: 6 }, (_, i) => {
+    cluster.now--;
+    cluster.client(ALICE, updateGraph([[`load-${i}`, [], "load"]]));
+    const worker = cluster.state.runnerOf(`load-${i}` as Key);
+    cluster.finish(`load-${i}`, 2 ** 20);
+    cluster.client(ALICE, updateGraph([[`check-${i}`, [`load-${i}`], "check"]]));
+    cluster.finish(`check-${i}`);
+    cluster.now--;
+    cluster.client(ALICE, { op: "client-releases-keys", keys: keys(`check-${i}`) });
+    return worker;
+  });
+  assertEquals(new Set(holders).size, 3);
+});
+
 Deno.test("Tasks that come together reach as many workers", () => {
   const cluster = new Fixture(20, 4);
   cluster.run(1);
