@@ -268,3 +268,28 @@ Deno.test("A task that garbles its calls by changing built-ins fails, and its wo
   await assertRejects(() => cluster.client.submit(garble, notes).result(), Error, "can't be read");
   assertEquals(await cluster.client.submit(addOne, notes).result(), 1);
 });
+
+Deno.test("An operand that a task hands to a busy actor keeps its numbers, though the task does not wait", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  await using notes = await client.actor(() => {
+    const firsts: unknown[] = [];
+    return {
+      wait: async () => void await (await workerClient()).event("go").wait(),
+      note: (array: Uint8Array) => firsts.push(array[0]),
+      all: () => firsts,
+    };
+  });
+  const waiting = notes.wait();
+  for (const value of [0, 1, 2, 3, 4]) {
+    const array = client.submit((value: number) => new Uint8Array(2 ** 18).fill(value), value);
+    // Only a thread's first call is sent at once, without a copy.
+    const hand = (to: typeof notes, array: Uint8Array) => void (array[0] === 1 && to.note(array));
+    const handed = client.submit(hand, notes, array);
+    array.release();
+    await handed.result();
+  }
+  await client.event("go").set();
+  await waiting;
+  assertEquals(await notes.all(), [1]);
+});

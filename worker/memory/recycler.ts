@@ -37,10 +37,13 @@ export class Recycler {
   /** Sizes of the large frames of each function's last result, if it had some. */
   readonly #sizes = new Map<FunctionHash, readonly number[]>();
   readonly #runs = new KeyTable<Key, Run>();
+  /** Bytes of buffers that further tasks may get. */
+  #room: number;
 
-  /** Keeps at most `mostBytes` of released results. */
+  /** Keeps at most `mostBytes` of released results, and has about as much with tasks. */
   constructor(clock: Pick<Clock, "timer">, mostBytes: number) {
     this.#spares = new SpareBuffers(clock, mostBytes);
+    this.#room = mostBytes;
   }
 
   /** The store hands a result to anybody: a task, a link or the disk. */
@@ -70,7 +73,9 @@ export class Recycler {
   begin(key: Key, hash: FunctionHash, inputs: Inputs): Uint8Array[] | undefined { // hot: per task
     const sizes = this.#sizes.size === 0 ? undefined : this.#sizes.get(hash);
     if (sizes === undefined && !inputs.some(isLarge)) return undefined;
-    const spares = sizes?.flatMap((nbytes) => this.#spares.take(nbytes) ?? []) ?? [];
+    const wanted = this.#room > 0 ? sizes : undefined;
+    const spares = wanted?.flatMap((nbytes) => this.#spares.take(nbytes) ?? []) ?? [];
+    this.#room -= sum(spares, ({ length }) => length);
     this.#runs.set(key, { hash, inputs, given: spares.map(({ length }) => length) });
     return spares;
   }
@@ -84,8 +89,10 @@ export class Recycler {
     const run = this.#runs.size === 0 ? undefined : this.#runs.get(key);
     if (run === undefined) return;
     this.#runs.delete(key);
+    const given = sum(run.given, (nbytes) => nbytes);
+    this.#room += given;
     const used = result === undefined ? [] : sizesOf(result);
-    noteDropped(sum(run.given, (nbytes) => used.includes(nbytes) ? 0 : nbytes));
+    noteDropped(Math.max(given - sum(used, (nbytes) => run.given.includes(nbytes) ? nbytes : 0), 0));
     if (result === undefined) return;
     for (const [, input] of run.inputs) this.#count(input, -1);
     if (used.length > 0) this.#readers.set(result, 0);

@@ -58,6 +58,22 @@ Deno.test("Recycler does not reuse a result that is being written to disk", () =
   assert(!isReused(spilling, (store) => store.evict(SIZE)));
 });
 
+Deno.test("Recycler gives tasks no more buffers while those that they have reach its limit", () => {
+  const recycler = new Recycler(new ManualClock(), SIZE);
+  const results = [0, 1].map(() => bytesPayload(sharedMemory(SIZE)));
+  for (const result of results) {
+    recycler.learn(MAKE, result);
+    recycler.begin(X, MAKE, []);
+    recycler.end(X, result);
+  }
+  const given = results.map((result, i) => {
+    recycler.release(result);
+    return recycler.begin(i === 0 ? X : Y, MAKE, [])?.length;
+  });
+  recycler.end(X, undefined);
+  assertEquals([...given, recycler.begin(X, MAKE, [])?.length], [1, 0, 1]);
+});
+
 Deno.test("SpareBuffers gives each buffer once, by its size, and keeps no more than its limit", () => {
   const spares = new SpareBuffers(new ManualClock(), 10);
   for (const size of [4, 5, 4]) spares.add(new Uint8Array(size));

@@ -10,10 +10,11 @@ import { changesNothing } from "./load_function.ts";
 import { bufferAt, isShared } from "./packing.ts";
 
 /** Whether a task that has returned `result` is known to refer to no memory of other results any more. */
-export function isSelfContained({ lent, fn }: Job, result: Serialized): boolean {
-  // Any other function could have put a lent array somewhere, or read it later.
-  const keptNothing = lent === undefined || (fn?.isImmediate === true && changesNothing(fn.get()));
-  return keptNothing && !result.frames.some(({ buffer }) => isShared(buffer));
+export function isSelfContained({ lent, fn, clientEnd }: Job, result: Serialized): boolean {
+  if (result.frames.some(({ buffer }) => isShared(buffer))) return false;
+  if (lent === undefined) return true;
+  // Any other task could have given a lent array to an actor, put it somewhere, or read it later.
+  return clientEnd === undefined && fn?.isImmediate === true && changesNothing(fn.get());
 }
 
 /** Returns a result whose frames are copied to those of the buffers at `places` that have their sizes. */

@@ -443,3 +443,11 @@ Deno.test("A task is self-contained only if nothing of it can refer to its opera
     assertEquals(success(await harness.outcome(request.key)).isSelfContained, expected, String(fn));
   }
 });
+
+Deno.test("A task that has been in a thread that ended gets no spare buffers, and is not self-contained", async () => {
+  await using harness = await Harness.start({ nthreads: 1 });
+  const spares = [sharedMemory(SIZE)];
+  const request = { ...requestFor(harness, (x: Uint8Array) => x.slice(), stored()), spares };
+  harness.executor.execute([harness.request(() => Deno.exit(1), []), request]);
+  assertEquals([success(await harness.outcome(request.key)).isSelfContained, spares[0]?.[0]], [false, 0]);
+});
