@@ -106,3 +106,8 @@ Deno.test("compression that both sides ask for is used, also against the same-ho
   assertEquals([pair.client.peerInfo.compression, pair.server.peerInfo.compression], ["lz4", "lz4"]);
   await pair[Symbol.asyncDispose]();
 });
+
+Deno.test("WIRE_VERSION is the one that docs/wire.md describes", async () => {
+  const page = await Deno.readTextFile(new URL("../docs/wire.md", import.meta.url));
+  assertEquals(page.match(/"wire": (\d+)/)?.[1], String(WIRE_VERSION));
+});

@@ -43,10 +43,14 @@ export class GraphSpans {
   came(client: ClientId, messages: readonly ClientMessage[]): readonly ClientMessage[] {
     return messages.map((message) => {
       if (message.op === "update-graph") {
-        const { annotations, variants = [] } = message;
+        const { annotations, variants } = message;
         const mark = this.#marker(client);
         const marked = (given: typeof annotations) => ({ ...given, own: mark(given.own ?? null) });
-        return { ...message, annotations: marked(annotations), variants: variants.map(marked) };
+        return {
+          ...message,
+          annotations: marked(annotations),
+          ...variants && { variants: variants.map(marked) },
+        };
       }
       if (message.op !== "python-graph") return message;
       const mark = this.#marker(client);

@@ -124,8 +124,9 @@ export function isWorkerFull(m: SchedulerMachine, ws: WorkerState, candidate?: T
 function hasItsShare(ws: WorkerState, { group }: TaskState): boolean { // hot: per task
   const { pool } = ws;
   if (pool.queued.size === 0) return false; // tasks that arrive are dealt out evenly
-  const share = group.taskCount * ws.nthreads / pool.nthreads;
-  return ws.busy + 1 >= share && ws.prefixCounts.of(group.prefix) + 1 >= share; // one has ended there
+  const share = group.taskCount * ws.nthreads / pool.nthreads - 1; // without the task whose end made room
+  // Workers count their tasks only by prefix. `busy` saves most of these look-ups.
+  return ws.busy >= share && ws.prefixCounts.of(group.prefix) >= share;
 }
 
 /**

@@ -14,7 +14,7 @@ import type { WorkerState } from "./worker_state.ts";
 
 /** Seconds after its last result for which a worker counts as warm. */
 const WARM_SECONDS = 0.1;
-/** Workers take turns at a function of whose results so many bytes are held. */
+/** Bytes of a group's held results from which workers take turns at its tasks. */
 const KEPT_BYTES = 2 ** 20;
 
 /** Notes that a worker reports a result. Python's workers always take turns. */

@@ -26,7 +26,7 @@ interface Run {
   readonly hash: FunctionHash;
   readonly inputs: Inputs;
   /** Sizes of the buffers that it got. */
-  readonly given: readonly number[];
+  readonly spareSizes: readonly number[];
 }
 
 /** Knows who may read the large results of one store. */
@@ -76,7 +76,7 @@ export class Recycler {
     const wanted = this.#room > 0 ? sizes : undefined;
     const spares = wanted?.flatMap((nbytes) => this.#spares.take(nbytes) ?? []) ?? [];
     this.#room -= sum(spares, ({ length }) => length);
-    this.#runs.set(key, { hash, inputs, given: spares.map(({ length }) => length) });
+    this.#runs.set(key, { hash, inputs, spareSizes: spares.map(({ length }) => length) });
     return spares;
   }
 
@@ -89,13 +89,17 @@ export class Recycler {
     const run = this.#runs.size === 0 ? undefined : this.#runs.get(key);
     if (run === undefined) return;
     this.#runs.delete(key);
-    const given = sum(run.given, (nbytes) => nbytes);
-    this.#room += given;
-    const used = result === undefined ? [] : sizesOf(result);
-    noteDropped(Math.max(given - sum(used, (nbytes) => run.given.includes(nbytes) ? nbytes : 0), 0));
+    const resultSizes = result === undefined ? [] : sizesOf(result);
+    const unmatched = [...resultSizes];
+    for (const nbytes of run.spareSizes) {
+      this.#room += nbytes;
+      const index = unmatched.indexOf(nbytes);
+      if (index < 0) noteDropped(nbytes);
+      else unmatched.splice(index, 1);
+    }
     if (result === undefined) return;
     for (const [, input] of run.inputs) this.#count(input, -1);
-    if (used.length > 0) this.#readers.set(result, 0);
+    if (resultSizes.length > 0) this.#readers.set(result, 0);
     else this.#sizes.delete(run.hash);
   }
 
