@@ -15,6 +15,7 @@ import { getLogger } from "../config/logging.ts";
 import { Deadline } from "../internal/deadline.ts";
 import { messageOf, TimeoutError } from "../internal/errors.ts";
 import { Scope } from "../internal/scope.ts";
+import { sum } from "../internal/sum.ts";
 import type { ActorExecute, ActorReplies } from "../messages/actors.ts";
 import type { Address, Key, WorkerStatus } from "../messages/common.ts";
 import type { LinkFacts, SecurityFacts } from "../messages/facts.ts";
@@ -530,6 +531,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   /** Tasks have ended. */
   onOutcomes(batch: readonly ExecutionOutcome[]): void {
     this.#performer.onOutcomes(batch);
+    this.#memory?.noteResults(sum(batch, (one) => one.kind === "success" ? one.result.nbytes : 0));
   }
 
   /** A task waits for others. */

@@ -30,6 +30,8 @@ const MAX_DELAY_LOOKS = 10;
 const GARBAGE_SHARE = 1 / 3;
 /** Growth, as a part of the limit, that counts as no change. */
 const QUIET_GROWTH = 0.01;
+/** New results, as a part of the limit, after which the memory is read before the next look is due. */
+const UNSEEN_SHARE = 0.02;
 
 /** The results that a worker has in memory. */
 export interface ResultsInMemory {
@@ -92,20 +94,32 @@ export class MemoryGuard implements Disposable {
   #quiet = { share: 0, results: 0, looks: 0 };
   /** Looks since it last had garbage collected. */
   #looksSinceCollection = Infinity;
+  /** Bytes of new results since they last had the memory read. */
+  #unseen = 0;
 
   /** Begins to look. */
   constructor(parts: MemoryGuardParts) {
     this.#parts = parts;
-    this.reads = new ReadGate(
-      (reading) => !reliefFor(this.#share() + reading, parts.limit, parts.thresholds, this.#stuck).isPaused,
-      parts.intervalMs,
-    );
+    this.reads = new ReadGate((reading) => !this.#wouldPauseWith(reading), parts.intervalMs);
     this.#own = { bytes: parts.limit };
     limits.add(this.#own);
     this.#stops = [
       parts.clock.every(parts.intervalMs, () => this.#look()),
       onCollected(() => this.#trimRoom !== undefined && parts.trim(this.#trimRoom)),
     ];
+  }
+
+  /** Notes bytes of new results, and pauses at once if that is due: threads can make a GB a second each. */
+  noteResults(nbytes: number): void { // hot: per batch
+    const { limit } = this.#parts;
+    if (this.#isPaused || (this.#unseen += nbytes) < limit * UNSEEN_SHARE) return;
+    this.#unseen = 0;
+    if (this.#wouldPauseWith(0)) this.#look();
+  }
+
+  #wouldPauseWith(moreBytes: number): boolean {
+    const { limit, thresholds } = this.#parts;
+    return reliefFor(this.#share() + moreBytes, limit, thresholds, this.#stuck).isPaused;
   }
 
   /** Returns this worker's part of bytes of the whole process, by default of those that it uses. */

@@ -260,3 +260,19 @@ Deno.test("MemoryGuard has reads wait for two seconds at most, however rarely it
     assertEquals(hasBegun, true, `with a look in ${intervalMs} ms`);
   }
 });
+
+Deno.test("MemoryGuard.noteResults pauses before the next look, and reads the memory only after many bytes", () => {
+  let used = 750;
+  const seen: (boolean | "evict")[] = [];
+  using guard = guardWith({
+    clock: new Ticks().clock,
+    used: () => used,
+    evict: () => seen.push("evict"),
+    collect: () => {},
+    onPause: (isPaused) => seen.push(isPaused),
+  });
+  const after = (nbytes: number) => (guard.noteResults(nbytes), seen.splice(0));
+  assertEquals(after(100), []);
+  used = 810;
+  assertEquals([10, 10, 100].map(after), [[], ["evict", true], []]);
+});

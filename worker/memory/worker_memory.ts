@@ -162,6 +162,11 @@ export class WorkerMemory implements AsyncDisposable {
     });
   }
 
+  /** See {@linkcode MemoryGuard.noteResults}. */
+  noteResults(nbytes: number): void { // hot: per batch
+    if (this.#closing === undefined) this.#guard?.noteResults(nbytes);
+  }
+
   /** Looks no more, and removes what is on disk. Idempotent. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#closing ??= this.#close();
