@@ -18,7 +18,7 @@ encodeURIComponent structuredClone
 );
 
 /** Whatever has none of these makes no promise of the names above: a look at the text takes no time. */
-const LATER = /\b(?:async|fromAsync|import|then)\b/;
+const LATER = /\b(?:async|fromAsync|import|then)\b|\.\s*(?:catch|finally)\b/;
 
 /**
  * Whether a function makes no promise, and nothing that it begins goes on after it.

@@ -12,10 +12,11 @@ function verdict(source: string): boolean | undefined {
 Deno.test("isImmediate is true for functions after which nothing goes on", () => {
   const sources = [
     "(x) => x + 1",
+    "(text) => { try { return JSON.parse(text); } catch { return null; } }",
     "(rows) => new Map(rows.map(([key, value]) => [key, Math.sqrt(value)]))",
     "function total(list) { let sum = 0; for (const x of list) sum += x; return Number(sum); }",
   ];
-  assertEquals(sources.map(verdict), [true, true, true]);
+  assertEquals(sources.map(verdict), [true, true, true, true]);
 });
 
 Deno.test("isImmediate is false for whatever may go on, or return a promise", () => {
@@ -28,6 +29,8 @@ Deno.test("isImmediate is false for whatever may go on, or return a promise", ()
     "() => Array.fromAsync([])",
     '() => ({ "then": (resolve) => resolve(1) })',
     "() => ({ then(resolve) { resolve(1); } })",
+    "(actor, x) => void actor.get().catch(() => x[0])",
+    "(actor, x) => void actor.get().finally(() => x[0])",
     "(url) => import(url)",
     "() => globalThis.load()",
   ];
