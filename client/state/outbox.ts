@@ -21,10 +21,11 @@ import {
   type UpdateGraph,
   VARIANTS_MAX,
 } from "../../messages/client_scheduler.ts";
-import { isRecord, type Key } from "../../messages/common.ts";
+import type { Key } from "../../messages/common.ts";
 import type { HashedBody } from "../../messages/run_spec.ts";
 import type { CoordinationMessage } from "../../messages/coordination.ts";
 import type { FunctionBody } from "./stimulus.ts";
+import { isSameData } from "./same_data.ts";
 
 /** Seconds within which graphs share a generation, as in Dask. */
 const FIFO_TIMEOUT = 0.1;
@@ -253,17 +254,4 @@ export class Outbox {
 /** Whether tasks with these different options can be in one graph. */
 function mayShare(a: GraphAnnotations, b: GraphAnnotations): boolean {
   return a.priority === b.priority && [a, b].every(({ workers = [] }) => workers.length <= SHARED_NAMES_MAX);
-}
-
-/** Whether two annotations, or parts of them, are equal. They hold only what JSON can. */
-function isSameData(a: unknown, b: unknown): boolean { // hot: per task
-  if (a === b) return true;
-  if (Array.isArray(a)) {
-    return Array.isArray(b) && a.length === b.length && a.every((item, i) => isSameData(item, b[i]));
-  }
-  if (!isRecord(a) || !isRecord(b)) return false;
-  // No list of names: a task would run with the options of its neighbour for one that is missing there.
-  const names = Object.keys(a);
-  return names.length === Object.keys(b).length &&
-    names.every((name) => Object.hasOwn(b, name) && isSameData(a[name], b[name]));
 }

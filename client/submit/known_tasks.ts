@@ -9,6 +9,7 @@ import type { GraphAnnotations } from "../../messages/client_scheduler.ts";
 import type { FunctionHash } from "../../messages/common.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
 import type { KeyState } from "../state/key_state.ts";
+import { isSameData } from "../state/same_data.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -54,7 +55,7 @@ export class KnownTasks {
     if (known !== undefined) this.#definitions.set(state, known);
     if (known !== undefined && (known.token !== definition.token || known.hash !== definition.hash)) {
       this.#warn(fn, state, "another function or other arguments");
-    } else if (!isSame(known?.annotations ?? {}, definition.annotations)) {
+    } else if (!isSameData(known?.annotations ?? {}, definition.annotations)) {
       this.#warn(fn, state, "other options");
     }
   }
@@ -69,8 +70,4 @@ export class KnownTasks {
         `use another key, or client.with({ pure: false }), for a task of its own`,
     );
   }
-}
-
-function isSame(a: GraphAnnotations, b: GraphAnnotations): boolean {
-  return a === b || JSON.stringify(a) === JSON.stringify(b);
 }

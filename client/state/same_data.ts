@@ -1,0 +1,20 @@
+/**
+ * Compares the options of tasks.
+ *
+ * @module
+ */
+
+import { isRecord } from "../../messages/common.ts";
+
+/** Whether two annotations, or parts of them, are equal. They hold only what JSON can. */
+export function isSameData(a: unknown, b: unknown): boolean { // hot: per task
+  if (a === b) return true;
+  if (Array.isArray(a)) {
+    return Array.isArray(b) && a.length === b.length && a.every((item, i) => isSameData(item, b[i]));
+  }
+  if (!isRecord(a) || !isRecord(b)) return false;
+  // No list of names: a task would run with the options of its neighbour for one that is missing there.
+  const names = Object.keys(a);
+  return names.length === Object.keys(b).length &&
+    names.every((name) => Object.hasOwn(b, name) && isSameData(a[name], b[name]));
+}
