@@ -76,8 +76,9 @@ function onAwait(is: boolean): void {
 
 /** A frame is the worker's as soon as it is reported. */
 function toShared(frame: Uint8Array): ArrayBufferLike {
-  noteDropped(frame.byteLength);
-  return shared(frame);
+  const buffer = shared(frame);
+  if (buffer !== frame.buffer) noteDropped(frame.byteLength); // else it was counted when it came
+  return buffer;
 }
 
 /** What an actor returns has one reader. So it is moved, and that reader needs no copy. */

@@ -26,6 +26,7 @@ import {
   versionedUrl,
   withoutVersions,
 } from "./module_versions.ts";
+import { arrayMakersFor } from "./new_arrays.ts";
 import { noteInsertions, PREFIX } from "./positions.ts";
 import { ReadArguments } from "./read_arguments.ts";
 import { CHECKS, type CheckTexts, withChecks, withPauses } from "./stop_checks.ts";
@@ -125,9 +126,11 @@ export function loadFunction(
   const hasChecks = checks !== undefined && isStopPoints(stops, source.length);
   // Only checks can interrupt the loops that V8 makes of callbacks.
   const optimizesEarly = hasChecks && suitsEarlyOptimizing(source);
+  const keepsNothing = fields["changes_nothing"] === true && fields["immediate"] === true;
+  const names = { ...TASK_NAME.test(source) && TASK_NAMES, ...keepsNothing && arrayMakersFor(source) };
   const made = hasChecks
-    ? evaluate(name, source, stops, optimizesEarly ? withPauses(checks) : checks, url)
-    : evaluate(name, source, [], CHECKS, url);
+    ? evaluate(name, source, stops, optimizesEarly ? withPauses(checks) : checks, url, names)
+    : evaluate(name, source, [], CHECKS, url, names);
   if (typeof made !== "function") {
     throw new FunctionLoadError(
       `Cannot load function "${name}": its source is no function, but ${typeof made}`,
@@ -298,27 +301,31 @@ async function loadWorkerClient(...args: readonly unknown[]): Promise<unknown> {
   return await (module["workerClient"] as TaskFunction)(...args);
 }
 
-/** Names that functions sent as source may use as if they were global; they may be written with escapes. */
+/** Names that functions sent as source may use as if they were global. */
+const TASK_NAMES = { currentTask, workerClient: loadWorkerClient, Reschedule };
+/** Finds them; they may be written with escapes. */
 const TASK_NAME = /currentTask|workerClient|Reschedule|\\u/;
 
-/** Evaluates the source of a function, in which {@linkcode currentTask} is known. */
+/** Evaluates the source of a function, in which `names` are known besides the globals. */
 function evaluate(
   name: string,
   source: string,
   stops: StopPoints,
   checks: CheckTexts,
   url: string,
+  names: Readonly<Record<string, unknown>>,
 ): unknown {
-  // Most functions use none of the names, and are compiled faster without them.
-  const isPlain = !TASK_NAME.test(source);
+  const parameters = Object.keys(names).join();
+  // Most functions have none, and are compiled faster without a function around them.
+  const isPlain = parameters === "";
   // Strict, as the module was that the function stood in. Its first line is line 1 of what stacks name.
-  const prefix = isPlain ? PREFIX : `"use strict";((currentTask,workerClient,Reschedule)=>(`;
+  const prefix = isPlain ? PREFIX : `"use strict";((${parameters})=>(`;
   const end = isPlain ? ")" : "))";
   const text = `${prefix}${withChecks(source, stops, checks)}\n${end}\n//# sourceURL=${url}`;
   noteInsertions(url, prefix, source, stops, checks);
   try {
     const made = (0, eval)(text) as TaskFunction; // indirect: sees globals alone
-    return isPlain ? made : made(currentTask, loadWorkerClient, Reschedule);
+    return isPlain ? made : made(...Object.values(names));
   } catch (cause) {
     const reason = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
     throw new FunctionLoadError(`Cannot load function "${name}": ${reason}`, { cause });

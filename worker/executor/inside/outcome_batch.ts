@@ -7,18 +7,22 @@
 import { encodeFailure } from "../../../protocol/remote_error.ts";
 import type { Serialized } from "../../../protocol/serialized.ts";
 import type { Job } from "./job.ts";
+import { takeBack } from "./new_arrays.ts";
 import { OutcomeKind, type PackedOutcome, Packer, type ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
-import { intoSpares, isSelfContained } from "./spare_memory.ts";
+import { hasKeptNothing, intoSpares, isSelfContained } from "./spare_memory.ts";
 
 /** Collects outcomes for one report. */
 export class OutcomeBatch<Large> {
   readonly #packer: Packer<Large>;
+  /** See `TaskRules.garbageBytes`. */
+  readonly #garbageBytes: number;
   #rows: PackedOutcome[] = [];
   #since = 0;
 
   /** `large` makes of a large frame what is sent. */
-  constructor(large: (frame: Uint8Array) => Large) {
+  constructor(large: (frame: Uint8Array) => Large, garbageBytes = 0) {
+    this.#garbageBytes = garbageBytes;
     this.#packer = new Packer(large);
   }
 
@@ -57,6 +61,8 @@ export class OutcomeBatch<Large> {
       waited,
       stop - ended,
     );
+    // Large frames are reported before the next task begins.
+    if (this.hasLarge && hasKeptNothing(job)) takeBack(result.frames, this.#garbageBytes || Infinity);
   }
 
   /** Adds the failure of a task. */

@@ -10,10 +10,13 @@ import { changesNothing } from "./load_function.ts";
 import { bufferAt, isShared } from "./packing.ts";
 
 /** Whether a task that has returned `result` is known to refer to no memory of other results any more. */
-export function isSelfContained({ lent, fn, clientEnd }: Job, result: Serialized): boolean {
+export function isSelfContained(job: Job, result: Serialized): boolean {
   if (result.frames.some(({ buffer }) => isShared(buffer))) return false;
-  if (lent === undefined) return true;
-  // Any other task could have given a lent array to an actor, put it somewhere, or read it later.
+  return job.lent === undefined || hasKeptNothing(job);
+}
+
+/** Whether a task is known to have given no array to an actor, put none anywhere, and to read none later. */
+export function hasKeptNothing({ fn, clientEnd }: Job): boolean {
   return clientEnd === undefined && fn?.isImmediate === true && changesNothing(fn.get());
 }
 

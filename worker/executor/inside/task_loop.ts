@@ -151,7 +151,7 @@ export class TaskLoop<Large> {
   /** Waits for commands. */
   constructor(parts: TaskLoopParts<Large>) {
     this.#parts = parts;
-    this.#outcomes = new OutcomeBatch(parts.large);
+    this.#outcomes = new OutcomeBatch(parts.large, parts.rules.garbageBytes);
     this.#slots = parts.slots;
     this.#rules = parts.rules;
     this.#garbage = new LeftGarbage(parts.rules.garbageBytes);

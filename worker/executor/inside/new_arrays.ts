@@ -1,0 +1,82 @@
+/**
+ * Memory for the large typed arrays of functions (`docs/decisions/0149-new-arrays-get-used-memory.md`).
+ *
+ * A task's array is garbage once its result is copied. To clear it for the next array of that size takes a
+ * tenth of the time of new pages, and causes no collection of garbage.
+ *
+ * @module
+ */
+
+import { RECYCLED_BYTES_MIN } from "../../../internal/shared_memory.ts";
+
+/** Any class of typed arrays, as far as it matters here. */
+interface ArrayClass {
+  readonly BYTES_PER_ELEMENT: number;
+  new (source?: unknown, byteOffset?: unknown, length?: unknown): object;
+}
+
+/** Maximum number of results whose buffers are kept. Steps of a pipeline often take turns with two sizes. */
+const RESULTS_MAX = 2;
+
+/** Buffers that were made here. Others in a result may belong to an operand that tasks share. */
+const made = new WeakSet<ArrayBufferLike>();
+/**
+ * Unused buffers, by result, the newest first. A full collection of garbage frees them. The target of a
+ * `WeakRef` stays until the end of the turn, so there is only one.
+ */
+let unused = new WeakRef({ results: [] as ArrayBufferLike[][] });
+
+const CLASSES = [
+  ...[BigInt64Array, BigUint64Array, Float32Array, Float64Array, Int8Array, Int16Array, Int32Array],
+  ...[Uint8Array, Uint8ClampedArray, Uint16Array, Uint32Array],
+];
+
+/** Returns stand-ins for those classes that a source names only as in `new Float64Array(…)`, by name. */
+export function arrayMakersFor(source: string): Record<string, unknown> {
+  const makers: Record<string, unknown> = {};
+  for (const Builtin of CLASSES) {
+    const { name } = Builtin;
+    const isOnlyMade = source.includes(name) && !source.replaceAll(`new ${name}(`, "").includes(name);
+    if (isOnlyMade) makers[name] = makerOf(Builtin as ArrayClass);
+  }
+  return makers;
+}
+
+function makerOf(Builtin: ArrayClass): unknown {
+  const size = Builtin.BYTES_PER_ELEMENT;
+  const lengthMin = RECYCLED_BYTES_MIN / size;
+  return function (source?: unknown, byteOffset?: unknown, length?: unknown) {
+    const isLarge = typeof source === "number" && source >= lengthMin;
+    if (!isLarge) return new Builtin(source, byteOffset, length);
+    const array = new Builtin(takeUnused(Math.trunc(source) * size) ?? source) as ArrayBufferView;
+    made.add(array.buffer);
+    return array;
+  };
+}
+
+/** Removes and returns an unused buffer of exactly this size, filled with zeros, if there is one. */
+function takeUnused(nbytes: number): ArrayBufferLike | undefined {
+  for (const buffers of unused.deref()?.results ?? []) {
+    const index = buffers.findIndex(({ byteLength }) => byteLength === nbytes);
+    const [buffer] = index < 0 ? [] : buffers.splice(index, 1);
+    if (buffer !== undefined) return new Uint8Array(buffer).fill(0).buffer;
+  }
+  return undefined;
+}
+
+/**
+ * Takes back the memory of a result's frames. Nobody may refer to it when the next task begins.
+ *
+ * @param mostBytes Limit of all unused buffers.
+ */
+export function takeBack(frames: readonly Uint8Array[], mostBytes: number): void {
+  let room = mostBytes;
+  const fits = ({ byteLength }: ArrayBufferLike) => (room -= byteLength) >= 0;
+  // The rest of a buffer may never have been touched, and then it has taken no memory.
+  const whole = frames.filter(({ buffer, length }) => length === buffer.byteLength && made.delete(buffer));
+  if (whole.length === 0) return;
+  const holder = unused.deref() ?? { results: [] };
+  holder.results = [whole.map(({ buffer }) => buffer), ...holder.results]
+    .map((buffers) => buffers.filter(fits)).filter(({ length }) => length > 0).slice(0, RESULTS_MAX);
+  unused = new WeakRef(holder);
+}
