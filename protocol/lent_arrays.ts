@@ -6,7 +6,12 @@
  */
 
 /** Any class of typed arrays, as far as it matters here. */
-type ArrayClass = new (buffer: ArrayBufferLike, byteOffset: number, length: number) => Uint8Array;
+export interface ArrayClass {
+  /** Size of one number. */
+  readonly BYTES_PER_ELEMENT: number;
+  /** Takes a length, a buffer or a list. */
+  new (source?: unknown, byteOffset?: unknown, length?: unknown): Uint8Array;
+}
 
 const { get: getBuffer } = Object.getOwnPropertyDescriptor(
   Object.getPrototypeOf(Uint8Array.prototype),
@@ -19,6 +24,13 @@ const { isView } = ArrayBuffer;
 /** Classes of lent arrays, by the built-in class that each stands for; and their prototypes. */
 const classes = new Map<ArrayClass, ArrayClass>();
 const prototypes = new Set<unknown>();
+
+let methodsFor = (_Builtin: ArrayClass): Readonly<Record<string, unknown>> => ({});
+
+/** Sets methods that lent arrays have in place of built-in ones, before this thread lends any. */
+export function setLentMethods(make: typeof methodsFor): void {
+  methodsFor = make;
+}
 
 /**
  * Returns a class whose arrays give a copy to code that reaches for their memory by a computed name. With
@@ -36,6 +48,9 @@ function lentClass(Builtin: ArrayClass): ArrayClass {
     }
   }
   Lent.prototype.constructor = Builtin; // `map` and `slice` make usual arrays
+  for (const [name, value] of Object.entries(methodsFor(Builtin))) {
+    Object.defineProperty(Lent.prototype, name, { value });
+  }
   classes.set(Builtin, Lent);
   prototypes.add(Object.freeze(Lent.prototype));
   return Lent;

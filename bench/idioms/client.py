@@ -229,6 +229,9 @@ async def arrays(client, count, start):
     return sums == [(i + 3) * 1_000_000 for i in range(count)]
 
 
+callbacks = arrays
+
+
 async def spill(client, count, start):
     firsts = bytes_of(client, count, 2**20)
     await wait(firsts)

@@ -201,21 +201,16 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     for (let i = 0; i < count; i++) answers += Object.keys(await client.run(() => 1)).length;
     return answers === 2 * count;
   },
-  async arrays(client, count) {
-    const make = delayed((i: number) => new Float64Array(1_000_000).fill(i), { pure: false });
-    const increase = delayed((array: Float64Array) => {
-      const next = new Float64Array(array.length);
-      for (let i = 0; i < array.length; i++) next[i] = array[i] as number + 1;
-      return next;
-    });
-    const total = delayed((array: Float64Array) => {
-      let sum = 0;
-      for (let i = 0; i < array.length; i++) sum += array[i] as number;
-      return sum;
-    });
-    const sums = client.compute(indices(count).map((i) => total(increase(increase(increase(make(i)))))));
-    return (await client.gather(sums)).every((sum, i) => sum === (i + 3) * 1_000_000);
-  },
+  arrays: pipelines((array) => {
+    const next = new Float64Array(array.length);
+    for (let i = 0; i < array.length; i++) next[i] = array[i] as number + 1;
+    return next;
+  }, (array) => {
+    let sum = 0;
+    for (let i = 0; i < array.length; i++) sum += array[i] as number;
+    return sum;
+  }),
+  callbacks: pipelines((array) => array.map((x) => x + 1), (array) => array.reduce((sum, x) => sum + x, 0)),
   async spill(client, count) {
     const firsts = bytesOf(client, count, 2 ** 20);
     await wait(firsts);
@@ -224,6 +219,16 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     return values.every((value) => value === 7);
   },
 };
+
+/** Returns an idiom that makes arrays, increases each three times, and adds it up. */
+function pipelines(addOne: (array: Float64Array) => Float64Array, addUp: (array: Float64Array) => number) {
+  const make = delayed((i: number) => new Float64Array(1_000_000).fill(i), { pure: false });
+  const [increase, total] = [delayed(addOne), delayed(addUp)];
+  return async (client: Client, count: number) => {
+    const sums = client.compute(indices(count).map((i) => total(increase(increase(increase(make(i)))))));
+    return (await client.gather(sums)).every((sum, i) => sum === (i + 3) * 1_000_000);
+  };
+}
 
 const [name = "", count = ""] = Deno.args.slice(4);
 await using client = await connectByArguments(2);

@@ -12,6 +12,8 @@ import { keyText } from "../../../protocol/keys.ts";
 import { cleanMessagesBy, tracebackText } from "../../../protocol/remote_error.ts";
 import { cleanStacksBy } from "../../../protocol/structured_clone.ts";
 import { THREAD } from "./actor.ts";
+import { setLentMethods } from "../../../protocol/lent_arrays.ts";
+import { loopMethods } from "./array_loops.ts";
 import { Builtins } from "./builtins.ts";
 import { noteThrowers } from "./callbacks.ts";
 import { captureConsole } from "./console.ts";
@@ -110,6 +112,7 @@ export function beginTasks<Large>(
   });
   const parts = { slots, rules, post, large, onAwait, pauses, operands, actorAt, builtins, takeWithin };
   const loop: TaskLoop<Large> = new TaskLoop(parts);
+  setLentMethods((Builtin) => loopMethods(Builtin, () => loop.caller()));
   announceTasks(() => loop.currentTask());
   const links = new TaskLinks((message) => post({ op: "link", message }), pauses);
   announcePlace({

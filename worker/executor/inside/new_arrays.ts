@@ -8,12 +8,7 @@
  */
 
 import { RECYCLED_BYTES_MIN } from "../../../internal/shared_memory.ts";
-
-/** Any class of typed arrays, as far as it matters here. */
-interface ArrayClass {
-  readonly BYTES_PER_ELEMENT: number;
-  new (source?: unknown, byteOffset?: unknown, length?: unknown): object;
-}
+import type { ArrayClass } from "../../../protocol/lent_arrays.ts";
 
 /** Maximum number of results whose buffers are kept. Steps of a pipeline often take turns with two sizes. */
 const RESULTS_MAX = 2;
@@ -29,7 +24,7 @@ let unused = new WeakRef({ results: [] as ArrayBufferLike[][] });
 const CLASSES = [
   ...[BigInt64Array, BigUint64Array, Float32Array, Float64Array, Int8Array, Int16Array, Int32Array],
   ...[Uint8Array, Uint8ClampedArray, Uint16Array, Uint32Array],
-];
+] as readonly unknown[] as readonly ArrayClass[];
 
 /** Returns stand-ins for those classes that a source names only as in `new Float64Array(…)`, by name. */
 export function arrayMakersFor(source: string): Record<string, unknown> {
@@ -37,18 +32,19 @@ export function arrayMakersFor(source: string): Record<string, unknown> {
   for (const Builtin of CLASSES) {
     const { name } = Builtin;
     const isOnlyMade = source.includes(name) && !source.replaceAll(`new ${name}(`, "").includes(name);
-    if (isOnlyMade) makers[name] = makerOf(Builtin as ArrayClass);
+    if (isOnlyMade) makers[name] = makerOf(Builtin);
   }
   return makers;
 }
 
-function makerOf(Builtin: ArrayClass): unknown {
+/** Returns a stand-in for `new` of a class. Only functions that keep nothing may get its arrays. */
+export function makerOf(Builtin: ArrayClass): unknown {
   const size = Builtin.BYTES_PER_ELEMENT;
   const lengthMin = RECYCLED_BYTES_MIN / size;
   return function (source?: unknown, byteOffset?: unknown, length?: unknown) {
     const isLarge = typeof source === "number" && source >= lengthMin;
     if (!isLarge) return new Builtin(source, byteOffset, length);
-    const array = new Builtin(takeUnused(Math.trunc(source) * size) ?? source) as ArrayBufferView;
+    const array = new Builtin(takeUnused(Math.trunc(source) * size) ?? source);
     made.add(array.buffer);
     return array;
   };
