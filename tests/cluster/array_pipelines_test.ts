@@ -18,6 +18,7 @@ const PASSES: readonly ((array: Float64Array) => Float64Array | Promise<Float64A
   (array) => array,
   (array) => array.subarray(0),
   (array) => array.slice(),
+  (array) => array.map((x) => x),
   (array) => array.reverse(),
   (array) => new Promise((resolve) => setTimeout(() => resolve(array.slice()))),
 ];

@@ -70,10 +70,8 @@ function loopFor(job: Job | undefined, Builtin: ArrayClass, name: Name, callback
   const known = loops.get(job.fn) ?? new Map<string, Loop>();
   const key = `${Builtin.name} ${name} ${apply(toString, callback, [])}`;
   if (!known.has(key) && known.size < LOOPS_MAX) {
-    loops.set(
-      job.fn,
-      known.set(key, newLoop(name, Builtin, hasKeptNothing(job) ? makerOf(Builtin) : Builtin)),
-    );
+    const Result = hasKeptNothing(job) ? makerOf(Builtin, { clears: false }) : Builtin;
+    loops.set(job.fn, known.set(key, newLoop(name, Builtin, Result)));
   }
   return known.get(key);
 }

@@ -37,25 +37,30 @@ export function arrayMakersFor(source: string): Record<string, unknown> {
   return makers;
 }
 
-/** Returns a stand-in for `new` of a class. Only functions that keep nothing may get its arrays. */
-export function makerOf(Builtin: ArrayClass): unknown {
+/**
+ * Returns a stand-in for `new` of a class. Only functions that keep nothing may get its arrays.
+ *
+ * @param clears False only if each element is written before a task sees the array.
+ */
+export function makerOf(Builtin: ArrayClass, { clears } = { clears: true }): unknown {
   const size = Builtin.BYTES_PER_ELEMENT;
   const lengthMin = RECYCLED_BYTES_MIN / size;
   return function (source?: unknown, byteOffset?: unknown, length?: unknown) {
     const isLarge = typeof source === "number" && source >= lengthMin;
     if (!isLarge) return new Builtin(source, byteOffset, length);
-    const array = new Builtin(takeUnused(Math.trunc(source) * size) ?? source);
+    const buffer = takeUnused(Math.trunc(source) * size);
+    if (buffer !== undefined && clears) new Uint8Array(buffer).fill(0);
+    const array = new Builtin(buffer ?? source);
     made.add(array.buffer);
     return array;
   };
 }
 
-/** Removes and returns an unused buffer of exactly this size, filled with zeros, if there is one. */
+/** Removes and returns an unused buffer of exactly this size, if there is one. */
 function takeUnused(nbytes: number): ArrayBufferLike | undefined {
   for (const buffers of unused.deref()?.results ?? []) {
     const index = buffers.findIndex(({ byteLength }) => byteLength === nbytes);
-    const [buffer] = index < 0 ? [] : buffers.splice(index, 1);
-    if (buffer !== undefined) return new Uint8Array(buffer).fill(0).buffer;
+    if (index >= 0) return buffers.splice(index, 1)[0];
   }
   return undefined;
 }
