@@ -153,7 +153,9 @@ function look(
     if (!isAsked || asksAgain) requests.add(receiver, ts);
   }
   assert(stuck <= unsafe, "A result has no place to go, and needs none");
-  const waits = retirement.isThorough && isHomeless && retirement.pausedLooks < PAUSED.looks &&
+  // The copies themselves can have their receiver pause for a moment.
+  const isPatient = retirement.isThorough || asked.size > 0;
+  const waits = isPatient && isHomeless && retirement.pausedLooks < PAUSED.looks &&
     m.workers.values().some(({ pool, status }) => pool === worker.pool && status === "paused");
   if (!isHomeless) retirement.pausedLooks = 0;
   else if (isRenewal) retirement.pausedLooks++;

@@ -84,6 +84,22 @@ Deno.test("retire waits a while for a receiver that pauses, if the worker closes
   }
 });
 
+Deno.test("retire waits a while for a receiver that pauses as the copies come, not for one that paused before", () => {
+  for (const goesOn of [true, false]) {
+    const [fixture, ask] = retiringA(B);
+    fixture.worker(B, status("paused"));
+    for (let i = 0; i < 50; i++) fixture.state.tick(fixture.now++);
+    assertEquals(retired(fixture, ask), undefined);
+    if (goesOn) fixture.worker(B, status("running"));
+    for (let i = 0; i < 60; i++) fixture.state.tick(fixture.now++);
+    if (goesOn) fixture.worker(B, { op: "add-keys", keys: keys("x", "y"), stimulus_id: "s" });
+    assertEquals(retired(fixture, ask), goesOn ? [A] : []);
+  }
+  const fixture = withResultsOnA(B);
+  fixture.worker(B, status("paused"));
+  assertEquals(retired(fixture, fixture.state.retire({ workers: [A] }, fixture.now++)), []);
+});
+
 Deno.test("A worker that was emptied, and is about to be closed, does not count as the holder of a new value", () => {
   const fixture = new SchedulerFixture();
   fixture.addWorker(A);
