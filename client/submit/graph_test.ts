@@ -14,6 +14,8 @@ const ADDRESS = "tls://127.0.0.1:8786" as Address;
 
 /** Notes what is submitted, and what is released. */
 class Host implements SubmitHost {
+  readonly isPython = false;
+  readonly answered = () => Promise.resolve();
   readonly largeArguments = new LargeArguments(Infinity);
   readonly platform = systemPlatform;
   readonly schedulerAddress = ADDRESS;

@@ -8,6 +8,7 @@ import { onAbort } from "../../internal/abort.ts";
 import { Gate } from "../../internal/gate.ts";
 import type { Future } from "../futures/future.ts";
 import { Change, Source, type StreamHost } from "./source.ts";
+import type { UploadPace } from "./upload_pace.ts";
 
 /** Number of tasks that are submitted ahead of the loop over their Futures. */
 const AHEAD = 1000;
@@ -24,6 +25,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
   readonly #host: StreamHost;
   readonly #sources: Source<unknown>[] = [];
   readonly #submit: (row: readonly unknown[]) => Future<T>;
+  readonly #pace: UploadPace;
   readonly #change = new Change();
   /** Readers take turns, or each element would wake them all. */
   readonly #readers = new Gate(1);
@@ -40,10 +42,12 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
     host: StreamHost,
     iterables: Iterables,
     submit: (row: readonly unknown[]) => Future<T>,
+    pace: UploadPace,
     signal: AbortSignal | undefined,
   ) {
     this.#host = host;
     this.#submit = submit;
+    this.#pace = pace;
     void this.#run(iterables, signal);
   }
 
@@ -92,6 +96,7 @@ export class MapStream<T> implements AsyncIterableIterator<Future<T>, undefined>
         if (this.#end !== undefined || steps.some((step) => step.done === true)) break;
         this.#ready.push(this.#submit(steps.map((step) => step.value)));
         this.#change.tell();
+        if (this.#pace.isAhead) await this.#pace.wait();
       }
       await this.#stopSources(undefined);
       this.#finish({});

@@ -13,6 +13,7 @@ import type { Kinds } from "../../internal/options.ts";
 import { FetchWindow } from "../futures/fetch_window.ts";
 import { type Future, ownerOf, stateOf } from "../futures/future.ts";
 import { Change, Source, type StreamHost } from "./source.ts";
+import type { UploadPace } from "./upload_pace.ts";
 
 /** Elements under way, if no other number is asked for. */
 const CONCURRENCY = 100;
@@ -55,6 +56,7 @@ export class Results<E, T> implements ResultStream<T> {
   readonly #host: StreamHost;
   readonly #source: Source<E>;
   readonly #submit: (element: E) => Future<T>;
+  readonly #pace: UploadPace;
   readonly #options: MapStreamOptions;
   /** All tasks, in the order of their elements. */
   readonly #unread = new Set<Unread<T>>();
@@ -81,11 +83,13 @@ export class Results<E, T> implements ResultStream<T> {
     host: StreamHost,
     source: Iterable<E> | AsyncIterable<E>,
     submit: (element: E) => Future<T>,
+    pace: UploadPace,
     options: MapStreamOptions,
   ) {
     this.#host = host;
     this.#source = new Source(source);
     this.#submit = submit;
+    this.#pace = pace;
     this.#options = options;
   }
 
@@ -179,6 +183,7 @@ export class Results<E, T> implements ResultStream<T> {
         if (this.#isOver) return;
         if (step.done === true) break;
         this.#add(step.value);
+        if (this.#pace.isAhead) await this.#pace.wait();
       }
       this.#end = {};
     } catch (error) {

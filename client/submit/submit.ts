@@ -37,6 +37,7 @@ import type { KeyState } from "../state/key_state.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { annotationsOf, checkTaskOptions, type TaskOptions, withSignal } from "./task_options.ts";
 import { KEY_PREFIX, keyOf, taskToken } from "./token.ts";
+import { type UploadHost, UploadPace } from "./upload_pace.ts";
 import { checkIterables, zip } from "./zip.ts";
 
 const logger = getLogger("distributed.client");
@@ -62,6 +63,8 @@ type TaskFunction = (...args: never[]) => unknown;
 /** A task that can be sent. */
 interface PreparedTask {
   readonly row: TaskRow;
+  /** Bytes of its arguments. */
+  readonly nbytes: number;
   /** What this client knows of the results that it takes. */
   readonly inputs: readonly KeyState[];
 }
@@ -77,7 +80,7 @@ export interface LinkedArguments {
 }
 
 /** What a submitter needs from its client. */
-export interface SubmitHost extends StreamHost, CancellationHost {
+export interface SubmitHost extends StreamHost, CancellationHost, UploadHost {
   /** Time, and the source of random keys. */
   readonly platform: Pick<Platform, "clock" | "ids">;
   /** Scheduler that gets the tasks. */
@@ -200,7 +203,8 @@ export class TaskSubmitter {
     const key = this.#key === undefined ? keyOf(fn.name, token) : keyOf(this.#key);
     const spec = pythonTask(key, call, futures.map(keyOfFuture));
     checkTaskSize(key, pickleOf(spec).byteLength, NO_ARGUMENTS, references, this.#host.limits);
-    return this.#send(fn, { row: [key, spec, references], inputs: ownStates(this.#host, futures) }, false);
+    const inputs = ownStates(this.#host, futures);
+    return this.#send(fn, { row: [key, spec, references], nbytes: call.byteLength, inputs }, false);
   }
 
   /** Submits a task for each row of arguments; see `Client.map`. */
@@ -210,9 +214,10 @@ export class TaskSubmitter {
     const body = functionBody(fn, this.#host.later);
     if (checkIterables("Client.map", iterables)) {
       const sources = iterables as readonly (Iterable<unknown> | AsyncIterable<unknown>)[];
-      const prepare = this.#elementsOf(body);
+      const pace = new UploadPace(this.#host);
+      const prepare = this.#elementsOf(body, pace);
       const submit = (args: readonly unknown[]) => this.#send(body, prepare(args), true);
-      return new MapStream(this.#host, sources, submit, this.#cancellation?.signal);
+      return new MapStream(this.#host, sources, submit, pace, this.#cancellation?.signal);
     }
     // All rows are made before the first is sent: if one can't be, no task runs.
     return zip(iterables as readonly Iterable<unknown>[], this.#elementsOf(body))
@@ -226,10 +231,11 @@ export class TaskSubmitter {
     checkOptions("Client.mapStream", options, MAP_STREAM_OPTIONS);
     checkIterables("Client.mapStream", [source]);
     const body = functionBody(fn, this.#host.later);
-    const prepare = this.#elementsOf(body);
+    const pace = new UploadPace(this.#host);
+    const prepare = this.#elementsOf(body, pace);
     const submit = (element: unknown) => this.#send(body, prepare([element]), true);
     const all = withSignal({ ...options }, this.#cancellation?.signal);
-    return new Results(this.#host, source as Iterable<unknown> | AsyncIterable<unknown>, submit, all);
+    return new Results(this.#host, source as Iterable<unknown> | AsyncIterable<unknown>, submit, pace, all);
   }
 
   #checkOpen(): void { // hot: per task
@@ -238,11 +244,12 @@ export class TaskSubmitter {
   }
 
   /** Returns what prepares one task after the other. Its errors name the element that can't be sent. */
-  #elementsOf(body: NamedFunctionBody): (args: readonly unknown[]) => PreparedTask {
+  #elementsOf(body: NamedFunctionBody, pace?: UploadPace): (args: readonly unknown[]) => PreparedTask {
     let index = 0;
     return (args) => { // hot: per task
       try {
         const prepared = this.#prepare(body, this.#linked(args), true);
+        pace?.note(prepared.nbytes);
         index++;
         return prepared;
       } catch (error) {
@@ -274,7 +281,8 @@ export class TaskSubmitter {
     const hasActor = this.#actors > actorsBefore;
     const isPure = this.#isPure ?? !hasActor;
     const packed = serialized instanceof Uint8Array ? serialized : toInline(serialized) ?? serialized;
-    this.#host.largeArguments.note(fn, packed instanceof Uint8Array ? packed.byteLength : packed.nbytes);
+    const nbytes = packed instanceof Uint8Array ? packed.byteLength : packed.nbytes;
+    this.#host.largeArguments.note(fn, nbytes);
     const isPureByDefault = isPure && this.#isPure === undefined && this.#key === undefined;
     if (fn.impurity !== undefined && isPureByDefault) warnOfImpurity(fn, fn.impurity);
     const name = this.#key ?? fn.name;
@@ -285,7 +293,7 @@ export class TaskSubmitter {
         : impureToken ?? this.#host.platform.ids.token(),
     );
     checkTaskSize(key, fn.body.byteLength, packed, references, this.#host.limits);
-    return { row: [key, argumentsToSend(packed, this.#host.sharesMemory), references], inputs };
+    return { row: [key, argumentsToSend(packed, this.#host.sharesMemory), references], nbytes, inputs };
   }
 
   #send(fn: NamedFunctionBody, task: PreparedTask, isMapped: boolean): Future<unknown> { // hot: per task
