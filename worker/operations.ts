@@ -113,7 +113,10 @@ export function workerOperations(
       started(); // throws while the worker starts: nothing could keep the values
       const values = new Map(Object.entries(request.data)) as Map<Key, Serialized>;
       // Python's late announcement of a value that was freed meanwhile could not be told from a valid one.
-      return { ...takeData(values, isPython(comm.peerInfo) ? undefined : comm), status: "OK" };
+      const taken = takeData(values, isPython(comm.peerInfo) ? undefined : comm);
+      const reply = { ...taken, status: "OK" } as const;
+      // A pause stops no uploads, and they can be faster than the disk.
+      return store.catchUp?.(sum(Object.values(taken.nbytes), (size) => size))?.then(() => reply) ?? reply;
     },
     run: (request, _comm, signal) => started().run(request, signal),
     actor_execute: (request, _comm, signal) => started().callActor(request, signal),

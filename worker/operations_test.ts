@@ -248,3 +248,17 @@ Deno.test("workerOperations: get_data gives workers small results in the body, a
   const again = await ask(new Array(5000).fill("full"));
   assertEquals(again.inline?.filter((frame) => frame !== null).length, Math.floor(2 ** 20 / 1003));
 });
+
+Deno.test("workerOperations: update_data keeps values at once, and answers when the disk has caught up", async () => {
+  const events: string[] = [];
+  const catchUp = (nbytes: number) =>
+    new Promise((resolve) => setTimeout(resolve)).then(() => void events.push(`wrote ${nbytes}`));
+  const store = Object.assign(new MemoryStore(), { catchUp });
+  const { update_data: updateData } = workerOperations(store, () => ({}) as never, () => {
+    events.push("kept");
+    return { nbytes: { x: 100 }, frees: 0 };
+  }, 1);
+  const request = { op: "update_data", data: { x: serializeValue(new Uint8Array(100)) } } as const;
+  await updateData(request as never, { peerInfo: {} } as never, new AbortController().signal);
+  assertEquals(events, ["kept", "wrote 100"]);
+});

@@ -36,6 +36,11 @@ const PACK_RESULTS = 1000;
 /** Milliseconds until writing is tried again after it failed. */
 const RETRY_MS = 10_000;
 
+/** A giver waits a millisecond for so many of its bytes, at most: small values are hardly held up. */
+const GIVER_RATE = 4000;
+/** Maximum milliseconds that it waits, well below the time that it gives a worker to answer. */
+const GIVER_MS_MAX = 2000;
+
 /** What a {@linkcode SpillingStore} is made with. */
 export interface SpillingStoreParts {
   /** Where results go. Opened for the first one. */
@@ -82,6 +87,8 @@ export class SpillingStore implements Store {
   /** Bytes that are to leave memory although there are no more than `target`. */
   #excess = 0;
   #isWriting = false;
+  /** Each ends the wait of a giver. */
+  readonly #givers = new Set<() => void>();
   #folder: SpillFolder | undefined;
   #retryAt = -Infinity;
 
@@ -135,6 +142,23 @@ export class SpillingStore implements Store {
     (value.nbytes < SMALLEST ? this.#small : this.#large).set(key, value);
     this.#memory += value.nbytes;
     if (this.#memory > this.#parts.target) this.evict(0);
+  }
+
+  /** See {@linkcode Store.catchUp}. */
+  catchUp(nbytes: number): Promise<void> | undefined {
+    if (!this.#isWriting || this.#backlog <= PACK) return undefined;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const cancel = this.#parts.clock.timer(Math.min(nbytes / GIVER_RATE, GIVER_MS_MAX), resolve);
+    this.#givers.add(resolve);
+    return promise.finally(() => {
+      cancel();
+      this.#givers.delete(resolve);
+    });
+  }
+
+  /** Bytes that have yet to leave memory. */
+  get #backlog(): number {
+    return Math.max(this.#memory - this.#parts.target, this.#excess);
   }
 
   /** See {@linkcode Store.delete}. */
@@ -245,7 +269,7 @@ export class SpillingStore implements Store {
   async #write(signal: AbortSignal): Promise<void> {
     try {
       while (!signal.aborted) {
-        const batch = this.#oldest(Math.max(this.#memory - this.#parts.target, this.#excess));
+        const batch = this.#oldest(this.#backlog);
         if (batch.length === 0) break;
         await this.#writeBatch(batch);
       }
@@ -255,6 +279,7 @@ export class SpillingStore implements Store {
     } finally {
       this.#excess = 0;
       this.#isWriting = false;
+      for (const goOn of this.#givers) goOn();
     }
   }
 

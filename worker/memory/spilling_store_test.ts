@@ -5,7 +5,7 @@ import { type Clock, systemClock } from "../../internal/clock.ts";
 import { Scope } from "../../internal/scope.ts";
 import type { Key } from "../../messages/common.ts";
 import { Serialized } from "../../protocol/serialized.ts";
-import { HastyClock } from "../../testing/manual_clock.ts";
+import { HastyClock, ManualClock } from "../../testing/manual_clock.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import { removeLeftOvers } from "./work_space.ts";
@@ -284,5 +284,22 @@ Deno.test("SpillFolder reads a large frame into memory that threads share", asyn
     }
   } finally {
     await Deno.remove(parent, { recursive: true });
+  }
+});
+
+Deno.test("SpillingStore has givers wait while it is far behind: until it has written, has failed, or time is up", async () => {
+  for (const end of ["written", "failed", "late"]) {
+    const clock = new ManualClock();
+    await using fixture = new Fixture(end === "failed" ? 30_000 : Infinity, clock);
+    const { store } = fixture;
+    store.set(key("small"), valueOf(20_000, 1));
+    assertEquals(store.catchUp(20_000), undefined);
+    store.set(key("large"), valueOf(40e6, 2));
+    const wait = store.catchUp(40e6);
+    assert(wait !== undefined);
+    if (end === "late") clock.expire();
+    await wait;
+    assertEquals(store.nbytes.memory === 0, end === "written", end);
+    assertEquals(store.nbytes.disk === 0, end === "late", end);
   }
 });

@@ -50,6 +50,11 @@ export interface Store {
   has(key: Key): boolean;
   /** Keeps a result; replaces an older one. */
   set(key: Key, value: Serialized): void;
+  /**
+   * Returns what the giver of `nbytes` should wait for before it brings more, if much has yet to go to disk.
+   * The wait is short, and never rejects.
+   */
+  catchUp?(nbytes: number): Promise<void> | undefined;
   /** Removes a result, if the store has it. Earlier answers of {@linkcode Store.take} keep it. */
   delete(key: Key): void;
   /**
