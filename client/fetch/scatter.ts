@@ -7,6 +7,7 @@
 
 import { CommClosed, isLinkFailure } from "../../comm/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
+import { sum } from "../../internal/sum.ts";
 import type { Platform } from "../../comm/platform.ts";
 import { getLogger } from "../../config/logging.ts";
 import { type Deadline, type DeadlineOptions, orAborted } from "../../internal/deadline.ts";
@@ -555,7 +556,8 @@ export class Scatterer {
       return await routes.call(worker, WORKER_OPERATIONS.update_data, values, limit.signal, SCATTER_DIAL);
     };
     try {
-      return await this.#uploads.inTurn(worker, upload, signal);
+      const nbytes = sum(Object.values(data), (value) => value.nbytes);
+      return await this.#uploads.inTurn(worker, upload, signal, nbytes);
     } catch (error) {
       if (!(error instanceof CommClosed || error instanceof TimeoutError) || signal?.aborted) throw error;
       logger.debug(`Cannot give "${key}" to ${worker}: ${messageOf(error)}`);

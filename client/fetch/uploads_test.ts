@@ -36,3 +36,18 @@ Deno.test("Uploads that wait fail with one that the worker refuses", async () =>
   await Promise.allSettled(Array.from({ length: 100 }, () => uploads.inTurn(worker, refused, undefined)));
   assertEquals(dials, UPLOADS_MAX);
 });
+
+Deno.test("Uploads has the fewer values on their way the larger they are", async () => {
+  for (const [mib, wanted] of [[0, 16], [8, 16], [20, 4], [64, 2], [1000, 1]] as const) {
+    const uploads = new Uploads();
+    let [open, most] = [0, 0];
+    const upload = async () => {
+      most = Math.max(most, ++open);
+      await Promise.resolve();
+      open--;
+    };
+    const send = () => uploads.inTurn("tls://10.0.0.1:1" as Address, upload, undefined, mib * 2 ** 20);
+    await Promise.all(Array.from({ length: 20 }, send));
+    assertEquals(most, wanted, `${mib} MiB`);
+  }
+});
