@@ -150,7 +150,7 @@ export class Shuffles implements Extension {
     }
 
     const runId = ++this.#count;
-    const participants = new Set(turned(all, runId));
+    const participants = new Set(enoughFor(barrier, turned(all, runId)));
     const workers = Array.from(participants, ({ address }) => address);
     for (const address of others.flatMap((one) => one.workers)) { // they get data of this run, too
       const ws = m.workers.get(address);
@@ -203,6 +203,16 @@ export class Shuffles implements Extension {
 function turned(workers: readonly WorkerState[], by: number): WorkerState[] {
   const first = by % Math.max(1, workers.length);
   return [...workers.slice(first), ...workers.slice(0, first)];
+}
+
+/**
+ * Returns at most one worker for each partition, evenly spaced as Dask picks them. A rechunk can be hundreds
+ * of small shuffles, and each worker of a run has to set it up, even if it gets no data.
+ */
+function enoughFor({ dependencies, dependents }: TaskState, workers: readonly WorkerState[]): WorkerState[] {
+  // Inputs count, too: outputs that nobody wants have no task, but do have their share of the workers.
+  const length = Math.min(Math.max(dependencies.size, dependents.size), workers.length);
+  return Array.from({ length }, (_, i) => workers[Math.floor(i * workers.length / length)] as WorkerState);
 }
 
 /** A worker takes part in a run. */

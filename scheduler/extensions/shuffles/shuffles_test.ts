@@ -244,3 +244,13 @@ Deno.test("Shuffles gives no outputs to a worker that is to leave, unless the ot
   assertEquals(fixture.join("right", P), [2, [P], [1]]);
   assertEquals(fixture.answer("shuffle_barrier", { id: "right", run_id: 2, consistent: true }), [P, Q]);
 });
+
+Deno.test("Shuffles leaves out the workers that a small run does not need, and goes on if one is lost", () => {
+  const fixture = new Fixture("s");
+  const last = "tls://10.0.0.6:1" as Address;
+  for (const address of [R, last]) fixture.addPython(address);
+  assertEquals(fixture.join("s", P), [1, [Q, last], []]);
+  fixture.finish("in-s-1", "in-s-2");
+  fixture.handle({ op: "remove-worker", worker: R, stimulusId: "left" });
+  assertEquals(fixture.answer("shuffle_barrier", { id: "s", run_id: 1, consistent: true }), [Q, last, P]);
+});
