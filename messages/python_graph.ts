@@ -64,6 +64,8 @@ export interface PythonRow {
   readonly task: Uint8Array | NativeSpec;
   /** Out-of-band buffers of its pickle, if it has any. Other tasks may have the same. */
   readonly buffers?: readonly Uint8Array[];
+  /** Whether Dask marks it as one that loads or makes data (`data_producer`). */
+  readonly isDataProducer?: boolean;
   /** Its annotations, shared by the tasks that have the same. */
   readonly annotations: Readonly<Record<string, unknown>> | null;
 }

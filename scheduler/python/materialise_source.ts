@@ -19,9 +19,9 @@ export const APART_BYTES = 2 ** 16;
 /**
  * The function takes a MessagePack list of graphs, and returns a MessagePack list of an answer for each:
  * rows, annotations and buffers, or the pickle of an exception. A row is `[key, dependencies, order, task,
- * index of its annotations or -1, indexes of its buffers or null]`. A task is a pickle; with the annotation
- * `runtime: "deno"` it is a map with the source of a function, its arguments and the places of results in
- * them.
+ * index of its annotations or -1, indexes of its buffers or null, whether it produces data]`. A task is a
+ * pickle; with the annotation `runtime: "deno"` it is a map with the source of a function, its arguments and
+ * the places of results in them.
  *
  * Large frames of graphs are further arguments, and large pickles and buffers are further frames of the
  * result. In their place stands their number among all of these.
@@ -118,7 +118,7 @@ def rows_of(graph, large):
         else:
             pickled, buffers = pickler.dumps(task)
             made = large.put(pickled)
-        rows.append((key, list(task.dependencies), order.get(key, 0), made, index, buffers))
+        rows.append((key, list(task.dependencies), order.get(key, 0), made, index, buffers, task.data_producer))
     metadata = None
     if graph["metadata"] and any("span" in msgpack.loads(packed, **READ) for packed in table):
         metadata = msgpack.dumps(pickle.loads(graph["metadata"]), default=plain)

@@ -143,7 +143,7 @@ function collectionsIn(packed: Uint8Array): readonly unknown[] {
 }
 
 function rowOf(
-  [key, dependencies, order, task, annotations, indexes]: readonly unknown[],
+  [key, dependencies, order, task, annotations, indexes, isDataProducer]: readonly unknown[],
   table: readonly Readonly<Record<string, unknown>>[],
   buffers: readonly Uint8Array[],
   functions: Record<FunctionHash, Uint8Array>,
@@ -158,6 +158,7 @@ function rowOf(
       ? bytesOf(task)
       : nativeSpec(task as RawNativeTask, functions),
     annotations: table[annotations as number] ?? null,
+    isDataProducer: isDataProducer === true,
     ...own.length > 0 && { buffers: own },
   };
 }

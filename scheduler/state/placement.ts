@@ -13,7 +13,7 @@ import { takeOwedTurn } from "./missed_turns.ts";
 import type { Pool } from "./pool.ts";
 import { roundsOf } from "./resource_demand.ts";
 import { joinSiblings, leadSiblings, mayGoTogether } from "./siblings.ts";
-import { goesAlone, State, type TaskState } from "./task_state.ts";
+import { goesAlone, inputBytes, State, type TaskState } from "./task_state.ts";
 import { warmWorker } from "./warm_worker.ts";
 import type { WorkerState } from "./worker_state.ts";
 
@@ -39,6 +39,8 @@ const LARGE_BYTES = 2 ** 20;
 const FEW_DEPENDENTS = 8;
 /** Inputs with more dependents than that which a task can have, and still count as a link of a chain. */
 const SHARED_INPUTS_MAX = 7;
+/** Most bytes of inputs that only say what to load. Unlike in Dask, a producer stays with larger ones. */
+const HANDLE_BYTES = 2 ** 16;
 /** Maximum number of inputs of a task that count as partners. */
 const PARTNERS_MAX = 4;
 /** If it takes so many times as long to make a result as to move it, the move does not matter. */
@@ -50,10 +52,12 @@ export function poolOf(ts: TaskState): Pool {
   return ts.pool;
 }
 
-/** Whether `ts` has few inputs and many siblings, so that it waits until a worker has room. */
+/** Whether `ts` loads data, or has few inputs and many siblings. It then waits until a worker has room. */
 export function isRootish(ts: TaskState): boolean {
   if (ts.restrictions !== null || ts.resources !== null || !ts.isQueueable || ts.isActor) return false;
-  const { size, isLarge, dependencies, rules } = ts.group;
+  const { size, isLarge, dependencies, rules, producesData } = ts.group;
+  // Each of many files can be a small group of its own.
+  if (producesData && inputBytes(ts) <= HANDLE_BYTES) return true;
   if ((size <= poolOf(ts).nthreads * 2 && !isLarge) || dependencies.length >= rules.rootishGroups) {
     return false;
   }

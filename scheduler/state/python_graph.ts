@@ -219,6 +219,7 @@ function createTask(
   const isPickle = row.task instanceof Uint8Array;
   const spec = isPickle ? pickledTask(row.task, row.buffers) : row.task;
   const group = isPickle ? m.groups.ofName(row.key) : m.groups.ofFunction(row.task[0], row.key);
+  if (row.isDataProducer === true && m.workerSaturation !== Infinity) group.producesData = true;
   return m.addTask(row.key, spec, group, rank, details);
 }
 

@@ -175,4 +175,14 @@ class Culling(unittest.TestCase):
         self.check(da.stack(arrays)[::2, :2])
 
 
+class Rows(unittest.TestCase):
+    def test_data_producers_are_marked(self):
+        loaded = da.from_array([1, 2], chunks=1)
+        pickled = pickle.dumps(collections_to_expr([loaded.sum()], optimize_graph=False).optimize())
+        graph = dict.fromkeys(("order", "annotations", "metadata"))
+        graph.update(header={"serializer": "pickle", "writeable": ()}, frames=[pickled])
+        rows = source["rows_of"](graph, source["LargeBytes"](()))["rows"]
+        self.assertEqual({key for key, *_, mark in rows if mark is True}, set(loaded.__dask_keys__()))
+
+
 unittest.main()
