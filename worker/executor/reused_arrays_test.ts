@@ -5,7 +5,7 @@ import { Harness } from "../../testing/executor_harness.ts";
 
 /** Its first number tells how often its buffer was used. To name `buffer` would rule that out. */
 function counted(name: "buffer"): Float64Array {
-  const array = new Float64Array(20_000);
+  const array = new Float64Array(20_000).fill(1);
   const buffer: ArrayBuffer & { uses?: number } = array[name];
   array[0] = buffer.uses = (buffer.uses ?? 0) + 1;
   return array;

@@ -16,6 +16,8 @@ type Loop = (array: object, args: readonly unknown[]) => unknown;
 
 /** For shorter arrays it does not pay to look for the loop. */
 const LENGTH_MIN = 2048;
+/** Elements that a function has to pass in all: a new loop takes V8 about a millisecond. */
+const ELEMENTS_MIN = 100_000;
 /** Maximum number of loops of one function, which could make ever new callbacks. */
 const LOOPS_MAX = 64;
 
@@ -44,8 +46,8 @@ const evaluate = eval;
 const { apply } = Reflect;
 const { toString } = Function.prototype;
 
-/** By the function of the task, and then by class, method and text of the callback. */
-const loops = new WeakMap<object, Map<string, Loop>>();
+/** By the function of the task. Its loops are kept by class, method and text of the callback. */
+const uses = new WeakMap<object, { elements: number; readonly loops: Map<string, Loop> }>();
 /** Makes the text of each loop unique, or V8 would share what it has learnt among them. */
 let loopCount = 0;
 
@@ -59,21 +61,29 @@ export function loopMethods(Builtin: ArrayClass, caller: () => Job | undefined):
     function (this: Uint8Array, ...args: unknown[]): unknown {
       const hasThis = args.length > 1 && name !== "reduce";
       const suits = this.length >= LENGTH_MIN && typeof args[0] === "function" && !hasThis;
-      const loop = suits ? loopFor(caller(), Builtin, name, args[0]) : undefined;
+      const loop = suits ? loopFor(caller(), Builtin, name, args[0], this.length) : undefined;
       return loop === undefined ? apply(Builtin.prototype[name], this, args) : loop(this, args);
     };
   return Object.fromEntries((Object.keys(BODIES) as Name[]).map((name) => [name, methodFor(name)]));
 }
 
-function loopFor(job: Job | undefined, Builtin: ArrayClass, name: Name, callback: unknown): Loop | undefined {
+function loopFor(
+  job: Job | undefined,
+  Builtin: ArrayClass,
+  name: Name,
+  callback: unknown,
+  length: number,
+): Loop | undefined {
   if (job?.fn === undefined) return undefined;
-  const known = loops.get(job.fn) ?? new Map<string, Loop>();
+  const use = uses.get(job.fn) ?? { elements: 0, loops: new Map<string, Loop>() };
+  uses.set(job.fn, use);
+  if ((use.elements += length) < ELEMENTS_MIN) return undefined;
   const key = `${Builtin.name} ${name} ${apply(toString, callback, [])}`;
-  if (!known.has(key) && known.size < LOOPS_MAX) {
+  if (!use.loops.has(key) && use.loops.size < LOOPS_MAX) {
     const Result = hasKeptNothing(job) ? makerOf(Builtin, { clears: false }) : Builtin;
-    loops.set(job.fn, known.set(key, newLoop(name, Builtin, Result)));
+    use.loops.set(key, newLoop(name, Builtin, Result));
   }
-  return known.get(key);
+  return use.loops.get(key);
 }
 
 function newLoop(name: Name, Builtin: ArrayClass, Result: unknown): Loop {

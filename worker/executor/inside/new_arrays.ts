@@ -12,6 +12,9 @@ import type { ArrayClass } from "../../../protocol/lent_arrays.ts";
 
 /** Maximum number of results whose buffers are kept. Steps of a pipeline often take turns with two sizes. */
 const RESULTS_MAX = 2;
+/** Number of places at which a frame is looked at for zeros, and bytes of each. */
+const SAMPLES = 8;
+const SAMPLE_BYTES = 256;
 
 /** Buffers that were made here. Others in a result may belong to an operand that tasks share. */
 const made = new WeakSet<ArrayBufferLike>();
@@ -73,11 +76,21 @@ function takeUnused(nbytes: number): ArrayBufferLike | undefined {
 export function takeBack(frames: readonly Uint8Array[], mostBytes: number): void {
   let room = mostBytes;
   const fits = ({ byteLength }: ArrayBufferLike) => (room -= byteLength) >= 0;
-  // The rest of a buffer may never have been touched, and then it has taken no memory.
-  const whole = frames.filter(({ buffer, length }) => length === buffer.byteLength && made.delete(buffer));
+  const whole = frames.filter((frame) => made.delete(frame.buffer) && fillsItsBuffer(frame));
   if (whole.length === 0) return;
   const holder = unused.deref() ?? { results: [] };
   holder.results = [whole.map(({ buffer }) => buffer), ...holder.results]
     .map((buffers) => buffers.filter(fits)).filter(({ length }) => length > 0).slice(0, RESULTS_MAX);
   unused = new WeakRef(holder);
+}
+
+/** Pages that were never written take no memory. To clear them would cost more than new ones do. */
+function fillsItsBuffer(frame: Uint8Array): boolean {
+  if (frame.length !== frame.buffer.byteLength) return false;
+  let written = 0;
+  for (let i = 0; i < SAMPLES; i++) {
+    const start = Math.floor(i * frame.length / SAMPLES);
+    if (frame.subarray(start, start + SAMPLE_BYTES).some((byte) => byte !== 0)) written++;
+  }
+  return written >= SAMPLES / 2;
 }

@@ -4,8 +4,9 @@ import { arrayMakersFor, takeBack } from "./new_arrays.ts";
 const Floats = arrayMakersFor("new Float64Array(n)")["Float64Array"] as typeof Float64Array;
 const LENGTH = 20_000;
 
-/** Takes arrays back as one result. */
+/** Fills arrays, and takes them back as one result. */
 function giveBack(arrays: readonly Float64Array[], mostBytes = Infinity): void {
+  for (const array of arrays) array.fill(7);
   takeBack(arrays.map((one) => new Uint8Array(one.buffer, one.byteOffset, one.byteLength)), mostBytes);
 }
 
@@ -25,7 +26,7 @@ Deno.test("arrayMakersFor makes the arrays and errors of the built-in class", ()
 });
 
 Deno.test("takeBack gives memory to one new array of its size, filled with zeros", () => {
-  const old = new Floats(LENGTH).fill(7);
+  const old = new Floats(LENGTH);
   giveBack([old, old]);
   assertEquals(new Floats(LENGTH - 1).length, LENGTH - 1);
   assertStrictEquals(new Floats(LENGTH).buffer, old.buffer);
@@ -44,4 +45,10 @@ Deno.test("takeBack keeps the memory of the last two results", () => {
   const arrays = [0, 1, 2].map((more) => new Floats(LENGTH + more));
   for (const array of arrays) giveBack([array]);
   assertEquals(arrays.map(isReused), [false, true, true]);
+});
+
+Deno.test("takeBack leaves an array that has hardly anything but zeros", () => {
+  const array = new Floats(LENGTH).fill(7, 0, 100);
+  takeBack([new Uint8Array(array.buffer)], Infinity);
+  assertEquals(isReused(array), false);
 });

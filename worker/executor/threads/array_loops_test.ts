@@ -8,7 +8,7 @@ import { Serialized } from "../../../protocol/serialized.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values.ts";
 import { type AnyFunction, failure, Harness, success } from "../../../testing/executor_harness.ts";
 
-const NUMBERS = Array.from({ length: 2 ** 16 }, (_, i) => i % 301 - 20.5);
+const NUMBERS = Array.from({ length: 2 ** 17 }, (_, i) => i % 301 - 20.5);
 
 /** Runs the function with this source on a result in shared memory. */
 function outcomeOf(harness: Harness, source: string, array: unknown) {
@@ -33,7 +33,7 @@ Deno.test("loopMethods give the results of the built-in methods", async () => {
     "(x) => [x.reduce((a, v) => v > a ? v : a), x.reduce((a, v, i) => Number(a) + i)]",
     "(x) => x.reduce((a, v, i, all) => a ?? [i, all === x], undefined)",
     "(x) => { let sum = 0; return [x.forEach((v, i) => sum += v > 9 ? i : 0), sum]; }",
-    "(x) => [9, 9999].map((end) => x.subarray(3, end).map((v) => -v))",
+    "(x) => [9, -9].map((end) => x.subarray(3, end).map((v) => -v))",
     "(x) => x.map(function (v) { return this.k; }, { k: x[99] })",
     "(x) => { try { x.map(7); } catch (error) { return error.message; } }",
     "(x) => { for (const name in x) if (isNaN(name)) return name; }",
@@ -46,13 +46,21 @@ Deno.test("loopMethods give the results of the built-in methods", async () => {
   }
 });
 
-Deno.test("loopMethods stand in for long arrays, and are not seen in stacks", async () => {
+Deno.test("loopMethods stand in once they pay, and are not seen in stacks", async () => {
   await using harness = await Harness.start({ nthreads: 1 });
-  for (const [length, expected] of [[9, true], [9999, false]]) {
+  for (const [length, expected] of [[9, true], [9999, true], [2 ** 17, false]]) {
     const source = `(x) => x.subarray(0, ${length}).map(() => { throw new Error("no number"); })`;
     const { tracebackText } = failure(await outcomeOf(harness, source, Float64Array.from(NUMBERS)));
     assertStringIncludes(tracebackText, "no number");
     const found = [".map (<anonymous>)", "array_loops"].map((text) => tracebackText.includes(text));
     assertEquals(found, [expected, false], tracebackText);
+  }
+});
+
+Deno.test("An error in a stand-in for a built-in has the task's line in its stack", async () => {
+  await using harness = await Harness.start({ nthreads: 1 });
+  for (const source of ["(x) => x.map(BigInt)", "(x) => x.map()", "() => new Float64Array(-1)"]) {
+    const { tracebackText } = failure(await outcomeOf(harness, source, Float64Array.from(NUMBERS)));
+    assertStringIncludes(tracebackText, "task:");
   }
 });
