@@ -9,6 +9,8 @@ import { Fifo } from "./fifo.ts";
 
 /** A caller who waits. */
 interface Waiter {
+  /** Number of callers that it counts as. */
+  readonly weight: number;
   /** Ends the wait; undefined when it has ended. */
   settle: ((error?: { readonly reason: unknown }) => void) | undefined;
 }
@@ -44,13 +46,16 @@ export class Gate {
   /**
    * Lets the caller in. Returns undefined if it is in at once, else a promise, which rejects with the reason
    * of `signal`. A caller that got in must {@linkcode leave}.
+   *
+   * @param weight Number of callers that it counts as once it is inside, even beyond the width.
    */
-  enter(signal?: AbortSignal): Promise<void> | undefined { // hot: per request
-    if (this.#inside < this.#width) return void this.#inside++;
+  enter(signal?: AbortSignal, weight = 1): Promise<void> | undefined { // hot: per request
+    if (this.#inside < this.#width) return void (this.#inside += weight);
     if (signal?.aborted === true) return Promise.reject(signal.reason);
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const stop = signal && onAbort(signal, () => waiter.settle?.({ reason: signal.reason }));
     const waiter: Waiter = {
+      weight,
       settle: (error) => {
         waiter.settle = undefined;
         stop?.();
@@ -64,9 +69,9 @@ export class Gate {
     return promise;
   }
 
-  /** Makes room for the next caller. */
-  leave(): void { // hot: per request
-    this.#inside--;
+  /** Makes room for the next caller. `weight` is the one with which it entered. */
+  leave(weight = 1): void { // hot: per request
+    this.#inside -= weight;
     this.#admit();
   }
 
@@ -83,10 +88,10 @@ export class Gate {
 
   #admit(): void {
     while (this.#waiting > 0 && this.#inside < this.#width) {
-      const settle = this.#line.shift()?.settle;
-      if (settle === undefined) continue;
-      this.#inside++;
-      settle();
+      const waiter = this.#line.shift();
+      if (waiter?.settle === undefined) continue;
+      this.#inside += waiter.weight;
+      waiter.settle();
     }
   }
 }

@@ -12,24 +12,19 @@ import type { Address } from "../../messages/common.ts";
 
 /** Uploads at a time to one worker. */
 export const UPLOADS_MAX = 16;
-/** Bytes of large uploads of about one size at a time. Their worker can't write them to disk yet. */
-const UPLOAD_BYTES_MAX = 128 * 2 ** 20;
-
-/** Returns how many uploads of this size may be under way: a power of two, so that there are few lines. */
-function widthFor(nbytes: number): number {
-  let width = UPLOADS_MAX;
-  while (width > 1 && width * nbytes > UPLOAD_BYTES_MAX) width /= 2;
-  return width;
-}
+/** An upload counts once for so many of its bytes: a worker can't write to disk what is still arriving. */
+const UPLOAD_BYTES = 8 * 2 ** 20;
+/** But at most so often, so that one alone holds up no other. */
+const WEIGHT_MAX = UPLOADS_MAX / 2;
 
 /** The uploads of one client. */
 export class Uploads {
-  /** By width and worker; `taken` counts the uploads that succeeded. */
-  readonly #lines = new Map<string, { readonly gate: Gate; taken: number }>();
+  /** By worker; `taken` counts the uploads that succeeded. */
+  readonly #lines = new Map<Address, { readonly gate: Gate; taken: number }>();
 
   /**
    * Calls `upload` when it is its turn. If one times out or is refused, and the worker has taken no other
-   * meanwhile, those that wait in its line fail with it.
+   * meanwhile, those that wait for that worker fail with it.
    */
   async inTurn<T>(
     worker: Address,
@@ -37,12 +32,11 @@ export class Uploads {
     signal: AbortSignal | undefined,
     nbytes = 0,
   ): Promise<T> {
-    const width = widthFor(nbytes);
-    const name = `${width} ${worker}`;
-    const line = this.#lines.get(name) ?? { gate: new Gate(width), taken: 0 };
-    this.#lines.set(name, line);
+    const weight = Math.min(Math.ceil(nbytes / UPLOAD_BYTES) || 1, WEIGHT_MAX);
+    const line = this.#lines.get(worker) ?? { gate: new Gate(UPLOADS_MAX), taken: 0 };
+    this.#lines.set(worker, line);
     const { gate } = line;
-    const wait = gate.enter(signal);
+    const wait = gate.enter(signal, weight);
     if (wait !== undefined) await wait;
     const { taken } = line;
     try {
@@ -55,8 +49,8 @@ export class Uploads {
       if (isSlowFailure && line.taken === taken && signal?.aborted !== true) gate.turnAway(error);
       throw error;
     } finally {
-      gate.leave();
-      if (gate.inside === 0) this.#lines.delete(name);
+      gate.leave(weight);
+      if (gate.inside === 0) this.#lines.delete(worker);
     }
   }
 }

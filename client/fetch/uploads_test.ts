@@ -38,7 +38,7 @@ Deno.test("Uploads that wait fail with one that the worker refuses", async () =>
 });
 
 Deno.test("Uploads has the fewer values on their way the larger they are", async () => {
-  for (const [mib, wanted] of [[0, 16], [8, 16], [20, 4], [64, 2], [1000, 1]] as const) {
+  for (const [sizes, wanted] of [[[0], 16], [[8], 16], [[32], 4], [[1000], 2], [[8, 56], 4]] as const) {
     const uploads = new Uploads();
     let [open, most] = [0, 0];
     const upload = async () => {
@@ -46,8 +46,9 @@ Deno.test("Uploads has the fewer values on their way the larger they are", async
       await Promise.resolve();
       open--;
     };
-    const send = () => uploads.inTurn("tls://10.0.0.1:1" as Address, upload, undefined, mib * 2 ** 20);
-    await Promise.all(Array.from({ length: 20 }, send));
-    assertEquals(most, wanted, `${mib} MiB`);
+    const send = (mib: number) =>
+      uploads.inTurn("tls://10.0.0.1:1" as Address, upload, undefined, mib * 2 ** 20);
+    await Promise.all(Array.from({ length: 20 }, () => sizes.map(send)).flat());
+    assertEquals(most, wanted, `${sizes} MiB`);
   }
 });

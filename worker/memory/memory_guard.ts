@@ -94,7 +94,7 @@ export class MemoryGuard implements Disposable {
   #quiet = { share: 0, results: 0, looks: 0 };
   /** Looks since it last had garbage collected. */
   #looksSinceCollection = Infinity;
-  /** Bytes of new results since they last had the memory read. */
+  /** Bytes of new results since `noteResults` last read the memory. */
   #unseen = 0;
 
   /** Begins to look. */

@@ -36,10 +36,10 @@ const PACK_RESULTS = 1000;
 /** Milliseconds until writing is tried again after it failed. */
 const RETRY_MS = 10_000;
 
-/** A giver waits a millisecond for so many of its bytes, at most: small values are hardly held up. */
-const GIVER_RATE = 4000;
-/** Maximum milliseconds that it waits, well below the time that it gives a worker to answer. */
-const GIVER_MS_MAX = 2000;
+/** Bytes of an upload for each millisecond that its answer may be delayed: small ones are hardly held up. */
+const UPLOAD_BYTES_PER_MS = 4000;
+/** Maximum milliseconds of that delay, well below the time that a client gives a worker to answer. */
+const UPLOAD_DELAY_MS_MAX = 2000;
 
 /** What a {@linkcode SpillingStore} is made with. */
 export interface SpillingStoreParts {
@@ -87,8 +87,8 @@ export class SpillingStore implements Store {
   /** Bytes that are to leave memory although there are no more than `target`. */
   #excess = 0;
   #isWriting = false;
-  /** Each ends the wait of a giver. */
-  readonly #givers = new Set<() => void>();
+  /** Each ends the delay of an upload. */
+  readonly #delayed = new Set<() => void>();
   #folder: SpillFolder | undefined;
   #retryAt = -Infinity;
 
@@ -148,11 +148,14 @@ export class SpillingStore implements Store {
   catchUp(nbytes: number): Promise<void> | undefined {
     if (!this.#isWriting || this.#backlog <= PACK) return undefined;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const cancel = this.#parts.clock.timer(Math.min(nbytes / GIVER_RATE, GIVER_MS_MAX), resolve);
-    this.#givers.add(resolve);
+    const cancel = this.#parts.clock.timer(
+      Math.min(nbytes / UPLOAD_BYTES_PER_MS, UPLOAD_DELAY_MS_MAX),
+      resolve,
+    );
+    this.#delayed.add(resolve);
     return promise.finally(() => {
       cancel();
-      this.#givers.delete(resolve);
+      this.#delayed.delete(resolve);
     });
   }
 
@@ -272,6 +275,7 @@ export class SpillingStore implements Store {
         const batch = this.#oldest(this.#backlog);
         if (batch.length === 0) break;
         await this.#writeBatch(batch);
+        if (this.#backlog <= PACK) this.#delayed.forEach((goOn) => goOn());
       }
     } catch (error) {
       this.#retryAt = this.#parts.clock.now() + RETRY_MS;
@@ -279,7 +283,7 @@ export class SpillingStore implements Store {
     } finally {
       this.#excess = 0;
       this.#isWriting = false;
-      for (const goOn of this.#givers) goOn();
+      for (const goOn of this.#delayed) goOn();
     }
   }
 

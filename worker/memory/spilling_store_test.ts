@@ -287,7 +287,7 @@ Deno.test("SpillFolder reads a large frame into memory that threads share", asyn
   }
 });
 
-Deno.test("SpillingStore has givers wait while it is far behind: until it has written, has failed, or time is up", async () => {
+Deno.test("SpillingStore has uploads wait while it is far behind: until it has written, has failed, or time is up", async () => {
   for (const end of ["written", "failed", "late"]) {
     const clock = new ManualClock();
     await using fixture = new Fixture(end === "failed" ? 30_000 : Infinity, clock);

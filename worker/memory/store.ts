@@ -51,7 +51,7 @@ export interface Store {
   /** Keeps a result; replaces an older one. */
   set(key: Key, value: Serialized): void;
   /**
-   * Returns what the giver of `nbytes` should wait for before it brings more, if much has yet to go to disk.
+   * Returns what the answer to an upload of `nbytes` should wait for, if much has yet to go to disk.
    * The wait is short, and never rejects.
    */
   catchUp?(nbytes: number): Promise<void> | undefined;
