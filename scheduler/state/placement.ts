@@ -39,7 +39,7 @@ const LARGE_BYTES = 2 ** 20;
 const FEW_DEPENDENTS = 8;
 /** Inputs with more dependents than that which a task can have, and still count as a link of a chain. */
 const SHARED_INPUTS_MAX = 7;
-/** Most bytes of inputs that only say what to load. Unlike in Dask, a producer stays with larger ones. */
+/** A data producer with more bytes of inputs is placed like any other task, unlike in Dask. */
 const HANDLE_BYTES = 2 ** 16;
 /** Maximum number of inputs of a task that count as partners. */
 const PARTNERS_MAX = 4;
@@ -55,9 +55,9 @@ export function poolOf(ts: TaskState): Pool {
 /** Whether `ts` loads data, or has few inputs and many siblings. It then waits until a worker has room. */
 export function isRootish(ts: TaskState): boolean {
   if (ts.restrictions !== null || ts.resources !== null || !ts.isQueueable || ts.isActor) return false;
-  const { size, isLarge, dependencies, rules, producesData } = ts.group;
+  const { size, isLarge, dependencies, rules } = ts.group;
   // Each of many files can be a small group of its own.
-  if (producesData && inputBytes(ts) <= HANDLE_BYTES) return true;
+  if (ts.producesData && inputBytes(ts) <= HANDLE_BYTES) return true;
   if ((size <= poolOf(ts).nthreads * 2 && !isLarge) || dependencies.length >= rules.rootishGroups) {
     return false;
   }

@@ -219,8 +219,10 @@ function createTask(
   const isPickle = row.task instanceof Uint8Array;
   const spec = isPickle ? pickledTask(row.task, row.buffers) : row.task;
   const group = isPickle ? m.groups.ofName(row.key) : m.groups.ofFunction(row.task[0], row.key);
-  if (row.isDataProducer === true && m.workerSaturation !== Infinity) group.producesData = true;
-  return m.addTask(row.key, spec, group, rank, details);
+  const ts = m.addTask(row.key, spec, group, rank, details);
+  // Without a queue, the mark would only part it from its inputs.
+  ts.producesData = row.isDataProducer === true && m.workerSaturation !== Infinity;
+  return ts;
 }
 
 function pickledTask(pickle: Uint8Array, buffers: readonly Uint8Array[] = []): Pickled {

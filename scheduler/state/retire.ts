@@ -138,6 +138,7 @@ function look(
       continue;
     }
     if (isSafe(ts)) {
+      if (asked.receiverOf(ts) !== undefined) retirement.pausedLooks = 0;
       asked.delete(ts);
       continue;
     }
@@ -157,8 +158,8 @@ function look(
   const isPatient = retirement.isThorough || asked.size > 0;
   const waits = isPatient && isHomeless && retirement.pausedLooks < PAUSED.looks &&
     m.workers.values().some(({ pool, status }) => pool === worker.pool && status === "paused");
-  if (!isHomeless) retirement.pausedLooks = 0;
-  else if (isRenewal) retirement.pausedLooks++;
+  if (isHomeless && isRenewal) retirement.pausedLooks++;
+  if (!isHomeless && retirement.isThorough) retirement.pausedLooks = 0;
   if (stuck > 0 && !waits && (!retirement.isThorough || stuck === unsafe)) return stuck;
   requests.send(m, stimulusId);
   if (!retirement.isTold || unsafe === 0) {

@@ -554,3 +554,12 @@ Deno.test("retire counts a result for its receiver once, from the request until 
   fixture.state.tick(fixture.now + 2);
   assertEquals([coming(), fixture.state.machine.retirements.size], [[], 0]);
 });
+
+Deno.test("retire gives up on a receiver that pauses again and again, and takes nothing", () => {
+  const [fixture, ask] = retiringA(B);
+  for (let i = 0; i < 1000; i++) {
+    if (i % 50 === 0) fixture.worker(B, status(i % 100 === 0 ? "paused" : "running"));
+    fixture.state.tick(fixture.now++);
+  }
+  assertEquals(retired(fixture, ask), []);
+});

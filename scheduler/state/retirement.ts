@@ -51,9 +51,9 @@ export interface Retirement {
   readonly stimulusId: string;
   /** The worker that was asked to fetch each result. */
   readonly asked: AskedCopies;
-  /** Whether all is moved that can be, and paused workers are waited for: this one closes in any case. */
+  /** Whether all is moved that can be, and paused workers are always waited for: it closes in any case. */
   isThorough: boolean;
-  /** Number of renewals in a row at which some result had no receiver. */
+  /** Number of renewals since the last copy at which some result had no receiver; in a row, if thorough. */
   pausedLooks: number;
   /** Whether the amount of work was logged. */
   isTold: boolean;

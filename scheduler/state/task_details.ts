@@ -41,6 +41,7 @@ export class TaskDetails {
   looseRestrictions = false;
   resources: Readonly<Record<string, number>> | null = null;
   isQueueable = true;
+  producesData = false;
   isActor = false;
   mayCarry = true;
   failures = 0;
@@ -140,6 +141,14 @@ export class DetailedTask {
   }
   set isQueueable(value: boolean) {
     if (value !== this.#details.isQueueable) this.#own().isQueueable = value;
+  }
+
+  /** Whether it loads or makes data, as Dask says, and is queued even without many siblings. */
+  get producesData(): boolean {
+    return this.#details.producesData;
+  }
+  set producesData(value: boolean) {
+    if (value !== this.#details.producesData) this.#own().producesData = value;
   }
 
   /** Whether the result is an actor. */

@@ -38,8 +38,6 @@ export class TaskGroup {
   size = 0;
   /** Whether its tasks filled a part of a large graph. Then it counts as large before all have come. */
   isLarge = false;
-  /** Whether its tasks load or make data, as Dask says, and are queued even if they are few. */
-  producesData = false;
   /** Bytes of the results that workers hold, without copies. Peers name them: the sum can be inexact. */
   heldBytes = 0;
   /** Bytes of the largest result since the group was last empty. */
@@ -120,7 +118,6 @@ export class TaskGroup {
     this.counts[State.FORGOTTEN] = 0; // all tasks are there
     this.size = 0;
     this.isLarge = false;
-    this.producesData = false;
     this.heldBytes = 0;
     this.largestBytes = 0;
     this.hasSeceded = false;
