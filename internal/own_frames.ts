@@ -10,7 +10,7 @@ import { PACKAGE } from "./package_files.ts";
 const INSIDE: readonly string[] = ["worker/executor/inside/", "simulation/"].map((folder) =>
   new URL(folder, PACKAGE).href
 );
-/** Except those of these files, which tasks call in place of built-ins. */
+/** Frames of these files don't end a task's stack: tasks call them in place of built-ins. */
 const STAND_INS = /\/inside\/(?:array_loops|new_arrays)\.[jt]s/;
 /** What runs beside tasks in a worker. */
 const OWN: readonly string[] = ["internal/", "messages/", "protocol/", "worker/"].map((folder) =>

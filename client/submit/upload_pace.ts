@@ -25,7 +25,7 @@ export class UploadPace {
     this.#host = host;
   }
 
-  /** Whether the stream has to wait. Not every version of Dask would answer. */
+  /** Whether the stream has to wait. Never for Dask's scheduler: some versions would not answer. */
   get isAhead(): boolean { // hot: per task
     return this.#unheard >= UNHEARD_BYTES && !this.#host.isPython;
   }

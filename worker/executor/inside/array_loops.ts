@@ -87,7 +87,7 @@ function loopFor(
 }
 
 function newLoop(name: Name, Builtin: ArrayClass, Result: unknown): Loop {
-  // The `sourceURL` hides it from stacks and profiles.
+  // No text of a task is in it. The `sourceURL` hides it from stacks and profiles.
   return evaluate(`"use strict";
     (Builtin, Result) => (x, args) => {
       const f = args[0], n = x.length;

@@ -76,7 +76,7 @@ function takeUnused(nbytes: number): ArrayBufferLike | undefined {
 export function takeBack(frames: readonly Uint8Array[], mostBytes: number): void {
   let room = mostBytes;
   const fits = ({ byteLength }: ArrayBufferLike) => (room -= byteLength) >= 0;
-  const whole = frames.filter((frame) => made.delete(frame.buffer) && fillsItsBuffer(frame));
+  const whole = frames.filter((frame) => made.delete(frame.buffer) && isWorthReusing(frame));
   if (whole.length === 0) return;
   const holder = unused.deref() ?? { results: [] };
   holder.results = [whole.map(({ buffer }) => buffer), ...holder.results]
@@ -84,8 +84,8 @@ export function takeBack(frames: readonly Uint8Array[], mostBytes: number): void
   unused = new WeakRef(holder);
 }
 
-/** Pages that were never written take no memory. To clear them would cost more than new ones do. */
-function fillsItsBuffer(frame: Uint8Array): boolean {
+/** Whether a frame is its whole buffer, and not mostly zeros: pages that nobody wrote to take no memory. */
+function isWorthReusing(frame: Uint8Array): boolean {
   if (frame.length !== frame.buffer.byteLength) return false;
   let written = 0;
   for (let i = 0; i < SAMPLES; i++) {
