@@ -232,6 +232,12 @@ async def arrays(client, count, start):
 callbacks = arrays
 
 
+async def texts(client, count, start):
+    make = delayed(lambda i: "a line of text.\n" * (500_000 + i))
+    lengths = await client.gather(client.compute([delayed(len)(make(i).upper()) for i in range(count)]))
+    return lengths == [16 * (500_000 + i) for i in range(count)]
+
+
 async def spill(client, count, start):
     firsts = bytes_of(client, count, 2**20)
     await wait(firsts)

@@ -211,6 +211,13 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     return sum;
   }),
   callbacks: pipelines((array) => array.map((x) => x + 1), (array) => array.reduce((sum, x) => sum + x, 0)),
+  async texts(client, count) {
+    const make = delayed((i: number) => "a line of text.\n".repeat(500_000 + i), { pure: false });
+    const upper = delayed((text: string) => text.toUpperCase());
+    const measure = delayed((text: string) => text.length);
+    const lengths = await client.gather(client.compute(indices(count).map((i) => measure(upper(make(i))))));
+    return lengths.every((length, i) => length === 16 * (500_000 + i));
+  },
   async spill(client, count) {
     const firsts = bytesOf(client, count, 2 ** 20);
     await wait(firsts);

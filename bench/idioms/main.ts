@@ -39,6 +39,7 @@ const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] 
   ["run", 100, "calls of `client.run`, one after the other, after the first"],
   ["arrays", 100, "arrays of 8 MB, each made, increased three times and added up; workers with 4 GiB"],
   ["callbacks", 100, "such arrays, here by `map` and `reduce` in place of loops"],
+  ["texts", 100, "texts of 8 MB, each made, put in capitals and measured; workers with 4 GiB"],
   ["spill", 1200, "results of 1 MiB, most of them written to disk and read again"],
 ];
 
@@ -68,7 +69,8 @@ const lines = ["| what | Python Dask | here | better by |", "|---|--:|--:|--:|"]
 for (const [name, count, what] of IDIOMS) {
   if (text["only"] !== undefined && text["only"] !== name) continue;
   await using forOne = new AsyncDisposableStack();
-  const [theirs, ours] = ["arrays", "callbacks"].includes(name) ? await startBoth(forOne, "4GiB") : small;
+  const needsMemory = ["arrays", "callbacks", "texts"].includes(name);
+  const [theirs, ours] = needsMemory ? await startBoth(forOne, "4GiB") : small;
   const seconds = (cluster: Cluster, program: string) =>
     printedBy<number>({ command: [...cluster.clientCommand(`idioms/${program}`), name, String(count)] });
   const [dask, here]: [number[], number[]] = [[], []];

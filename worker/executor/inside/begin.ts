@@ -28,11 +28,11 @@ import type { Slots } from "./slots.ts";
 import { hideChecks, withoutChecks } from "./stop_checks.ts";
 import { TaskActors } from "./task_actors.ts";
 import { TaskLinks } from "./task_links.ts";
-import { TaskLoop } from "./task_loop.ts";
+import { TaskLoop, type TaskLoopParts } from "./task_loop.ts";
 import type { TaskRules } from "./task_rules.ts";
 
 /** What a place to run tasks in gives. */
-export interface Surroundings<Large> {
+export interface Surroundings<Large> extends Pick<TaskLoopParts<Large>, "serialize"> {
   /** Where tasks are, shared with whoever takes them back, or has them end. */
   readonly slots: Slots;
   /** How tasks run. */
@@ -80,9 +80,8 @@ function noteClient<Large>(loop: TaskLoop<Large>): ClientTask {
 }
 
 /** Begins. */
-export function beginTasks<Large>(
-  { slots, rules, post, large, largeArgument, exit, onAwait = () => {}, takeWithin }: Surroundings<Large>,
-): RunningTasks {
+export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTasks {
+  const { rules, post, large, largeArgument, exit, onAwait = () => {} } = surroundings;
   let isEnding = false;
   // A thread is told to end in two ways, as a task can block either. Listeners of the exit must run once.
   const end = (): void => {
@@ -110,7 +109,7 @@ export function beginTasks<Large>(
     send: (request, onPart) => calls.send(request, onPart),
     stopOfCaller: () => loop.caller() && loop.noteClient().stopped, // the same notice as for a client
   });
-  const parts = { slots, rules, post, large, onAwait, pauses, operands, actorAt, builtins, takeWithin };
+  const parts = { ...surroundings, onAwait, pauses, operands, actorAt, builtins };
   const loop: TaskLoop<Large> = new TaskLoop(parts);
   setLentMethods((Builtin) => loopMethods(Builtin, () => loop.caller()));
   announceTasks(() => loop.currentTask());

@@ -15,6 +15,7 @@ import { getHeapStatistics } from "node:v8";
 import { parentPort, workerData } from "node:worker_threads";
 import { noteDropped } from "../../../internal/shared_memory.ts";
 import { beginTasks } from "./begin.ts";
+import { serializeToShare } from "./large_texts.ts";
 import { Line } from "./line.ts";
 import { noteProgram } from "./locked_ranges.ts";
 import {
@@ -138,6 +139,7 @@ const { handle, end } = beginTasks({
   slots,
   rules,
   post,
+  ...!rules.keepsState && { serialize: serializeToShare },
   large,
   largeArgument: toShared,
   exit,

@@ -6,41 +6,79 @@
  * @module
  */
 
-import { getHeapStatistics } from "node:v8";
 import { collectAtOnce } from "../../../internal/garbage.ts";
+import { droppedBytes } from "../../../internal/shared_memory.ts";
+import type { TaskRules } from "./task_rules.ts";
 
 /** Milliseconds below which a task is taken to need little memory. */
 const SHORT_MS = 10;
 /** V8 frees buffers by itself from some 64 MiB on. To do that sooner slows tasks with arrays of a few MB. */
 const BUFFER_BYTES_MIN = 96 * 2 ** 20;
+/** Fewer bytes are not worth a collection, however scarce memory is. */
+const SCARCE_BYTES_MIN = 32 * 2 ** 20;
+/** Part of the memory limit that the process is to stay below. By default its worker pauses there. */
+const SCARCE_SHARE = 0.8;
 
-/** Watches the heap of one thread. */
+/** A copy, because tasks can replace it. */
+const { memoryUsage } = Deno;
+
+type Rules = Pick<TaskRules, "garbageBytes" | "memoryBytes" | "nthreads">;
+
+/** Bytes of the thread's heap, of its buffers, which are outside of it, and of the whole process. */
+type Sizes = Record<"heap" | "buffers" | "process", number>;
+
+/** Watches the memory of one thread. */
 export class LeftGarbage {
-  readonly #most: number;
-  /** Fewest bytes that the heap had since the last collection. */
-  #least = 0;
-  /** The same for buffers, which are outside of it. */
-  #leastBuffers = 0;
+  readonly #rules: Rules;
+  readonly #measure: () => Sizes;
+  /** The smallest sizes since the last collection between two tasks. */
+  #least: Sizes = { heap: 0, buffers: 0, process: 0 };
 
-  /** @param most Bytes of garbage that a task may find; 0 for any. */
-  constructor(most: number) {
-    this.#most = most;
+  /** @param measure Returns the sizes now. */
+  constructor(rules: Rules, measure: () => Sizes = measureSizes) {
+    this.#rules = rules;
+    this.#measure = measure;
   }
 
   /** Collects it, if there is much, before a task whose function has taken up to `longestMs`. */
-  before(longestMs: number): void { // hot: per task
-    if (longestMs < SHORT_MS || this.#most === 0) return;
-    const { used_heap_size: used, external_memory: buffers } = getHeapStatistics();
-    this.#least = Math.min(this.#least, used);
-    this.#leastBuffers = Math.min(this.#leastBuffers, buffers);
+  beforeTask(longestMs: number): void { // hot: per task
+    const { garbageBytes } = this.#rules;
+    if (longestMs < SHORT_MS || garbageBytes === 0) return;
+    const { heap, buffers, process } = this.#growth();
     // A collection takes the longer the more is alive, as in an actor.
-    const most = Math.max(this.#most, this.#least / 2);
-    const hasMuch = used - this.#least > most ||
-      buffers - this.#leastBuffers > Math.max(most, BUFFER_BYTES_MIN);
-    if (!hasMuch) return;
+    const most = Math.max(garbageBytes, this.#least.heap / 2);
+    const hasMuch = heap > most || buffers > Math.max(most, BUFFER_BYTES_MIN);
+    // Shared memory counts as dropped also if the worker still has it. But then the process has not grown.
+    if (!hasMuch && !this.#isTooMuch(heap + buffers + Math.min(droppedBytes(), process), process)) return;
     collectAtOnce();
-    const alive = getHeapStatistics();
-    this.#least = alive.used_heap_size;
-    this.#leastBuffers = alive.external_memory;
+    this.#least = this.#measure();
   }
+
+  /** Frees arguments that took `ms` to decode, if a copy of the result may not fit beside them. */
+  beforeResult(ms: number): void { // hot: per task
+    if (ms < SHORT_MS || this.#rules.garbageBytes === 0) return;
+    const { heap, buffers, process } = this.#growth();
+    if (this.#isTooMuch(heap + buffers, process)) collectAtOnce();
+  }
+
+  #growth(): Sizes {
+    const sizes = this.#measure();
+    for (const name of ["heap", "buffers", "process"] as const) {
+      this.#least[name] = Math.min(this.#least[name], sizes[name]);
+      sizes[name] -= this.#least[name];
+    }
+    return sizes;
+  }
+
+  /** Whether memory would be scarce if each thread took half as much again as this one has. */
+  #isTooMuch(ownGrowth: number, processGrowth: number): boolean {
+    const { memoryBytes, nthreads } = this.#rules;
+    return ownGrowth > Math.max(SCARCE_BYTES_MIN, this.#least.heap / 2) &&
+      this.#least.process + processGrowth + nthreads * ownGrowth / 2 > memoryBytes * SCARCE_SHARE;
+  }
+}
+
+function measureSizes(): Sizes {
+  const { heapUsed, external, rss } = memoryUsage();
+  return { heap: heapUsed, buffers: external, process: rss };
 }

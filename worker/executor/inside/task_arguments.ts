@@ -22,6 +22,7 @@ import {
   isTypedArray,
 } from "../../../protocol/values.ts";
 import type { Batch, Job } from "./job.ts";
+import { largeTextIn } from "./large_texts.ts";
 import { borrowsTypedArrays, FunctionLoadError, onlyReads, type TaskFunction } from "./load_function.ts";
 import {
   Copied,
@@ -121,7 +122,8 @@ function decodeLarge(
 function decodeOwn(batch: Batch, row: PackedValue, index: number): unknown { // hot: per input
   if (row[0] !== PLAIN) return deserializeValue(unpackValue(batch, index));
   // Plain data: decoding copies.
-  return batch.lists.decode(row, frameView(batch.bytes, row[2] as number, row[3] as number));
+  const frame = frameView(batch.bytes, row[2] as number, row[3] as number);
+  return largeTextIn(frame) ?? batch.lists.decode(row, frame);
 }
 
 function noValue(index: number): RangeError {

@@ -17,9 +17,10 @@ import type { Builtins, Change } from "./builtins.ts";
 import type { CurrentTask } from "../current_task.ts";
 import { isReschedule } from "../reschedule.ts";
 import { DecodedLists } from "./decoded_lists.ts";
+import { Inbox } from "./inbox.ts";
 import { type Batch, Job, JobFacts } from "./job.ts";
 import { LeftGarbage } from "./left_garbage.ts";
-import { callImportedBy, type TaskFunction } from "./load_function.ts";
+import { callImportedBy } from "./load_function.ts";
 import { LoadedFunctions } from "./loaded_functions.ts";
 import { nameCure } from "./missing_import.ts";
 import { nameWorkerFlag } from "./missing_permission.ts";
@@ -74,6 +75,8 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   readonly rules: TaskRules;
   /** Reports to the executor. */
   readonly post: (report: ThreadReport<Large>) => void;
+  /** Serializes a result. Default: {@linkcode serializeValue}. */
+  readonly serialize?: typeof serializeValue;
   /** Makes of a large frame of a result what is reported, before any other code runs. */
   readonly large: (frame: Uint8Array) => Large;
   /** Called when it begins or stops waiting for a promise. */
@@ -84,12 +87,6 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   readonly builtins: Builtins;
   /** Stops the thread until tasks were given to {@linkcode TaskLoop.handle}, at most for so long. */
   readonly takeWithin?: ((ms: number) => void) | undefined;
-}
-
-/** A batch that was not looked at yet. A list of them takes no method that a running task could replace. */
-interface Letter {
-  readonly batch: RunTasks;
-  next: Letter | undefined;
 }
 
 /**
@@ -110,8 +107,7 @@ export class TaskLoop<Large> {
   readonly #garbage: LeftGarbage;
   /** Only where tasks keep a state. */
   readonly #series: Series | undefined;
-  #firstLetter: Letter | undefined = undefined;
-  #lastLetter: Letter | undefined = undefined;
+  readonly #inbox = new Inbox();
   #queue: Job[] = [];
   #next = 0;
   /** The task whose synchronous part runs. */
@@ -154,7 +150,7 @@ export class TaskLoop<Large> {
     this.#outcomes = new OutcomeBatch(parts.large, parts.rules.garbageBytes);
     this.#slots = parts.slots;
     this.#rules = parts.rules;
-    this.#garbage = new LeftGarbage(parts.rules.garbageBytes);
+    this.#garbage = new LeftGarbage(parts.rules);
     this.#series = parts.rules.keepsState ? new Series() : undefined;
     const { loopChecks, tasksPerThread } = parts.rules;
     const texts = tasksPerThread > 1 ? SHARED_CHECKS : CHECKS;
@@ -266,10 +262,7 @@ export class TaskLoop<Large> {
 
   /** Takes tasks. */
   handle(batch: RunTasks): void {
-    const letter: Letter = { batch, next: undefined };
-    if (this.#lastLetter === undefined) this.#firstLetter = letter;
-    else this.#lastLetter.next = letter;
-    this.#lastLetter = letter;
+    this.#inbox.add(batch);
     if (this.#awaited.size < this.#rules.tasksPerThread) this.#runSoon();
   }
 
@@ -279,11 +272,6 @@ export class TaskLoop<Large> {
     this.#flushTimer = undefined;
     if (this.#outcomes.size === 0) return;
     this.#parts.post(this.#outcomes.take());
-  }
-
-  #readLetters(): void {
-    for (let letter = this.#firstLetter; letter !== undefined; letter = letter.next) this.#take(letter.batch);
-    this.#firstLetter = this.#lastLetter = undefined;
   }
 
   #take({ text, bytes }: RunTasks): void {
@@ -355,13 +343,13 @@ export class TaskLoop<Large> {
     if (left <= 0) return false;
     this.flush();
     this.#parts.takeWithin?.(left);
-    return this.#firstLetter !== undefined;
+    return !this.#inbox.isEmpty;
   }
 
   #runQueue(): void {
-    if (this.#firstLetter !== undefined) {
+    if (!this.#inbox.isEmpty) {
       if (this.#isDoubtful && now() - this.#inspectedAt > IDLE_INSPECTION_MS) this.#inspect(this.#previous);
-      this.#readLetters();
+      this.#inbox.drain((batch) => this.#take(batch));
     }
     while (this.#next < this.#queue.length && !this.#isUnusable && this.#heldMs === 0) { // hot: per task
       const job = this.#queue[this.#next] as Job;
@@ -374,7 +362,7 @@ export class TaskLoop<Large> {
       }
       // This task may block or end the thread, and those before it can't run again.
       if (this.#rules.keepsState) this.flush();
-      this.#garbage.before(job.fn?.longest ?? 0);
+      this.#garbage.beforeTask(job.fn?.longest ?? 0);
       if (!this.#claim(job)) {
         this.#outcomes.empty(job.slot, OutcomeKind.skipped);
         continue;
@@ -433,10 +421,7 @@ export class TaskLoop<Large> {
     this.#current = job;
     this.#noteRunner();
     try {
-      const fn = this.#spans?.around(job, functionOf(job)) ?? functionOf(job);
-      const args = decodeArguments(job, this.#parts);
-      job.called = now();
-      const value = this.#call(job, fn, args);
+      const value = this.#call(job);
       if (!isPromiseLike(value)) return this.#succeed(job, value);
       this.#current = undefined;
       void this.#await(job, value);
@@ -445,8 +430,14 @@ export class TaskLoop<Large> {
     }
   }
 
-  /** Calls the function in a context, by which all is known that the task begins. */
-  #call(job: Job, fn: TaskFunction, args: readonly unknown[]): unknown { // hot: per task
+  /**
+   * Calls the function in a context, by which all is known that the task begins. Only this method refers to
+   * the arguments, so they can be freed before the result is serialized.
+   */
+  #call(job: Job): unknown { // hot: per task
+    const fn = this.#spans?.around(job, functionOf(job)) ?? functionOf(job);
+    const args = decodeArguments(job, this.#parts);
+    job.called = now();
     const { timeout } = job;
     if (timeout === Infinity && job.fn?.isImmediate === true) return fn(...args);
     if (timeout === Infinity) return this.#inContext(job, () => fn(...args));
@@ -514,7 +505,8 @@ export class TaskLoop<Large> {
       (job.start - this.#inspectedAt > interval && this.#next < this.#queue.length);
     if (isDue && this.#inspect(job)?.isRepaired === false) return;
     const ended = now();
-    const result = serializeValue(value, "result");
+    this.#garbage.beforeResult(job.called - job.start);
+    const result = (this.#parts.serialize ?? serializeValue)(value, "result");
     const stop = now();
     job.fn?.ran(stop - job.start);
     this.#outcomes.success(job, ended, stop, typenameOf(value), result);

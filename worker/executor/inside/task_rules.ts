@@ -38,6 +38,10 @@ export interface TaskRules {
   readonly keepsState: boolean;
   /** Whether a thread is kept though a task does not end; see {@linkcode ExecutorOptions.isIrreplaceable}. */
   readonly isIrreplaceable: boolean;
+  /** Number of threads or processes that run tasks. */
+  readonly nthreads: number;
+  /** The worker's memory limit; 0 for none. */
+  readonly memoryBytes: number;
   /** Bytes of garbage from which on a thread collects it between two tasks; 0 for never. */
   readonly garbageBytes: number;
   /** Characters that messages of errors can have. */
@@ -60,6 +64,8 @@ export function rulesOf(options: ExecutorOptions): TaskRules {
     validate: options.validate ?? false,
     keepsState: options.keepsState ?? false,
     isIrreplaceable: options.isIrreplaceable ?? false,
+    nthreads,
+    memoryBytes,
     garbageBytes: memoryBytes && Math.max(memoryBytes * GARBAGE_SHARE / nthreads, GARBAGE_BYTES_MIN),
     errorLength: messageMax,
     sampling: options.sampling,

@@ -11,6 +11,7 @@ import { bytesPayload, deserializeValue, serializeValue } from "../../../protoco
 import { copied } from "../../../testing/counted_copies.ts";
 import { type AnyFunction, failure, Harness, success } from "../../../testing/executor_harness.ts";
 import type { ExecutionRequest } from "../executor.ts";
+import { serializeToShare } from "../inside/large_texts.ts";
 import { shared } from "../inside/packing.ts";
 
 const SIZE = 1 << 20;
@@ -450,4 +451,26 @@ Deno.test("A task that has been in a thread that ended gets no spare buffers, an
   const request = { ...requestFor(harness, (x: Uint8Array) => x.slice(), stored()), spares };
   harness.executor.execute([harness.request(() => Deno.exit(1), []), request]);
   assertEquals([success(await harness.outcome(request.key)).isSelfContained, spares[0]?.[0]], [false, 0]);
+});
+
+Deno.test("A large text passes a task without a copy of its bytes", async () => {
+  await using harness = await Harness.start({ entry });
+  const operand = serializeToShare("€".repeat(SIZE));
+  assertEquals(await countCopies(harness)((x: string) => x + "!", operand), 0);
+});
+
+Deno.test("If memory is scarce, a large operand is freed before the result of its task is serialized", async () => {
+  await using harness = await Harness.start({ memoryBytes: 1 });
+  const measure = (rows: readonly unknown[]) => {
+    const before = Deno.memoryUsage().heapUsed;
+    return {
+      count: rows.length,
+      get freed() {
+        return before - Deno.memoryUsage().heapUsed;
+      },
+    };
+  };
+  const rows = serializeValue(Array.from({ length: 1e5 }, (_, i) => String(i).padEnd(600)));
+  const { freed } = await apply(harness, measure, rows) as { freed: number };
+  assert(freed > 50e6, `${freed} bytes`);
 });

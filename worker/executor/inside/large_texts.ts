@@ -1,0 +1,45 @@
+/**
+ * Results that are one large text. They go straight into shared memory, and straight out of it: the encoder
+ * and `TextDecoder` would each make one more copy. The bytes are the same MessagePack.
+ *
+ * @module
+ */
+
+import { Buffer, isAscii, isUtf8 } from "node:buffer";
+import { noteDropped, sharedMemory } from "../../../internal/shared_memory.ts";
+import { PayloadKind, payloadOfKind } from "../../../protocol/payload_kinds.ts";
+import type { Serialized } from "../../../protocol/serialized.ts";
+import { serializeValue } from "../../../protocol/values.ts";
+
+/** Minimum number of characters. The encoder has room for shorter texts in the buffer that it keeps. */
+const LENGTH_MIN = 2 ** 18;
+/** MessagePack's "str 32": this byte, then the number of bytes of the text. */
+const STR_32 = 0xdb;
+const HEAD_BYTES = 5;
+
+/** Copies, because tasks can replace them. */
+const { byteLength } = Buffer;
+const { latin1Slice, utf8Slice } = Buffer.prototype as Record<"latin1Slice" | "utf8Slice", () => string>;
+const encoder = new TextEncoder();
+
+/** As {@linkcode serializeValue}, for a thread that shares its results with the worker. */
+export function serializeToShare(value: unknown, path?: string): Serialized { // hot: per task
+  const isLargeText = typeof value === "string" && value.length >= LENGTH_MIN && value.isWellFormed();
+  if (!isLargeText) return serializeValue(value, path);
+  const nbytes = byteLength(value);
+  const frame = sharedMemory(HEAD_BYTES + nbytes);
+  frame[0] = STR_32;
+  new DataView(frame.buffer).setUint32(1, nbytes);
+  encoder.encodeInto(value, frame.subarray(HEAD_BYTES));
+  noteDropped(frame.length);
+  return payloadOfKind(PayloadKind.plain, frame);
+}
+
+/** Returns the large text in a frame of plain data; undefined if it is something else, or damaged. */
+export function largeTextIn(frame: Uint8Array): string | undefined { // hot: per input
+  if (frame.length < LENGTH_MIN || frame[0] !== STR_32) return undefined;
+  const bytes = frame.subarray(HEAD_BYTES);
+  if (new DataView(frame.buffer, frame.byteOffset).getUint32(1) !== bytes.length) return undefined;
+  if (isAscii(bytes)) return latin1Slice.call(bytes);
+  return isUtf8(bytes) ? utf8Slice.call(bytes) : undefined;
+}
