@@ -46,6 +46,11 @@ export class Recycler {
     this.#room = mostBytes;
   }
 
+  /** Bytes that {@linkcode Recycler.clear} would give up. */
+  get spareBytes(): number {
+    return this.#spares.nbytes;
+  }
+
   /** The store hands a result to anybody: a task, a link or the disk. */
   noteReader(value: Serialized): void { // hot: per input
     this.#count(value, 1);

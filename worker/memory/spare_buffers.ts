@@ -30,6 +30,11 @@ export class SpareBuffers {
     this.#mostBytes = mostBytes;
   }
 
+  /** Bytes of all that it keeps. */
+  get nbytes(): number {
+    return this.#nbytes;
+  }
+
   /** Keeps a buffer, if there is room. */
   add(buffer: Uint8Array): void {
     const isFull = this.#buffers.length === COUNT_MAX || this.#nbytes + buffer.length > this.#mostBytes;

@@ -26,7 +26,7 @@ import { makeParent, removeLeftOvers } from "./work_space.ts";
 const logger = getLogger("distributed.worker.memory");
 
 /** Maximum part of the limit, and maximum bytes, for buffers of released results that wait for new ones. */
-const SPARE_SHARE = 1 / 16;
+const SPARE_SHARE = 1 / 4;
 const SPARE_BYTES_MAX = 512 * 2 ** 20;
 
 /** What is said about a worker's memory. */
@@ -148,7 +148,7 @@ export class WorkerMemory implements AsyncDisposable {
       thresholds: { ...this.#settings, terminate },
       intervalMs: this.#settings.intervalMs,
       ...does,
-      dropped: droppedBytes,
+      dropped: () => droppedBytes() + (store.recycler?.spareBytes ?? 0),
       collect: (isPaused) => {
         store.recycler?.clear();
         makeRoom(isPaused);

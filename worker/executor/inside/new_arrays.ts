@@ -26,7 +26,7 @@ let unused = new WeakRef({ results: [] as ArrayBufferLike[][] });
 
 const CLASSES = [
   ...[BigInt64Array, BigUint64Array, Float32Array, Float64Array, Int8Array, Int16Array, Int32Array],
-  ...[Uint8Array, Uint8ClampedArray, Uint16Array, Uint32Array],
+  ...[Uint8Array, Uint8ClampedArray, Uint16Array, Uint32Array, Float16Array],
 ] as readonly unknown[] as readonly ArrayClass[];
 
 /** Returns stand-ins for those classes that a source names only as in `new Float64Array(…)`, by name. */
