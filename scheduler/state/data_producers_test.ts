@@ -8,7 +8,7 @@ import { pythonGraph } from "../../testing/scheduler_simulation.ts";
 const READS = ["read-0", "read-1", "read-2"];
 
 /** Returns the workers of three tasks that take one input. Of two workers, the first has that input. */
-function placesOfReads(isDataProducer: boolean, nbytes: number, workerSaturation = 1): string[] {
+function placesOfReads(producers: readonly string[], nbytes: number, workerSaturation = 1): string[] {
   const fixture = new SchedulerFixture({ workerSaturation });
   for (const address of [A, B]) {
     const worker = { address, name: address, status: "running", nthreads: 1, memory_limit: null } as const;
@@ -16,7 +16,7 @@ function placesOfReads(isDataProducer: boolean, nbytes: number, workerSaturation
   }
   const reads = READS.map((key) => [key, ["file"]] as const);
   const graph = pythonGraph([["file", [], { workers: [A] }], ...reads], READS);
-  const rows = graph.rows.map((row) => ({ ...row, isDataProducer }));
+  const rows = graph.rows.map((row) => ({ ...row, isDataProducer: producers.includes(row.key) }));
   fixture.client(ALICE, { ...graph, rows } as never);
   fixture.finish("file", nbytes);
   const { tasks } = fixture.state;
@@ -24,11 +24,15 @@ function placesOfReads(isDataProducer: boolean, nbytes: number, workerSaturation
 }
 
 Deno.test("isRootish holds for data producers, however few their siblings are", () => {
-  assertEquals(placesOfReads(false, 48), [A, A, A]);
-  assertEquals(placesOfReads(true, 48), ["queued", A, B]);
+  assertEquals(placesOfReads([], 48), [A, A, A]);
+  assertEquals(placesOfReads(READS, 48), ["queued", A, B]);
 });
 
 Deno.test("isRootish leaves data producers with a large input, and to the usual rules without queuing", () => {
-  assertEquals(placesOfReads(true, 1e6), [A, A, A]);
-  assertEquals(placesOfReads(true, 48, Infinity), [A, A, A]);
+  assertEquals(placesOfReads(READS, 1e6), [A, A, A]);
+  assertEquals(placesOfReads(READS, 48, Infinity), [A, A, A]);
+});
+
+Deno.test("isRootish does not hold for tasks that only share their name with a data producer", () => {
+  assertEquals(placesOfReads(["read-2"], 48), [A, A, B]);
 });

@@ -70,17 +70,22 @@ Deno.test("retire stops new tasks, has results copied, and removes the worker wh
   assertEquals([fixture.stateOf("x"), fixture.stateOf("y")], ["memory", "memory"]);
 });
 
+/** B has paused. Checks that A waits for it, and retires only if B goes on in time. */
+function expectPatience(fixture: SchedulerFixture, ask: number, goesOn: boolean): void {
+  for (let i = 0; i < 50; i++) fixture.state.tick(fixture.now++);
+  assertEquals(retired(fixture, ask), undefined);
+  if (goesOn) fixture.worker(B, status("running"));
+  for (let i = 0; i < 60; i++) fixture.state.tick(fixture.now++);
+  if (goesOn) fixture.worker(B, { op: "add-keys", keys: keys("x", "y"), stimulus_id: "s" });
+  assertEquals(retired(fixture, ask), goesOn ? [A] : []);
+}
+
 Deno.test("retire waits a while for a receiver that pauses, if the worker closes in any case", () => {
   for (const goesOn of [true, false]) {
     const fixture = withResultsOnA(B);
     fixture.worker(B, status("paused"));
     const ask = fixture.state.retire({ workers: [A] }, fixture.now++, CLOSES_ANYWAY);
-    for (let i = 0; i < 50; i++) fixture.state.tick(fixture.now++);
-    assertEquals(retired(fixture, ask), undefined);
-    if (goesOn) fixture.worker(B, status("running"));
-    for (let i = 0; i < 60; i++) fixture.state.tick(fixture.now++);
-    if (goesOn) fixture.worker(B, { op: "add-keys", keys: keys("x", "y"), stimulus_id: "s" });
-    assertEquals(retired(fixture, ask), goesOn ? [A] : []);
+    expectPatience(fixture, ask, goesOn);
   }
 });
 
@@ -88,12 +93,7 @@ Deno.test("retire waits a while for a receiver that pauses as the copies come, n
   for (const goesOn of [true, false]) {
     const [fixture, ask] = retiringA(B);
     fixture.worker(B, status("paused"));
-    for (let i = 0; i < 50; i++) fixture.state.tick(fixture.now++);
-    assertEquals(retired(fixture, ask), undefined);
-    if (goesOn) fixture.worker(B, status("running"));
-    for (let i = 0; i < 60; i++) fixture.state.tick(fixture.now++);
-    if (goesOn) fixture.worker(B, { op: "add-keys", keys: keys("x", "y"), stimulus_id: "s" });
-    assertEquals(retired(fixture, ask), goesOn ? [A] : []);
+    expectPatience(fixture, ask, goesOn);
   }
   const fixture = withResultsOnA(B);
   fixture.worker(B, status("paused"));
