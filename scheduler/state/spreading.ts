@@ -44,14 +44,21 @@ export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState):
   const isPython = holder.pool.runtime === "python";
   if (isPython && !isMovableInPython(m, ts)) return holder;
   const mayWaitElsewhere = hasLearned && !isPython; // else the gain is too uncertain
-  let [found, earliest] = [holder, new Thief(m, holder).startOf(ts) - LATENCY_SECONDS];
+  let [found, earliest] = [holder, startOn(m, ts, holder) - LATENCY_SECONDS];
   for (const ws of candidates(holder.pool)) {
     if (ts.resources !== null && !hasResources(ws, ts.resources)) continue;
     if (!mayWaitElsewhere && !canBegin(m, ts, ws)) continue;
-    const start = new Thief(m, ws).startOf(ts) + secondsBehindOthers(m, ts, ws);
+    const start = startOn(m, ts, ws) + secondsBehindOthers(m, ts, ws);
     if (start < earliest && isWorthFetching(m, ts, ws, duration)) [found, earliest] = [ws, start];
   }
   return found;
+}
+
+/** Returns the seconds until a task could begin on a worker, in the thread that is free first. */
+function startOn(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number { // hot: per task
+  const thief = new Thief(m, ws);
+  if (thief.delay > 0) thief.delay -= ws.prefixCounts.leadOfFirstThread(ws.nthreads, thief.delay);
+  return thief.startOf(ts);
 }
 
 /** Returns some idle workers. If there are none, the others take turns. */

@@ -112,3 +112,23 @@ Deno.test("A thread that reports several steps of a chain at once gets one task"
   fixture.state.handle([{ op: "worker-messages", worker: B, messages }], fixture.now++);
   assertEquals(fixture.flush().filter((line) => line.startsWith(A)), [`${A} recall-tasks b-4`]);
 });
+
+/** A and B have two threads, and those `occupied` a task of 10 s. Six short tasks take a result of A. */
+function besideLongTasks(occupied: readonly Address[]): number[] {
+  const fixture = new SchedulerFixture({ stealingInterval: 1000 });
+  for (const address of [A, B]) fixture.addWorker(address, 2);
+  fixture.client(ALICE, updateGraph([["long-0", [], "long"], ["b-0", [], "b"]], { workers: [A] }));
+  fixture.finish("long-0", 8, 10);
+  fixture.finish("b-0", 8, 0.02);
+  const messages = [
+    ...occupied.map((address, i) => updateGraph([[`long-${i + 1}`, [], "long"]], { workers: [address] })),
+    updateGraph(Array.from({ length: 6 }, (_, i) => [`b-${i + 1}`, ["b-0"], "b"])),
+  ];
+  fixture.state.handle([{ op: "client-messages", client: ALICE, messages }], fixture.now);
+  return loads(fixture);
+}
+
+Deno.test("Branches count on the thread that is free first, not on one that a long task keeps", () => {
+  assertEquals(besideLongTasks([A]), [1 + 2, 4]);
+  assertEquals(besideLongTasks([A, B]), [1 + 3, 1 + 3]);
+});

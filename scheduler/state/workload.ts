@@ -32,6 +32,23 @@ export class Workload extends Counts<TaskPrefix> implements DurationSum {
     return this.#addUp(seconds, enough) >= enough;
   }
 
+  /**
+   * So many threads have `average` seconds of work. Estimates how much earlier the first is done: a longer
+   * task keeps one thread, and the others share the rest. With very many prefixes that is taken as 0.
+   */
+  leadOfFirstThread(nthreads: number, average: number): number { // hot: per task
+    const { first, ofFirst, others } = this;
+    if (nthreads <= 1 || others === null || this.#isSummed) return 0;
+    let long = first !== undefined && first.duration > average ? ofFirst : 0;
+    let excess = long * ((first?.duration ?? 0) - average);
+    for (const [{ duration }, count] of others) {
+      if (duration <= average) continue;
+      long += count;
+      excess += count * (duration - average);
+    }
+    return excess / Math.max(nthreads - long, 1);
+  }
+
   /** Adds up seconds until they are `enough`. A task that takes longer than `most` counts for so much. */
   #addUp(most: number, enough: number): number { // hot: per task
     const { first, ofFirst, others } = this;
