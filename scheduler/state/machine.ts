@@ -24,6 +24,7 @@ import { OutboxBuilder } from "./outbox.ts";
 import type { MemoryMeasure } from "../../messages/diagnostics.ts";
 import { LatestFailures } from "./latest_failures.ts";
 import { Pool } from "./pool.ts";
+import { Postponed } from "./postponed.ts";
 import { Reach } from "./reach.ts";
 import type { Retirement, RetireRequest } from "./retirement.ts";
 import { Pauses } from "./retries.ts";
@@ -239,6 +240,8 @@ export class SchedulerMachine {
   followerCount = 0;
   /** The worker of each thread that ran out of work in this batch; see `spreading.ts`. */
   readonly freedThreads: WorkerState[] = [];
+  /** Ready tasks that are placed after their siblings. */
+  readonly postponed: Postponed = new Postponed();
   /** Seconds that urgent tasks waited on the workers that they were recalled from; see `overtaking.ts`. */
   readonly urgentWaits: WeakMap<TaskState, number> = new WeakMap();
   /** Tasks that were placed by the current stimulus, and that something may follow. */

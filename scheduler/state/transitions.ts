@@ -117,6 +117,10 @@ function noteTransition(
 export function runTransitions(m: SchedulerMachine): void {
   for (;;) {
     const ts = m.recommendations.pop();
+    if (m.postponed.areDueBefore(ts)) {
+      placePostponed(m);
+      if (ts === undefined) continue;
+    }
     if (ts === undefined) break;
     const finish = m.recommendations.take(ts);
     if (finish !== NO_STATE) transition(m, ts, finish);
@@ -125,6 +129,10 @@ export function runTransitions(m: SchedulerMachine): void {
     for (const ts of m.touched) validateTask(m, ts);
     m.touched.clear();
   }
+}
+
+function placePostponed(m: SchedulerMachine): void {
+  m.postponed.placeAll((ts) => transition(m, ts, State.PROCESSING));
 }
 
 /** Sends queued tasks to workers while a worker has room, the most urgent first. */

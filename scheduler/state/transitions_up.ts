@@ -35,8 +35,11 @@ export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
     else m.recommendations.add(ts, m.workerSaturation === Infinity ? State.NO_WORKER : State.QUEUED);
   } else {
     const ws = decideWorkerNonRootish(m, ts);
-    if (ws !== null) place(m, ts, overtakes(ts, ws) ? spreadUrgent(m, ts, ws) : spread(m, ts, ws));
-    else m.recommendations.add(ts, State.NO_WORKER);
+    if (ws === null) return m.recommendations.add(ts, State.NO_WORKER);
+    if (overtakes(ts, ws)) return place(m, ts, spreadUrgent(m, ts, ws));
+    if (!m.postponed.isEmpty && m.postponed.offer(ts, ws)) return; // saves comparing the workers twice
+    const to = spread(m, ts, ws);
+    if (to === ws || !m.postponed.offer(ts, ws)) place(m, ts, to);
   }
 }
 

@@ -1,0 +1,45 @@
+import { assertEquals } from "@std/assert";
+import { sum } from "../../internal/sum.ts";
+import type { Address, Key } from "../../messages/common.ts";
+import { ALICE, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
+import { updateGraph } from "../../testing/scheduler_simulation.ts";
+
+/** Workers of one thread hold so many results of 1 MB. Each gets a task of 50 ms; `roots` follow. */
+function round(held: readonly number[], roots = 0): { tasks: number[]; copies: number } {
+  const fixture = new SchedulerFixture({});
+  const inputs = held.flatMap((count, w) => {
+    const address = `tls://10.0.1.${w}:1` as Address;
+    fixture.addWorker(address);
+    return Array.from({ length: count }, (_, i) => {
+      const key = `load-${100 * w + i}`;
+      fixture.client(ALICE, updateGraph([[key, [], "load"]], { workers: [address] }));
+      fixture.finish(key, 1e6);
+      return key;
+    });
+  });
+  fixture.client(ALICE, updateGraph([["use-999", [], "use"]]));
+  fixture.finish("use-999", 8, 0.05);
+  const uses = inputs.map((input, i) => [`use-${i}`, [input], "use"] as const);
+  const others = Array.from({ length: roots }, (_, i) => [`root-${i}`, [], "root"] as const);
+  fixture.client(ALICE, updateGraph([...uses, ...others]));
+  const workers = [...fixture.state.workers.values()];
+  const runners = uses.map(([key]) => fixture.state.runnerOf(key as Key));
+  return {
+    tasks: workers.map(({ address }) => runners.filter((runner) => runner === address).length),
+    copies: sum(workers, (ws) => ws.needsWhat.size),
+  };
+}
+
+Deno.test("Postponed keeps tasks with their inputs, if these are evenly placed", () => {
+  assertEquals(round([4, 4, 4, 4]), { tasks: [4, 4, 4, 4], copies: 0 });
+  assertEquals(round(new Array<number>(32).fill(3)).copies, 0);
+});
+
+Deno.test("Postponed lets only the surplus of a worker leave", () => {
+  assertEquals(round([6, 4, 4, 2]), { tasks: [4, 4, 4, 4], copies: 2 });
+  assertEquals(round([8, 0, 0, 0]), { tasks: [2, 2, 2, 2], copies: 6 });
+});
+
+Deno.test("Postponed places its tasks before later ones of another function fill the workers", () => {
+  assertEquals(round([8, 0, 0, 0], 50).tasks, [2, 2, 2, 2]);
+});
