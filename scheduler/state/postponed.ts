@@ -3,7 +3,7 @@
  *
  * Tasks that become ready together are placed one by one. A worker looks idle until those come whose inputs
  * it holds. If it took others before, its own would have to leave in turn
- * (`docs/decisions/0153-holders-come-first.md`).
+ * (`docs/decisions/0152-holders-come-first.md`).
  *
  * @module
  */
