@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import fc from "fast-check";
+import { Buffer } from "node:buffer";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { FrameError } from "../protocol/frames.ts";
 import type { ByteStream } from "./byte_stream.ts";
@@ -99,8 +100,7 @@ async function readExactly(stream: ByteStream, length: number, hasRoom = false):
   return bytes;
 }
 
-const isSame = (left: Uint8Array, right: Uint8Array) =>
-  left.length === right.length && left.every((byte, i) => byte === right[i]);
+const isSame = (left: Uint8Array, right: Uint8Array) => Buffer.compare(left, right) === 0;
 
 function record(id: number, kind: number, count = 0, data: Uint8Array = new Uint8Array()): Uint8Array {
   const bytes = new Uint8Array(8 + data.length);
