@@ -127,7 +127,8 @@ export async function opensslListens(end: EndOptions): Promise<Listening> {
   // Our roles say the same first, and ask once they were greeted; some dial again.
   const answer = async (): Promise<void> => {
     for (let count = 1;; count++) {
-      const greetings = new RegExp(`(?:[^]*?pickle-protocol){${count}}`);
+      // Without `^`, a search that fails would begin again at each letter.
+      const greetings = new RegExp(`^(?:[^]*?pickle-protocol){${count}}`);
       if (await process.until(greetings, Infinity) === undefined) return;
       process.say(bytes);
     }
