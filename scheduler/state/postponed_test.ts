@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { sum } from "../../internal/sum.ts";
 import type { Address, Key } from "../../messages/common.ts";
-import { ALICE, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
+import { A, ALICE, B, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../testing/scheduler_simulation.ts";
 
 /** Workers of one thread hold so many results of 1 MB. Each gets a task of 50 ms; `roots` follow. */
@@ -42,4 +42,34 @@ Deno.test("Postponed lets only the surplus of a worker leave", () => {
 
 Deno.test("Postponed places its tasks before later ones of another function fill the workers", () => {
   assertEquals(round([8, 0, 0, 0], 50).tasks, [2, 2, 2, 2]);
+});
+
+/** A holds results of 1 MB, `x-0` to `x-2`, and B those of `sizes`, from `x-3` on. `use` takes 50 ms. */
+function withResults(sizes: readonly number[], memory_limit: number | null = null): SchedulerFixture {
+  const fixture = new SchedulerFixture({});
+  for (const address of [A, B]) {
+    const worker = { address, name: address, status: "running", nthreads: 1, memory_limit } as const;
+    fixture.state.addWorker(worker, fixture.now);
+  }
+  for (const [i, nbytes] of [1e6, 1e6, 1e6, ...sizes].entries()) {
+    fixture.client(ALICE, updateGraph([[`x-${i}`]], { workers: [i < 3 ? A : B] }));
+    fixture.finish(`x-${i}`, nbytes);
+  }
+  fixture.client(ALICE, updateGraph([["use-999", [], "use"]]));
+  fixture.finish("use-999", 8, 0.05);
+  return fixture;
+}
+
+Deno.test("Postponed fails a task whose inputs are too large before a sibling can release it", () => {
+  const fixture = withResults([3e6, 3e6], 2e6);
+  const uses = Array.from({ length: 5 }, (_, i) => [`use-${i}`, [`x-${i}`, "gate"], "use"] as const);
+  const tooLarge = ["use-3", "use-4"] as Key[];
+  fixture.client(ALICE, updateGraph([["gate"]], { workers: [A] }));
+  fixture.client(ALICE, updateGraph(uses));
+  fixture.client(ALICE, updateGraph([["total", tooLarge]]));
+  fixture.client(ALICE, { op: "client-releases-keys", keys: tooLarge });
+  fixture.finish("gate");
+  assertEquals(fixture.stateOf("total"), "erred");
+  fixture.client(ALICE, updateGraph([["again", ["use-3"]]]));
+  assertEquals(fixture.stateOf("again"), "erred");
 });

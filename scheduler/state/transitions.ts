@@ -132,7 +132,14 @@ export function runTransitions(m: SchedulerMachine): void {
 }
 
 function placePostponed(m: SchedulerMachine): void {
-  m.postponed.placeAll((ts) => transition(m, ts, State.PROCESSING));
+  m.postponed.placeAll((ts) => {
+    transition(m, ts, State.PROCESSING);
+    // A task that was refused fails now: the failure of a sibling could replace the recommendation.
+    if (ts.recommended === State.ERRED) {
+      m.recommendations.take(ts);
+      transition(m, ts, State.ERRED);
+    }
+  });
 }
 
 /** Sends queued tasks to workers while a worker has room, the most urgent first. */
