@@ -9,6 +9,7 @@
  */
 
 import { NO_STATE } from "../../internal/recommendations.ts";
+import { isMovable } from "./movable.ts";
 import { State, type TaskState } from "./task_state.ts";
 import type { WorkerState } from "./worker_state.ts";
 
@@ -26,9 +27,12 @@ export class Postponed {
     return this.#last === null;
   }
 
-  /** Takes a task that may have to leave `holder`, if it has a large input. Returns whether it did. */
+  /**
+   * Takes a task that may have to leave `holder`, and returns whether it did. Only the first needs a large
+   * input: to its siblings, the holders of postponed tasks would look idle.
+   */
   offer(ts: TaskState, holder: WorkerState): boolean {
-    if (this.#isPlacing || !hasLargeInput(ts)) return false;
+    if (this.#isPlacing || !isMovable(ts) || (this.isEmpty && !hasLargeInput(ts))) return false;
     const tasks = this.#byHolder.get(holder);
     if (tasks === undefined) this.#byHolder.set(holder, [ts]);
     else tasks.push(ts);

@@ -73,3 +73,11 @@ Deno.test("Postponed fails a task whose inputs are too large before a sibling ca
   fixture.client(ALICE, updateGraph([["again", ["use-3"]]]));
   assertEquals(fixture.stateOf("again"), "erred");
 });
+
+Deno.test("Postponed keeps siblings with small inputs from a worker whose own tasks are to come", () => {
+  const fixture = withResults(new Array<number>(7).fill(1e8));
+  const small = ["x-10", "x-11", "x-12", "x-13"];
+  fixture.give(A, ...small);
+  fixture.client(ALICE, updateGraph(Array.from({ length: 14 }, (_, i) => [`use-${i}`, [`x-${i}`], "use"])));
+  assertEquals(Array.from(fixture.state.workers.values(), (ws) => ws.busy), [7, 7]);
+});
