@@ -88,7 +88,7 @@ function act(cluster: SimulatedCluster, keys: string[], [kind, first, second]: S
 }
 
 function workerActs(worker: SimulatedWorker, kind: number, second: number): void {
-  if (kind < 58) { for (let i = 0; i <= second % 4; i++) worker.run(second, "ok", second); }
+  if (kind < 58) { for (let i = 0; i <= second % 4; i++) worker.run(second, "ok", second ** 2); }
   else if (kind < 62) worker.run(second, "error");
   else if (kind < 63) worker.run(second, "reschedule");
   else if (kind < 64) worker.run(second, "long-running");
