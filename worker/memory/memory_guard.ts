@@ -7,16 +7,12 @@
 import { getLogger } from "../../config/logging.ts";
 import type { Clock } from "../../internal/clock.ts";
 import { onCollected } from "../../internal/garbage.ts";
+import { addToProcessLimit, PROCESS_LIMIT } from "../../internal/process_limit.ts";
 import { bytesText } from "../../internal/units.ts";
 import { type MemoryThresholds, reliefFor } from "./memory_pressure.ts";
 import { ReadGate } from "./read_gate.ts";
 
 const logger = getLogger("distributed.worker.memory");
-
-/**
- * Limits of all workers of this process. They share its memory, so it is the sum that must not be exceeded.
- */
-const limits = new Set<{ readonly bytes: number }>();
 
 /** Looks after which a paused worker that can free nothing more goes on. */
 const PATIENCE = 30;
@@ -76,7 +72,6 @@ export class MemoryGuard implements Disposable {
   /** Has reads from disk wait while memory is so scarce that the worker pauses. */
   readonly reads: ReadGate;
   readonly #parts: MemoryGuardParts;
-  readonly #own: { readonly bytes: number };
   readonly #stops: readonly (() => void)[];
   /** Bytes until a nanny ends the process; undefined if there is no reason to trim. */
   #trimRoom: number | undefined = undefined;
@@ -101,9 +96,8 @@ export class MemoryGuard implements Disposable {
   constructor(parts: MemoryGuardParts) {
     this.#parts = parts;
     this.reads = new ReadGate((reading) => !this.#wouldPauseWith(reading), parts.intervalMs);
-    this.#own = { bytes: parts.limit };
-    limits.add(this.#own);
     this.#stops = [
+      addToProcessLimit(parts.limit),
       parts.clock.every(parts.intervalMs, () => this.#look()),
       onCollected(() => this.#trimRoom !== undefined && parts.trim(this.#trimRoom)),
     ];
@@ -124,9 +118,7 @@ export class MemoryGuard implements Disposable {
 
   /** Returns this worker's part of bytes of the whole process, by default of those that it uses. */
   #share(nbytes = this.#parts.used()): number {
-    let all = 0;
-    for (const { bytes } of limits) all += bytes;
-    return nbytes * this.#parts.limit / all;
+    return nbytes * this.#parts.limit / (PROCESS_LIMIT[0] as number);
   }
 
   #look(): void {
@@ -206,7 +198,6 @@ export class MemoryGuard implements Disposable {
   [Symbol.dispose](): void {
     for (const stop of this.#stops) stop();
     this.reads[Symbol.dispose]();
-    limits.delete(this.#own);
   }
 }
 

@@ -32,7 +32,7 @@ import { TaskLoop, type TaskLoopParts } from "./task_loop.ts";
 import type { TaskRules } from "./task_rules.ts";
 
 /** What a place to run tasks in gives. */
-export interface Surroundings<Large> extends Pick<TaskLoopParts<Large>, "serialize"> {
+export interface Surroundings<Large> extends Pick<TaskLoopParts<Large>, "serialize" | "processLimit"> {
   /** Where tasks are, shared with whoever takes them back, or has them end. */
   readonly slots: Slots;
   /** How tasks run. */

@@ -33,6 +33,7 @@ const data = workerData as ThreadData | null;
 const port = data?.port;
 const memory = data?.slots;
 const mail = data?.mail;
+const processLimit = data?.processLimit;
 if (!data || port === undefined || memory === undefined || mail === undefined) {
   throw new Error("Cannot start an executor thread by itself: a worker starts it");
 }
@@ -43,6 +44,7 @@ delete data.port;
 delete data.slots;
 delete data.rules;
 delete data.mail;
+delete data.processLimit;
 
 const line = new Line<ThreadReport, ThreadCommand>(port, mail, false);
 const post = (report: ThreadReport): void => {
@@ -138,6 +140,7 @@ const slots = new Slots(memory);
 const { handle, end } = beginTasks({
   slots,
   rules,
+  processLimit,
   post,
   ...!rules.keepsState && { serialize: serializeToShare },
   large,

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { Buffer, isAscii, isUtf8 } from "node:buffer";
+import { Buffer, isAscii } from "node:buffer";
 import { noteDropped, sharedMemory } from "../../../internal/shared_memory.ts";
 import { PayloadKind, payloadOfKind } from "../../../protocol/payload_kinds.ts";
 import type { Serialized } from "../../../protocol/serialized.ts";
@@ -19,7 +19,7 @@ const HEAD_BYTES = 5;
 
 /** Copies, because tasks can replace them. */
 const { byteLength } = Buffer;
-const { latin1Slice, utf8Slice } = Buffer.prototype as Record<"latin1Slice" | "utf8Slice", () => string>;
+const { latin1Slice } = Buffer.prototype as { latin1Slice(): string };
 const encoder = new TextEncoder();
 
 /** As {@linkcode serializeValue}, for a thread that shares its results with the worker. */
@@ -35,11 +35,10 @@ export function serializeToShare(value: unknown, path?: string): Serialized { //
   return payloadOfKind(PayloadKind.plain, frame);
 }
 
-/** Returns the large text in a frame of plain data; undefined if it is something else, or damaged. */
+/** Returns the large text of ASCII in a frame of plain data; undefined for all else, or if damaged. */
 export function largeTextIn(frame: Uint8Array): string | undefined { // hot: per input
   if (frame.length < LENGTH_MIN || frame[0] !== STR_32) return undefined;
   const bytes = frame.subarray(HEAD_BYTES);
   if (new DataView(frame.buffer, frame.byteOffset).getUint32(1) !== bytes.length) return undefined;
-  if (isAscii(bytes)) return latin1Slice.call(bytes);
-  return isUtf8(bytes) ? utf8Slice.call(bytes) : undefined;
+  return isAscii(bytes) ? latin1Slice.call(bytes) : undefined; // `Buffer` is slow for other texts
 }

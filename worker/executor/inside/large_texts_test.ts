@@ -7,13 +7,13 @@ import { shared } from "./packing.ts";
 const LONG = "a".repeat(2 ** 18);
 const frameOf = (value: unknown, serialize = serializeValue) => serialize(value).frames[0] as Uint8Array;
 
-Deno.test("serializeToShare writes a large text as the encoder does, where it needs no copy; largeTextIn reads it", () => {
+Deno.test("serializeToShare writes a large text as the encoder does, where it needs no copy; largeTextIn reads ASCII", () => {
   for (const part of ["", "\0", "é", "€", "😀", "\ufeff", "\ufffd"]) {
     const text = part + LONG + part;
     const frame = frameOf(text, serializeToShare);
     assert(Buffer.from(frame).equals(frameOf(text)), part);
     assert(shared(frame) === frame.buffer, part);
-    assert(largeTextIn(frame) === text, part);
+    assert(largeTextIn(frame) === (part < "é" ? text : undefined), part);
   }
 });
 

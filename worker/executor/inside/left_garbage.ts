@@ -22,7 +22,7 @@ const SCARCE_SHARE = 0.8;
 /** A copy, because tasks can replace it. */
 const { memoryUsage } = Deno;
 
-type Rules = Pick<TaskRules, "garbageBytes" | "memoryBytes" | "nthreads">;
+type Rules = Pick<TaskRules, "garbageBytes" | "nthreads">;
 
 /** Bytes of the thread's heap, of its buffers, which are outside of it, and of the whole process. */
 type Sizes = Record<"heap" | "buffers" | "process", number>;
@@ -30,13 +30,18 @@ type Sizes = Record<"heap" | "buffers" | "process", number>;
 /** Watches the memory of one thread. */
 export class LeftGarbage {
   readonly #rules: Rules;
+  readonly #processLimit: ArrayLike<number>;
   readonly #measure: () => Sizes;
   /** The smallest sizes since the last collection between two tasks. */
   #least: Sizes = { heap: 0, buffers: 0, process: 0 };
 
-  /** @param measure Returns the sizes now. */
-  constructor(rules: Rules, measure: () => Sizes = measureSizes) {
+  /**
+   * @param processLimit See `PROCESS_LIMIT`. Default: none.
+   * @param measure Returns the sizes now.
+   */
+  constructor(rules: Rules, processLimit: ArrayLike<number> = [0], measure: () => Sizes = measureSizes) {
     this.#rules = rules;
+    this.#processLimit = processLimit;
     this.#measure = measure;
   }
 
@@ -44,21 +49,18 @@ export class LeftGarbage {
   beforeTask(longestMs: number): void { // hot: per task
     const { garbageBytes } = this.#rules;
     if (longestMs < SHORT_MS || garbageBytes === 0) return;
-    const { heap, buffers, process } = this.#growth();
+    const growth = this.#growth();
     // A collection takes the longer the more is alive, as in an actor.
     const most = Math.max(garbageBytes, this.#least.heap / 2);
-    const hasMuch = heap > most || buffers > Math.max(most, BUFFER_BYTES_MIN);
-    // Shared memory counts as dropped also if the worker still has it. But then the process has not grown.
-    if (!hasMuch && !this.#isTooMuch(heap + buffers + Math.min(droppedBytes(), process), process)) return;
+    const hasMuch = growth.heap > most || growth.buffers > Math.max(most, BUFFER_BYTES_MIN);
+    if (!hasMuch && !this.#isTooMuch(growth, droppedBytes())) return;
     collectAtOnce();
     this.#least = this.#measure();
   }
 
   /** Frees arguments that took `ms` to decode, if a copy of the result may not fit beside them. */
   beforeResult(ms: number): void { // hot: per task
-    if (ms < SHORT_MS || this.#rules.garbageBytes === 0) return;
-    const { heap, buffers, process } = this.#growth();
-    if (this.#isTooMuch(heap + buffers, process)) collectAtOnce();
+    if (ms >= SHORT_MS && this.#isTooMuch(this.#growth())) collectAtOnce();
   }
 
   #growth(): Sizes {
@@ -70,11 +72,15 @@ export class LeftGarbage {
     return sizes;
   }
 
-  /** Whether memory would be scarce if each thread took half as much again as this one has. */
-  #isTooMuch(ownGrowth: number, processGrowth: number): boolean {
-    const { memoryBytes, nthreads } = this.#rules;
-    return ownGrowth > Math.max(SCARCE_BYTES_MIN, this.#least.heap / 2) &&
-      this.#least.process + processGrowth + nthreads * ownGrowth / 2 > memoryBytes * SCARCE_SHARE;
+  /**
+   * Whether memory would be scarce if each thread grew by half as much as this one has.
+   *
+   * @param dropped Bytes of shared memory. They alone are no reason: the worker may still have them.
+   */
+  #isTooMuch({ heap, buffers, process }: Sizes, dropped = 0): boolean {
+    if (heap + buffers <= Math.max(SCARCE_BYTES_MIN, this.#least.heap / 2)) return false;
+    const expected = this.#rules.nthreads * (heap + buffers + Math.min(dropped, process)) / 2;
+    return this.#least.process + process + expected > (this.#processLimit[0] || Infinity) * SCARCE_SHARE;
   }
 }
 

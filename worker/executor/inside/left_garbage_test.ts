@@ -4,7 +4,7 @@ import { noteDropped } from "../../../internal/shared_memory.ts";
 import { LeftGarbage } from "./left_garbage.ts";
 
 function withAmpleMemory(garbageBytes: number): LeftGarbage {
-  return new LeftGarbage({ garbageBytes, memoryBytes: Infinity, nthreads: 1 });
+  return new LeftGarbage({ garbageBytes, nthreads: 1 });
 }
 
 Deno.test("LeftGarbage collects before a long task if the heap has grown, and only then", () => {
@@ -39,10 +39,8 @@ Deno.test("LeftGarbage collects large buffers, and leaves smaller ones to V8", (
 
 Deno.test("LeftGarbage collects less garbage, and before results, if memory is about to be scarce", () => {
   const sizes = { heap: 0, buffers: 0, process: 0 };
-  const garbage = new LeftGarbage(
-    { garbageBytes: 200e6, memoryBytes: 1e9, nthreads: 4 },
-    () => ({ ...sizes }),
-  );
+  const limit = [1e9];
+  const garbage = new LeftGarbage({ garbageBytes: 200e6, nthreads: 4 }, limit, () => ({ ...sizes }));
   const collects = (when: keyof LeftGarbage, ms: number, now: Partial<typeof sizes>) => {
     let hasCollected = false;
     const stop = onCollected(() => hasCollected = true);
@@ -55,8 +53,10 @@ Deno.test("LeftGarbage collects less garbage, and before results, if memory is a
   assert(!collects("beforeResult", 1, { process: 700e6 }), "its arguments are small");
   assert(collects("beforeResult", 50, {}));
   assert(collects("beforeTask", 50, { heap: 60e6 }), "that result is garbage now");
-  assert(!collects("beforeTask", 50, { heap: 70e6, process: 900e6 }), "it has little of its own");
+  assert(!collects("beforeTask", 50, { process: 500e6 }));
   noteDropped(100e6);
-  assert(!collects("beforeTask", 50, { process: 700e6 }), "it only read what the worker keeps");
-  assert(collects("beforeTask", 50, { process: 780e6 }), "it keeps shared memory from being freed");
+  assert(!collects("beforeTask", 50, { heap: 70e6, process: 900e6 }), "it has little of its own");
+  assert(collects("beforeTask", 50, { heap: 110e6, process: 600e6 }), "with its shared memory it has much");
+  limit[0] = 2e9;
+  assert(!collects("beforeTask", 50, { heap: 200e6, process: 900e6 }), "a second worker is in the process");
 });

@@ -286,6 +286,8 @@ export interface ThreadData {
   port?: MessagePort;
   /** Memory of its `Line`. */
   mail?: SharedArrayBuffer;
+  /** `PROCESS_LIMIT` of the main thread. */
+  processLimit?: Float64Array;
   /** Main module of the process. */
   program?: string;
   /** How it runs tasks. A thread that is started ahead gets them as its first message. */

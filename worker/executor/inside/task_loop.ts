@@ -73,6 +73,8 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   readonly slots: Slots;
   /** How tasks run. */
   readonly rules: TaskRules;
+  /** See `PROCESS_LIMIT`. Default: none. */
+  readonly processLimit?: Float64Array | undefined;
   /** Reports to the executor. */
   readonly post: (report: ThreadReport<Large>) => void;
   /** Serializes a result. Default: {@linkcode serializeValue}. */
@@ -150,7 +152,7 @@ export class TaskLoop<Large> {
     this.#outcomes = new OutcomeBatch(parts.large, parts.rules.garbageBytes);
     this.#slots = parts.slots;
     this.#rules = parts.rules;
-    this.#garbage = new LeftGarbage(parts.rules);
+    this.#garbage = new LeftGarbage(parts.rules, parts.processLimit);
     this.#series = parts.rules.keepsState ? new Series() : undefined;
     const { loopChecks, tasksPerThread } = parts.rules;
     const texts = tasksPerThread > 1 ? SHARED_CHECKS : CHECKS;

@@ -40,8 +40,6 @@ export interface TaskRules {
   readonly isIrreplaceable: boolean;
   /** Number of threads or processes that run tasks. */
   readonly nthreads: number;
-  /** The worker's memory limit; 0 for none. */
-  readonly memoryBytes: number;
   /** Bytes of garbage from which on a thread collects it between two tasks; 0 for never. */
   readonly garbageBytes: number;
   /** Characters that messages of errors can have. */
@@ -65,7 +63,6 @@ export function rulesOf(options: ExecutorOptions): TaskRules {
     keepsState: options.keepsState ?? false,
     isIrreplaceable: options.isIrreplaceable ?? false,
     nthreads,
-    memoryBytes,
     garbageBytes: memoryBytes && Math.max(memoryBytes * GARBAGE_SHARE / nthreads, GARBAGE_BYTES_MIN),
     errorLength: messageMax,
     sampling: options.sampling,

@@ -4,6 +4,7 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import type { FunctionHash, Key } from "../../../messages/common.ts";
 import { readOnly } from "../../../client/functions/read_only.ts";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
+import { addToProcessLimit } from "../../../internal/process_limit.ts";
 import { sharedMemory } from "../../../internal/shared_memory.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack.ts";
 import { Serialized } from "../../../protocol/serialized.ts";
@@ -455,12 +456,14 @@ Deno.test("A task that has been in a thread that ended gets no spare buffers, an
 
 Deno.test("A large text passes a task without a copy of its bytes", async () => {
   await using harness = await Harness.start({ entry });
-  const operand = serializeToShare("€".repeat(SIZE));
+  const operand = serializeToShare("a".repeat(SIZE));
   assertEquals(await countCopies(harness)((x: string) => x + "!", operand), 0);
 });
 
 Deno.test("If memory is scarce, a large operand is freed before the result of its task is serialized", async () => {
-  await using harness = await Harness.start({ memoryBytes: 1 });
+  await using harness = await Harness.start();
+  using stack = new DisposableStack();
+  stack.defer(addToProcessLimit(1));
   const measure = (rows: readonly unknown[]) => {
     const before = Deno.memoryUsage().heapUsed;
     return {
