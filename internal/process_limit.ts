@@ -9,13 +9,13 @@ import { sum } from "./sum.ts";
 
 const limits = new Set<{ readonly bytes: number }>();
 
-/** Its only number is that sum in bytes; 0 for no limit. Threads that get it see each change. */
-export const PROCESS_LIMIT: Float64Array = new Float64Array(new SharedArrayBuffer(8));
+/** Its only number is that sum in bytes; 0 if no worker has one. Threads that get it see each change. */
+export const processMemoryLimit: Float64Array = new Float64Array(new SharedArrayBuffer(8));
 
 /** Adds the limit of a worker. Returns a function that takes it off again, and is idempotent. */
 export function addToProcessLimit(bytes: number): () => void {
   const limit = { bytes };
-  const update = () => PROCESS_LIMIT[0] = sum([...limits], (one) => one.bytes);
+  const update = () => processMemoryLimit[0] = sum([...limits], (one) => one.bytes);
   limits.add(limit);
   update();
   return () => {

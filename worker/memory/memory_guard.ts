@@ -7,7 +7,7 @@
 import { getLogger } from "../../config/logging.ts";
 import type { Clock } from "../../internal/clock.ts";
 import { onCollected } from "../../internal/garbage.ts";
-import { addToProcessLimit, PROCESS_LIMIT } from "../../internal/process_limit.ts";
+import { addToProcessLimit, processMemoryLimit } from "../../internal/process_limit.ts";
 import { bytesText } from "../../internal/units.ts";
 import { type MemoryThresholds, reliefFor } from "./memory_pressure.ts";
 import { ReadGate } from "./read_gate.ts";
@@ -49,7 +49,7 @@ export interface MemoryGuardParts {
   readonly intervalMs: number;
   /** Bytes that the process uses. */
   readonly used: () => number;
-  /** Bytes of results that have left memory since garbage was collected, of all workers of this thread. */
+  /** Bytes that `collect` would free: dropped results of all workers of this thread, and own spares. */
   readonly dropped: () => number;
   /** Has the garbage of this thread collected. */
   readonly collect: (isPaused: boolean) => void;
@@ -118,7 +118,7 @@ export class MemoryGuard implements Disposable {
 
   /** Returns this worker's part of bytes of the whole process, by default of those that it uses. */
   #share(nbytes = this.#parts.used()): number {
-    return nbytes * this.#parts.limit / (PROCESS_LIMIT[0] as number);
+    return nbytes * this.#parts.limit / (processMemoryLimit[0] as number);
   }
 
   #look(): void {

@@ -1,6 +1,6 @@
 /**
- * Results that are one large text. They go straight into shared memory, and straight out of it: the encoder
- * and `TextDecoder` would each make one more copy. The bytes are the same MessagePack.
+ * Results that are one large text. They go straight into shared memory, and if ASCII straight out of it: the
+ * encoder and `TextDecoder` would each make one more copy. The bytes are the same MessagePack.
  *
  * @module
  */
@@ -36,7 +36,7 @@ export function serializeToShare(value: unknown, path?: string): Serialized { //
 }
 
 /** Returns the large text of ASCII in a frame of plain data; undefined for all else, or if damaged. */
-export function largeTextIn(frame: Uint8Array): string | undefined { // hot: per input
+export function largeAsciiIn(frame: Uint8Array): string | undefined { // hot: per input
   if (frame.length < LENGTH_MIN || frame[0] !== STR_32) return undefined;
   const bytes = frame.subarray(HEAD_BYTES);
   if (new DataView(frame.buffer, frame.byteOffset).getUint32(1) !== bytes.length) return undefined;

@@ -36,7 +36,7 @@ export class LeftGarbage {
   #least: Sizes = { heap: 0, buffers: 0, process: 0 };
 
   /**
-   * @param processLimit See `PROCESS_LIMIT`. Default: none.
+   * @param processLimit See `processMemoryLimit`. Default: none.
    * @param measure Returns the sizes now.
    */
   constructor(rules: Rules, processLimit: ArrayLike<number> = [0], measure: () => Sizes = measureSizes) {
@@ -53,14 +53,15 @@ export class LeftGarbage {
     // A collection takes the longer the more is alive, as in an actor.
     const most = Math.max(garbageBytes, this.#least.heap / 2);
     const hasMuch = growth.heap > most || growth.buffers > Math.max(most, BUFFER_BYTES_MIN);
-    if (!hasMuch && !this.#isTooMuch(growth, droppedBytes())) return;
+    if (!hasMuch && !this.#wouldBeScarce(growth, droppedBytes())) return;
     collectAtOnce();
     this.#least = this.#measure();
   }
 
   /** Frees arguments that took `ms` to decode, if a copy of the result may not fit beside them. */
   beforeResult(ms: number): void { // hot: per task
-    if (ms >= SHORT_MS && this.#isTooMuch(this.#growth())) collectAtOnce();
+    if (ms < SHORT_MS || this.#rules.garbageBytes === 0) return;
+    if (this.#wouldBeScarce(this.#growth())) collectAtOnce();
   }
 
   #growth(): Sizes {
@@ -73,14 +74,16 @@ export class LeftGarbage {
   }
 
   /**
-   * Whether memory would be scarce if each thread grew by half as much as this one has.
+   * Whether memory would be scarce if each thread of this worker grew by half as much as this one has.
    *
    * @param dropped Bytes of shared memory. They alone are no reason: the worker may still have them.
    */
-  #isTooMuch({ heap, buffers, process }: Sizes, dropped = 0): boolean {
-    if (heap + buffers <= Math.max(SCARCE_BYTES_MIN, this.#least.heap / 2)) return false;
-    const expected = this.#rules.nthreads * (heap + buffers + Math.min(dropped, process)) / 2;
-    return this.#least.process + process + expected > (this.#processLimit[0] || Infinity) * SCARCE_SHARE;
+  #wouldBeScarce(growth: Sizes, dropped = 0): boolean {
+    const own = growth.heap + growth.buffers;
+    if (own <= Math.max(SCARCE_BYTES_MIN, this.#least.heap / 2)) return false;
+    const expected = this.#rules.nthreads * (own + Math.min(dropped, growth.process)) / 2;
+    const used = this.#least.process + growth.process;
+    return used + expected > (this.#processLimit[0] || Infinity) * SCARCE_SHARE;
   }
 }
 

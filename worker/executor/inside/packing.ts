@@ -286,7 +286,7 @@ export interface ThreadData {
   port?: MessagePort;
   /** Memory of its `Line`. */
   mail?: SharedArrayBuffer;
-  /** `PROCESS_LIMIT` of the main thread. */
+  /** `processMemoryLimit` of the main thread. */
   processLimit?: Float64Array;
   /** Main module of the process. */
   program?: string;

@@ -22,7 +22,7 @@ import {
   isTypedArray,
 } from "../../../protocol/values.ts";
 import type { Batch, Job } from "./job.ts";
-import { largeTextIn } from "./large_texts.ts";
+import { largeAsciiIn } from "./large_texts.ts";
 import { borrowsTypedArrays, FunctionLoadError, onlyReads, type TaskFunction } from "./load_function.ts";
 import {
   Copied,
@@ -123,7 +123,7 @@ function decodeOwn(batch: Batch, row: PackedValue, index: number): unknown { // 
   if (row[0] !== PLAIN) return deserializeValue(unpackValue(batch, index));
   // Plain data: decoding copies.
   const frame = frameView(batch.bytes, row[2] as number, row[3] as number);
-  return largeTextIn(frame) ?? batch.lists.decode(row, frame);
+  return largeAsciiIn(frame) ?? batch.lists.decode(row, frame);
 }
 
 function noValue(index: number): RangeError {

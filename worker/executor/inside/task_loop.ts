@@ -73,8 +73,8 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   readonly slots: Slots;
   /** How tasks run. */
   readonly rules: TaskRules;
-  /** See `PROCESS_LIMIT`. Default: none. */
-  readonly processLimit?: Float64Array | undefined;
+  /** See `processMemoryLimit`. Default: none. */
+  readonly processLimit?: ArrayLike<number> | undefined;
   /** Reports to the executor. */
   readonly post: (report: ThreadReport<Large>) => void;
   /** Serializes a result. Default: {@linkcode serializeValue}. */

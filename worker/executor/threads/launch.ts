@@ -8,7 +8,7 @@
 import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from "node:worker_threads";
 import { threadUrl } from "../../../internal/import_module.ts";
 import { mayLoadPackage, PACKAGE } from "../../../internal/package_files.ts";
-import { PROCESS_LIMIT } from "../../../internal/process_limit.ts";
+import { processMemoryLimit } from "../../../internal/process_limit.ts";
 import { runtime } from "../../../internal/runtime.ts";
 import type {} from "../inside/entry.ts"; // for `deno install`: see `internal/package_files.ts`
 import { LINE_BYTES } from "../inside/line.ts";
@@ -78,7 +78,7 @@ function start(entry: string, heapMib: number, rules: TaskRules | undefined): La
     slots: slots.memory,
     port: port2,
     mail,
-    processLimit: PROCESS_LIMIT,
+    processLimit: processMemoryLimit,
     program: runtime.mainModule,
     ...rules !== undefined && { rules },
   };

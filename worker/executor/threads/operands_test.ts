@@ -461,7 +461,7 @@ Deno.test("A large text passes a task without a copy of its bytes", async () => 
 });
 
 Deno.test("If memory is scarce, a large operand is freed before the result of its task is serialized", async () => {
-  await using harness = await Harness.start();
+  await using harness = await Harness.start({ memoryBytes: 1 });
   using stack = new DisposableStack();
   stack.defer(addToProcessLimit(1));
   const measure = (rows: readonly unknown[]) => {
