@@ -37,7 +37,7 @@ export function waitingProcessing(m: SchedulerMachine, ts: TaskState): void {
     const ws = decideWorkerNonRootish(m, ts);
     if (ws === null) return m.recommendations.add(ts, State.NO_WORKER);
     if (overtakes(ts, ws)) return place(m, ts, spreadUrgent(m, ts, ws));
-    if (!m.postponed.isEmpty && m.postponed.offer(ts, ws)) return; // saves comparing the workers twice
+    if (!m.postponed.isEmpty && m.postponed.offer(ts, ws)) return; // siblings of a postponed task wait, too
     const to = spread(m, ts, ws);
     if (to === ws || !m.postponed.offer(ts, ws)) place(m, ts, to);
   }
