@@ -81,3 +81,8 @@ export function freeIfIdle(): void {
   freeDropped(dropped - droppedBefore < LITTLE_BYTES);
   droppedBefore = dropped;
 }
+
+/** Frees what a worker has dropped as it ends, if it is worth while. Nobody may look for it later. */
+export function freeAtEnd(): void {
+  if (dropped >= IDLE_BYTES && !collectIfQuick()) collectGarbage();
+}

@@ -51,6 +51,11 @@ export class LaterStore implements Store {
     this.#store.delete(key);
   }
 
+  /** As of a store in memory. */
+  clear(): void {
+    this.#store.clear();
+  }
+
   /** Answers at the next {@linkcode LaterStore.read}. */
   take(keys: readonly Key[]): Promise<Held> {
     const { values } = this.#store.take(keys);

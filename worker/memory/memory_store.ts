@@ -63,6 +63,13 @@ export class MemoryStore implements Store {
     assert(this.#memory >= 0, "A store has fewer bytes than none");
   }
 
+  /** See {@linkcode Store.clear}. */
+  clear(): void {
+    this.#values.clear();
+    noteDropped(this.#memory);
+    this.#memory = 0;
+  }
+
   /** See {@linkcode Store.take}. */
   take(keys: readonly Key[]): Held { // hot: per task
     const values: (readonly [Key, Serialized])[] = [];

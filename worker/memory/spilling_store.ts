@@ -181,6 +181,15 @@ export class SpillingStore implements Store {
     spilled.free();
   }
 
+  /** See {@linkcode Store.clear}. Files stay until the store is disposed. */
+  clear(): void {
+    for (const table of [this.#small, this.#large, this.#spilled, this.#readBack, this.#reading]) {
+      table.clear();
+    }
+    noteDropped(this.#memory);
+    this.#memory = this.#disk = 0;
+  }
+
   /** See {@linkcode Store.take}. */
   take(keys: readonly Key[]): Held | Promise<Held> { // hot: per task
     const found: Found[] = [];

@@ -57,6 +57,8 @@ export interface Store {
   catchUp?(nbytes: number): Promise<void> | undefined;
   /** Removes a result, if the store has it. Earlier answers of {@linkcode Store.take} keep it. */
   delete(key: Key): void;
+  /** Forgets all results, as its worker ends. */
+  clear(): void;
   /**
    * Loads results into memory and keeps them there until the returned object is disposed of. Returns a
    * promise only if a result has to be read first. Results that are deleted meanwhile are still included;

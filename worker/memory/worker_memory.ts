@@ -8,7 +8,7 @@ import { getLogger } from "../../config/logging.ts";
 import type { Clock } from "../../internal/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { Scope } from "../../internal/scope.ts";
-import { droppedBytes, makeRoom } from "../../internal/shared_memory.ts";
+import { droppedBytes, freeAtEnd, makeRoom } from "../../internal/shared_memory.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Compression } from "../../protocol/compression.ts";
@@ -167,14 +167,17 @@ export class WorkerMemory implements AsyncDisposable {
     if (this.#closing === undefined) this.#guard?.noteResults(nbytes);
   }
 
-  /** Looks no more, and removes what is on disk. Idempotent. */
+  /** Looks no more, and frees all results, in memory and on disk. Idempotent. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.#closing ??= this.#close();
   }
 
   async #close(): Promise<void> {
     this.#guard?.[Symbol.dispose]();
+    // Other workers of this process would count that memory as their own.
     this.store.recycler?.clear();
+    this.store.clear();
+    freeAtEnd();
     this.#trimmer[Symbol.dispose]();
     await this.#scope?.close();
     if (!(this.store instanceof SpillingStore)) return;

@@ -129,3 +129,15 @@ Deno.test("WorkerMemory keeps a single transfer far below its limit", async () =
   assertEquals(await limitsWith(1e9), [1e8, 5e6]);
   assertEquals(await limitsWith(0), [Infinity, 5e6]);
 });
+
+Deno.test("WorkerMemory frees its results when it closes, for other workers of the process", async () => {
+  for (const limit of [0, 1e9]) { // without a disk, and with one
+    const memory = await WorkerMemory.open({ ...SETTINGS, limit }, 1, systemClock);
+    const { store } = memory;
+    for (const nbytes of [10, 1e6]) {
+      store.set(`a-${nbytes}` as Key, new Serialized({}, [new Uint8Array(nbytes)]));
+    }
+    await memory[Symbol.asyncDispose]();
+    assertEquals([store.size, store.nbytes], [0, { memory: 0, disk: 0 }]);
+  }
+});
