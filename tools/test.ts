@@ -80,19 +80,21 @@ const ALONE = "_alone_test.ts";
 /** How long each test module took. */
 const times: ModuleTime[] = [];
 
-/** Runs test modules side by side, and after them those that must be alone. */
+/** Runs the modules that must be alone, one by one. That leaves a core for other steps. */
+async function testsAlone(): Promise<Counts> {
+  return await testRun(...(await checkoutFiles()).filter((path) => path.endsWith(ALONE)));
+}
+
+/** Runs all other test modules side by side. */
 async function tests(): Promise<Counts> {
   const modules = (await checkoutFiles()).filter((path) => path.endsWith("_test.ts"));
-  const [alone = [], others = []] = [true, false].map((is) =>
-    modules.filter((path) => path.endsWith(ALONE) === is)
-  );
+  const others = modules.filter((path) => !path.endsWith(ALONE));
   // In the checkout: a program's lock file is looked for above its main module.
   const cache = fileURLToPath(new URL(".cache", root));
   await Deno.mkdir(cache, { recursive: true });
   const folder = await Deno.makeTempDir({ dir: cache, prefix: "tests-" });
   try {
-    const beside = await testRun("--parallel", ...await writeGroups(folder, groupsOf(others)));
-    return sum(beside, await testRun(...alone));
+    return await testRun("--parallel", ...await writeGroups(folder, groupsOf(others)));
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
@@ -113,7 +115,7 @@ const LEAKS = ["--sanitize-ops", "--sanitize-resources", "--preload", "testing/a
 async function testRun(...args: readonly string[]): Promise<Counts> {
   const report = await Deno.makeTempFile({ prefix: "dask-tests-", suffix: ".xml" });
   try {
-    // The step "types" has checked them.
+    // The step "types" checks them.
     const command = [
       Deno.execPath(),
       "test",
@@ -145,6 +147,7 @@ async function testRun(...args: readonly string[]): Promise<Counts> {
 const steps: readonly Step[] = [
   command("types", "check"),
   ["examples", examples],
+  ["alone", testsAlone],
   ["publish", publish],
   command("format", "fmt", "--check"),
   command("lint", "lint"),
@@ -173,7 +176,8 @@ async function main(args: readonly string[]): Promise<number> {
     say(`no such step: ${unknown.join(", ")}; there are ${names.join(", ")}`);
     return 2;
   }
-  const isWanted = (name: string) => wanted.length === 0 || wanted.includes(name);
+  const isWanted = (name: string) =>
+    wanted.length === 0 || wanted.includes(name) || (name === "alone" && wanted.includes("tests"));
   let total = none;
   const waiting = steps.filter(([name]) => isWanted(name)).values();
   await Promise.all(Array.from({ length: LANES }, async () => {
