@@ -57,8 +57,8 @@ export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState):
 /** Returns the seconds until a task could begin on a worker, in the thread that is free first. */
 function startOn(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number { // hot: per task
   const thief = new Thief(m, ws);
-  if (thief.delay > 0) thief.delay -= ws.prefixCounts.leadOfFirstThread(ws.nthreads, thief.delay);
-  return thief.startOf(ts);
+  const { delay } = thief;
+  return thief.startOf(ts, delay > 0 ? delay - ws.prefixCounts.leadOfFirstThread(ws.nthreads, delay) : delay);
 }
 
 /** Returns some idle workers. If there are none, the others take turns. */

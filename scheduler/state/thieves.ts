@@ -63,8 +63,8 @@ export class Thief implements HeapItem {
     return this.#busy < this.worker.nthreads;
   }
 
-  /** Seconds until it could begin a task. */
-  startOf(ts: TaskState): number {
+  /** Seconds until it could begin a task, if a thread is free after `delay` seconds. */
+  startOf(ts: TaskState, delay: number = this.delay): number {
     let nbytes = 0;
     for (const dts of ts.dependencies.list) {
       if (this.worker.hasWhat.has(dts)) continue;
@@ -72,7 +72,7 @@ export class Thief implements HeapItem {
       if (this.#hasFreeThread || !this.#getsAnyway(dts)) nbytes += dts.size;
     }
     const wait = secondsForResources(this.#m, ts, this.worker, this.#demand);
-    return Math.max(this.delay, wait) + nbytes / this.#m.bandwidth;
+    return Math.max(delay, wait) + nbytes / this.#m.bandwidth;
   }
 
   #getsAnyway(dts: TaskState): boolean {
