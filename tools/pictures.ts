@@ -109,7 +109,8 @@ export async function takePictures({ workers, seconds, folder }: PictureOptions)
   await using browser = await TestBrowser.start();
   const pages = new Map<Look, Page>();
   for (const look of Object.keys(LOOKS) as Look[]) {
-    pages.set(look, (await browser.open(scheduler.dashboardLink ?? "", undefined, LOOKS[look])).page);
+    // On a part without charts: to draw these all the time would take a core.
+    pages.set(look, (await browser.open(`${scheduler.dashboardLink}#links`, undefined, LOOKS[look])).page);
   }
 
   // Takes a picture of the part of the page that `place` names.
