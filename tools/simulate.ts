@@ -1,11 +1,11 @@
 /**
- * Runs seeds of the simulator:
- * `deno task simulate [--seed N] [--runs N] [--steps N] [--workers N] [--log] [--record FILE]`.
+ * Runs seeds of the simulator: `deno task simulate [--seed N] [--runs N]`. `--help` lists further flags.
  *
  * @module
  */
 
 import { wholeNumber } from "../cli/flags.ts";
+import { parseProfile } from "../testing/simulation/profile.ts";
 import { runSimulation, Simulation } from "../testing/simulation/simulation.ts";
 import { SimulationFailure } from "../simulation/world/world.ts";
 import { toolFlags } from "./flags.ts";
@@ -16,6 +16,11 @@ const { text, on } = toolFlags(Deno.args, {
   runs: { type: "string", value: "N", help: "How many seeds [10000]" },
   steps: { type: "string", value: "N", help: "Things that happen in a run [40]" },
   workers: { type: "string", value: "N", help: "Workers at a time [a few, by the seed]" },
+  profile: {
+    type: "string",
+    value: "LIST",
+    help: "What is not left to chance, such as churn=1,latency=0.03",
+  },
   log: { type: "boolean", help: "Print what happens in the first run" },
   record: {
     type: "string",
@@ -29,11 +34,12 @@ const steps = text["steps"] === undefined ? undefined : wholeNumber("steps", tex
 const workers = text["workers"] === undefined
   ? undefined
   : wholeNumber("workers", text["workers"], 1, 10_000);
+const profile = parseProfile(text["profile"] ?? "");
 
 const journal = text["record"];
 if (on["log"] === true || journal !== undefined) {
   const lines: string[] = [];
-  const simulation = new Simulation({ seed, steps, workers, onRecord: (line) => lines.push(line) });
+  const simulation = new Simulation({ seed, steps, workers, profile, onRecord: (line) => lines.push(line) });
   try {
     await simulation.run();
   } finally {
@@ -48,7 +54,7 @@ let transitions = 0;
 let digest = "";
 try {
   for (let run = 0; run < runs; run++) {
-    const report = await runSimulation({ seed: seed + run, steps, workers });
+    const report = await runSimulation({ seed: seed + run, steps, workers, profile });
     events += report.events;
     transitions += report.transitions;
     digest = report.digest;

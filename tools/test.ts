@@ -80,7 +80,7 @@ const ALONE = "_alone_test.ts";
 /** How long each test module took. */
 const times: ModuleTime[] = [];
 
-/** Runs the modules that must be alone, one by one. That leaves a core for other steps. */
+/** Runs the modules that must be alone in their process, one by one. That leaves a core for other steps. */
 async function testsAlone(): Promise<Counts> {
   return await testRun(...(await checkoutFiles()).filter((path) => path.endsWith(ALONE)));
 }

@@ -25,4 +25,5 @@ jobs:
           test "v$version" = "$GITHUB_REF_NAME"
           grep -qF "## $version" CHANGELOG.md
       - run: deno task test
+      - run: deno task test:seeds
       - run: deno run -A tools/stage.ts --publish

@@ -5,7 +5,7 @@
  */
 
 import { Config } from "../../config/config.ts";
-import type { Random } from "../../internal/random.ts";
+import { Random } from "../../internal/random.ts";
 
 /** How bad things are in a run. Chances are between 0 and 1. */
 export interface Profile {
@@ -57,6 +57,8 @@ export interface Profile {
   readonly silence: number;
   /** How many times more tasks are in graphs that can run at a time. */
   readonly breadth: number;
+  /** Share of results that are so large that the scheduler avoids to copy them. They make a run slow. */
+  readonly largeShare: number;
 }
 
 /**
@@ -68,6 +70,20 @@ export function makeProfile(random: Random, changes: Partial<Profile>): Profile 
   const profile = { ...profileByLot(random), ...changes };
   // As in Dask, Python's roles wait for ever for who does not answer.
   return profile.pythonShare > 0 ? { ...profile, aloof: 0 } : profile;
+}
+
+/** Reads changes to a profile, such as `"churn=1,latency=0.03"`. */
+export function parseProfile(text: string): Partial<Profile> {
+  const names = Object.keys(profileByLot(new Random(0)));
+  return Object.fromEntries(
+    text.split(",").filter(Boolean).map((pair) => {
+      const [name = "", value] = pair.split("=");
+      if (names.includes(name) && value !== "" && Number(value) >= 0) return [name, Number(value)];
+      throw new RangeError(
+        `Cannot read "${pair}" of a profile: write NAME=NUMBER, with one of ${names.join(", ")}`,
+      );
+    }),
+  );
 }
 
 function profileByLot(random: Random): Profile {
@@ -97,6 +113,7 @@ function profileByLot(random: Random): Profile {
     silence: 2,
     breadth: random.pick([1, 1, 4]),
     manyInputs: random.pick([1, 2, 4, 32]),
+    largeShare: 0,
   };
 }
 

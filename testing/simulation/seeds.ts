@@ -1,17 +1,71 @@
 /**
- * Many short simulations, for test modules that run side by side. More of them by `deno task simulate`.
+ * Which seeds tests simulate, and with which options.
  *
  * @module
  */
 
-import { assert } from "@std/assert";
-import { runSimulation } from "./simulation.ts";
+import type { SimulationOptions } from "./simulation.ts";
 
-/** Registers a test that runs the seeds `from` to `to`. */
-export function testSeeds(from: number, to: number): void {
-  Deno.test(`Simulation finds nothing wrong in the seeds ${from} to ${to}`, async () => {
-    let transitions = 0;
-    for (let seed = from; seed <= to; seed++) transitions += (await runSimulation({ seed })).transitions;
-    assert(transitions > 100 * (to - from), `Only ${transitions} transitions: the runs do little`);
-  });
+/** Runs that differ only in their seeds, which begin at 1. */
+export interface Series {
+  /** Ends the sentence "Simulation finds nothing wrong". */
+  readonly what: string;
+  /** Options of each run. */
+  readonly options: Omit<SimulationOptions, "seed">;
+  /** Last seed of `deno task test`. */
+  readonly tested: number;
+  /** Last seed of `deno task test:seeds`, which goes on from there. */
+  readonly last: number;
 }
+
+/** Runs in which the seed decides everything. `transitions_test.ts` has the first ones. */
+export const USUAL: Series = { what: "in usual runs", options: {}, tested: 250, last: 1000 };
+
+/** Runs with what is rare in usual ones. */
+export const SERIES: readonly Series[] = [
+  { what: "in long runs", options: { steps: 200 }, tested: 7, last: 20 },
+  { what: "if round trips are long", options: { profile: { latency: 0.03 } }, tested: 30, last: 100 },
+  {
+    what: "with large results",
+    options: { profile: { largeShare: 0.5, breadth: 4, workerSaturation: Infinity } },
+    tested: 15,
+    last: 60,
+  },
+  {
+    what: "where everything is in trouble at once",
+    options: {
+      profile: {
+        latency: 0.005,
+        failureShare: 0.2,
+        transfersMax: 1,
+        gatherFailures: 0.5,
+        slowLinks: 0.3,
+        lostEnds: 0.2,
+        linkFaults: 0.3,
+        churn: 1,
+        pauses: 0.7,
+        cancels: 0.8,
+        forced: 0.5,
+        clientLosses: 0.3,
+        allowedFailures: 1,
+      },
+    },
+    tested: 50,
+    last: 150,
+  },
+  {
+    what: "with Python's workers and clients, and what programs share",
+    options: {
+      profile: {
+        pythonShare: 0.6,
+        sharing: 0.3,
+        clientLosses: 0.3,
+        churn: 0.7,
+        graphFailures: 0.2,
+        aloof: 0,
+      },
+    },
+    tested: 50,
+    last: 150,
+  },
+];

@@ -81,9 +81,9 @@ export async function runSimulation(options: SimulationOptions): Promise<Simulat
     return await simulation.run();
   } catch (cause) {
     const { seed, steps, workers } = options;
-    const flags = Object.entries({ seed, runs: 1, steps, workers }).filter(([, value]) =>
-      value !== undefined
-    );
+    const profile = Object.entries(options.profile ?? {}).map((pair) => pair.join("=")).join() || undefined;
+    const given = { seed, runs: 1, steps, workers, profile };
+    const flags = Object.entries(given).filter(([, value]) => value !== undefined);
     const again = `deno task simulate ${flags.map(([name, value]) => `--${name} ${value}`).join(" ")}`;
     const lines = simulation.lines.slice(-LINES_SHOWN).join("\n");
     const what = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);

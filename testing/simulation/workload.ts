@@ -14,7 +14,8 @@ import { deserializeValue, serializeValue } from "../../protocol/values.ts";
 import type { Random } from "../../internal/random.ts";
 import type { Profile } from "./profile.ts";
 
-const PADDING = "x".repeat(5000);
+const LARGE_BYTES = 300_000;
+const PADDING = "x".repeat(LARGE_BYTES);
 
 /** Functions that tasks call; the body is not looked at. */
 const FUNCTIONS: readonly FunctionBody[] = [0, 1, 2, 3].map(functionOf);
@@ -121,11 +122,14 @@ export class Catalogue {
   readonly #endless: Map<Key, Definition> = new Map();
   readonly #expected: Map<Key, number> = new Map();
   readonly #attempts: Map<Key, number> = new Map();
-  readonly #profile: Pick<Profile, "breadth" | "failureShare" | "pythonShare">;
+  readonly #profile: Pick<Profile, "largeShare" | "breadth" | "failureShare" | "pythonShare">;
   #count = 0;
 
   /** Tasks fail, and are Python's, as often as `profile` says. */
-  constructor(random: Random, profile: Pick<Profile, "breadth" | "failureShare" | "pythonShare">) {
+  constructor(
+    random: Random,
+    profile: Pick<Profile, "largeShare" | "breadth" | "failureShare" | "pythonShare">,
+  ) {
     this.#random = random;
     this.#profile = profile;
   }
@@ -267,6 +271,8 @@ export class Catalogue {
   }
 
   #nbytes(): number {
+    const { largeShare } = this.#profile;
+    if (largeShare > 0 && this.#random.chance(largeShare)) return LARGE_BYTES;
     return this.#random.chance(0.3) ? 1025 + this.#random.below(3000) : 8 + this.#random.below(64);
   }
 

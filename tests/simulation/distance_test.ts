@@ -11,7 +11,6 @@ import {
 } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 import { simulateActors } from "../../testing/simulation/actors.ts";
-import { runSimulation } from "../../testing/simulation/simulation.ts";
 import { Traffic } from "./traffic.ts";
 
 /** Milliseconds of a round trip of a distant client, and of a dial that nobody answers. */
@@ -203,10 +202,6 @@ Deno.test("A client that reaches no worker calls actors through the scheduler", 
 Deno.test("Actors that are called through the scheduler answer in order, or fail by name", async () => {
   const config = configWith({ "distributed.client.direct-to-workers": false });
   await simulateActors({ runs: 40, config });
-});
-
-Deno.test("Simulation finds nothing wrong if round trips are long", async () => {
-  for (let seed = 1; seed <= 100; seed++) await runSimulation({ seed, profile: { latency: 0.03 } });
 });
 
 Deno.test("An actor that is called through the scheduler may take minutes, also after a first answer", async () => {

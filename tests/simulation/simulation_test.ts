@@ -1,11 +1,10 @@
 import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
 import type { WorkerCommand } from "../../messages/scheduler_worker.ts";
+import { parseProfile } from "../../testing/simulation/profile.ts";
+import { SERIES } from "../../testing/simulation/seeds.ts";
 import { Parts } from "../../testing/simulation/setting.ts";
 import { runSimulation, Simulation } from "../../testing/simulation/simulation.ts";
 import { SimulationFailure } from "../../simulation/world/world.ts";
-
-/** More of them by `deno task simulate`. */
-const LONG_SEEDS = 20;
 
 class LostOrders extends Parts {
   override toWorker(message: WorkerCommand): readonly WorkerCommand[] {
@@ -70,40 +69,18 @@ Deno.test("Simulation fails in the same way for the same seed, and tells how to 
   assertMatch(message, /^Again: deno task simulate --seed 6 --runs 1 --steps 30$/m);
 });
 
-Deno.test(`Simulation finds nothing wrong in ${LONG_SEEDS} long runs`, async () => {
-  for (let seed = 1; seed <= LONG_SEEDS; seed++) await runSimulation({ seed, steps: 200 });
+Deno.test("Simulation tells the profile with which it failed", async () => {
+  const profile = { churn: 0.5, workerSaturation: Infinity };
+  const fail = () => runSimulation({ seed: 6, steps: 30, profile, parts: new LostOrders() });
+  const { message } = await assertRejects(fail, SimulationFailure);
+  assertEquals(parseProfile(/^Again: .* --profile (\S+)$/m.exec(message)?.[1] ?? ""), profile);
 });
 
-Deno.test("Simulation finds nothing wrong where everything is in trouble at once", async () => {
-  const profile = {
-    latency: 0.005,
-    failureShare: 0.2,
-    transfersMax: 1,
-    gatherFailures: 0.5,
-    slowLinks: 0.3,
-    lostEnds: 0.2,
-    linkFaults: 0.3,
-    churn: 1,
-    pauses: 0.7,
-    cancels: 0.8,
-    forced: 0.5,
-    clientLosses: 0.3,
-    allowedFailures: 1,
-  };
-  for (let seed = 1; seed <= 150; seed++) await runSimulation({ seed, profile });
-});
-
-Deno.test("Simulation finds nothing wrong with Python's workers and clients, and what programs share", async () => {
-  const profile = {
-    pythonShare: 0.6,
-    sharing: 0.3,
-    clientLosses: 0.3,
-    churn: 0.7,
-    graphFailures: 0.2,
-    aloof: 0,
-  };
-  for (let seed = 1; seed <= 150; seed++) await runSimulation({ seed, profile });
-});
+for (const { what, options, tested } of SERIES) {
+  Deno.test(`Simulation finds nothing wrong ${what}`, async () => {
+    for (let seed = 1; seed <= tested; seed++) await runSimulation({ ...options, seed });
+  });
+}
 
 Deno.test("Simulation finds nothing wrong with a thousand workers of both languages", async () => {
   const profile = { pythonShare: 0.3, churn: 0.5 };

@@ -7,13 +7,13 @@ import type { SchedulerState } from "../../scheduler/state/scheduler_state.ts";
 import { STATE_NAMES } from "../../scheduler/state/task_state.ts";
 import { TRANSITIONS } from "../../scheduler/state/transitions.ts";
 import { Parts } from "../../testing/simulation/setting.ts";
+import { USUAL } from "../../testing/simulation/seeds.ts";
 import { runSimulation } from "../../testing/simulation/simulation.ts";
 import { STATE_NAMES as WORKER_STATE_NAMES } from "../../worker/state/task_state.ts";
 import { TRANSITIONS as WORKER_TRANSITIONS } from "../../worker/state/transitions.ts";
 import type { WorkerState, WorkerStateOptions } from "../../worker/state/worker_state.ts";
 
-/** The next ones are in `seeds_to_*_test.ts`, which run side by side. */
-const SEEDS = 250;
+const SEEDS = USUAL.tested;
 
 /**
  * A worker's step into or out of these states need not be a row. No step asks for them: a task is in one
@@ -59,12 +59,14 @@ class Steps {
 /** Returns the steps that the schedulers and the workers of some runs took. */
 async function stepsOfSimulations(): Promise<{ scheduler: Steps; workers: Steps }> {
   const [scheduler, workers] = [new Steps(), new Steps()];
+  let transitions = 0;
   for (let seed = 1; seed <= SEEDS; seed++) {
     const parts = new KeptMachines();
-    await runSimulation({ seed, parts });
+    transitions += (await runSimulation({ seed, parts })).transitions;
     scheduler.add(parts.scheduler?.story() ?? []);
     for (const worker of parts.workers) workers.add(worker.story());
   }
+  assert(transitions > 100 * SEEDS, `Only ${transitions} transitions: the runs do little`);
   return { scheduler, workers };
 }
 
