@@ -8,7 +8,8 @@
  * @module
  */
 
-import { collectGarbage, collectIfQuick, onCollected } from "./garbage.ts";
+import { getHeapStatistics } from "node:v8";
+import { collectAtOnce, collectGarbage, collectIfQuick, onCollected } from "./garbage.ts";
 
 /** Bytes of garbage for which it is worth while to look when a thread is idle: that takes some 20 ms. */
 const IDLE_BYTES = 32 * 2 ** 20;
@@ -82,7 +83,7 @@ export function freeIfIdle(): void {
   droppedBefore = dropped;
 }
 
-/** Frees what a worker has dropped as it ends, if it is worth while. Nobody may look for it later. */
+/** Frees what a worker has dropped as it ends, unless that is little beside the heap to look through. */
 export function freeAtEnd(): void {
-  if (dropped >= IDLE_BYTES && !collectIfQuick()) collectGarbage();
+  if (dropped >= Math.max(IDLE_BYTES, getHeapStatistics().used_heap_size)) collectAtOnce();
 }

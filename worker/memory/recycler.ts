@@ -113,6 +113,12 @@ export class Recycler {
     this.#spares.clear();
   }
 
+  /** Also forgets the tasks that the executor had when it was closed. */
+  close(): void {
+    this.clear();
+    this.#runs.clear();
+  }
+
   #count(value: Serialized, change: number): void { // hot: per input
     const readers = value.nbytes < RECYCLED_BYTES_MIN ? undefined : this.#readers.get(value);
     if (readers !== undefined) this.#readers.set(value, readers + change);

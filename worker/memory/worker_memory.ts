@@ -175,7 +175,7 @@ export class WorkerMemory implements AsyncDisposable {
   async #close(): Promise<void> {
     this.#guard?.[Symbol.dispose]();
     // Other workers of this process would count that memory as their own.
-    this.store.recycler?.clear();
+    this.store.recycler?.close();
     this.store.clear();
     freeAtEnd();
     this.#trimmer[Symbol.dispose]();

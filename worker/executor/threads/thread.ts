@@ -305,6 +305,7 @@ export class ExecutorThread {
   takeEntries(): { readonly begun: Entry[]; readonly others: Entry[] } {
     const begun: Entry[] = [];
     const others: Entry[] = [];
+    this.#seen.first = undefined;
     for (const entry of [...this.#entries]) {
       this.#entries.delete(entry);
       entry.thread = undefined;

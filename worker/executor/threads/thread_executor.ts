@@ -398,6 +398,7 @@ export class ThreadExecutor extends BaseExecutor<Entry> implements Executor {
     this.#started.reject(threadError("Cannot start an executor", this.#lastEnd));
     clearInterval(this.#lookTimer);
     await Promise.all([this.#abandoned.close(), ...this.#threads.map((thread) => this.#closeThread(thread))]);
+    for (const thread of this.#threads) thread.takeEntries(); // they refer to their inputs
   }
 
   async #closeThread(thread: ExecutorThread): Promise<void> {
