@@ -34,7 +34,7 @@ export class Recycler {
   readonly #spares: SpareBuffers;
   /** Results that have their memory to themselves, each with the number of those who may still read it. */
   readonly #readers = new WeakMap<Serialized, number>();
-  /** Sizes of the large frames of each function's last result, if it had some. */
+  /** Sizes of the large buffers of each function's last result, if it had some. */
   readonly #sizes = new Map<FunctionHash, readonly number[]>();
   readonly #runs = new KeyTable<Key, Run>();
   /** Bytes of buffers that further tasks may get. */
@@ -61,7 +61,7 @@ export class Recycler {
     if (value.nbytes < RECYCLED_BYTES_MIN || this.#readers.get(value) !== 0) return noteDropped(value.nbytes);
     this.#readers.delete(value);
     for (const frame of value.frames) {
-      if (frame.length >= RECYCLED_BYTES_MIN) this.#spares.add(frame);
+      if (frame.length >= RECYCLED_BYTES_MIN) this.#spares.add(new Uint8Array(frame.buffer));
       else noteDropped(frame.length);
     }
   }
@@ -129,6 +129,7 @@ function isLarge(input: Inputs[number]): boolean {
   return input[1].nbytes >= RECYCLED_BYTES_MIN;
 }
 
+/** Returns the sizes of the buffers of large frames. A text does not fill its own. */
 function sizesOf({ frames }: Serialized): number[] {
-  return frames.map(({ length }) => length).filter((length) => length >= RECYCLED_BYTES_MIN);
+  return frames.filter(({ length }) => length >= RECYCLED_BYTES_MIN).map(({ buffer }) => buffer.byteLength);
 }

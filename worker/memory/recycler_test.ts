@@ -29,14 +29,14 @@ function isReused<S extends Store>(
 ): boolean {
   const recycler = new Recycler(new ManualClock(), Infinity);
   const store = makeStore(recycler);
-  const result = bytesPayload(sharedMemory(SIZE));
+  const result = bytesPayload(sharedMemory(SIZE + 8).subarray(0, SIZE)); // as a text, it leaves some room
   recycler.learn(MAKE, result);
   recycler.begin(X, MAKE, []);
   recycler.end(X, isSelfContained ? result : undefined);
   store.set(X, result);
   use(store);
   store.delete(X);
-  return recycler.begin(X, MAKE, [])?.[0] === result.frames[0];
+  return recycler.begin(X, MAKE, [])?.[0]?.buffer === result.frames[0]?.buffer;
 }
 
 const send = (store: Store) => store.take([X]) as Held;

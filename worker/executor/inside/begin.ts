@@ -19,7 +19,7 @@ import { noteThrowers } from "./callbacks.ts";
 import { captureConsole } from "./console.ts";
 import { announceTasks } from "../current_task.ts";
 import { CallSender } from "./packed_calls.ts";
-import type { ThreadCommand, ThreadReport } from "./packing.ts";
+import type { PackLarge, ThreadCommand, ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
 import { LinkPauses } from "./link_pauses.ts";
 import { rehearse } from "./rehearsal.ts";
@@ -32,7 +32,7 @@ import { TaskLoop, type TaskLoopParts } from "./task_loop.ts";
 import type { TaskRules } from "./task_rules.ts";
 
 /** What a place to run tasks in gives. */
-export interface Surroundings<Large> extends Pick<TaskLoopParts<Large>, "serialize" | "processLimit"> {
+export interface Surroundings<Large> extends Pick<TaskLoopParts<Large>, "sharesResults" | "processLimit"> {
   /** Where tasks are, shared with whoever takes them back, or has them end. */
   readonly slots: Slots;
   /** How tasks run. */
@@ -40,9 +40,9 @@ export interface Surroundings<Large> extends Pick<TaskLoopParts<Large>, "seriali
   /** Reports to the executor. */
   readonly post: (report: ThreadReport<Large>) => void;
   /** Makes of a large frame of a result what is reported. */
-  readonly large: (frame: Uint8Array) => Large;
+  readonly large: PackLarge<Large>;
   /** The same for arguments with which tasks call actors. Default: `large`. */
-  readonly largeArgument?: (frame: Uint8Array) => Large;
+  readonly largeArgument?: PackLarge<Large>;
   /** Ends this thread or process at once. */
   readonly exit: () => void;
   /** Called when it begins or stops waiting for a promise. */

@@ -15,7 +15,6 @@ import { getHeapStatistics } from "node:v8";
 import { parentPort, workerData } from "node:worker_threads";
 import { noteDropped } from "../../../internal/shared_memory.ts";
 import { beginTasks } from "./begin.ts";
-import { serializeToShare } from "./large_texts.ts";
 import { Line } from "./line.ts";
 import { noteProgram } from "./locked_ranges.ts";
 import {
@@ -78,8 +77,8 @@ function onAwait(is: boolean): void {
 }
 
 /** A frame is the worker's as soon as it is reported. */
-function toShared(frame: Uint8Array): ArrayBufferLike {
-  const buffer = shared(frame);
+function toShared(frame: Uint8Array, isPlain?: boolean): ArrayBufferLike {
+  const buffer = shared(frame, isPlain);
   if (buffer !== frame.buffer) noteDropped(frame.byteLength); // else it was counted when it came
   return buffer;
 }
@@ -142,7 +141,7 @@ const { handle, end } = beginTasks({
   rules,
   processLimit,
   post,
-  ...!rules.keepsState && { serialize: serializeToShare },
+  sharesResults: !rules.keepsState,
   large,
   largeArgument: toShared,
   exit,

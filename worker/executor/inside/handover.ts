@@ -19,6 +19,7 @@ import {
   type PackedTasks,
   type PackedValue,
   Packer,
+  type PackLarge,
   REUSED_BYTES_MIN,
   type RunTasks,
   unpackPayload,
@@ -51,9 +52,11 @@ export class TaskPacker<Large> {
   /** A number for each large payload that was packed. */
   readonly #numbers = new WeakMap<Serialized, number>();
   #lastNumber = 0;
+  /** Texts that the other end has made and kept, with the ids that it gave. */
+  readonly #textIds = new WeakMap<Serialized, string>();
 
   /** `large` makes of a large frame what is sent. */
-  constructor(large: (frame: Uint8Array) => Large) {
+  constructor(large: PackLarge<Large>) {
     this.#packer = new Packer(large);
   }
 
@@ -67,6 +70,11 @@ export class TaskPacker<Large> {
     return this.#forgotten.length > 0;
   }
 
+  /** Notes that the other end keeps the value of a result, under an id. */
+  noteText(result: Serialized, id: string): void {
+    this.#textIds.set(result, id);
+  }
+
   /** Packs tasks, which run in this order. */
   pack(entries: readonly SlottedRequest[]): RunTasks<Large> {
     const packer = this.#packer;
@@ -76,6 +84,7 @@ export class TaskPacker<Large> {
     const valueIndex = new Map<Serialized, number>();
     const tasks: PackedTask[] = [];
     let reused: Record<number, number> | undefined;
+    let textIds: Record<number, string> | undefined;
     const pack = (payload: Serialized): number => {
       const isTiny = payload.nbytes < TINY_BYTES;
       let index = isTiny ? undefined : valueIndex.get(payload);
@@ -90,6 +99,8 @@ export class TaskPacker<Large> {
         const number = this.#numbers.get(payload);
         if (number === undefined) this.#numbers.set(payload, ++this.#lastNumber);
         else (reused ??= {})[index] = number;
+        const textId = this.#textIds.get(payload);
+        if (textId !== undefined) (textIds ??= {})[index] = textId;
       }
       return index;
     };
@@ -132,6 +143,7 @@ export class TaskPacker<Large> {
       values,
       tasks,
       ...reused !== undefined && { reused },
+      ...textIds !== undefined && { textIds },
       ...bodies.length > 0 && { bodies },
       ...forgotten.length > 0 && { forgotten },
     };

@@ -29,6 +29,8 @@ export interface Batch {
   readonly values: readonly PackedValue[];
   /** Numbers of those that other tasks take, too, by their index. */
   readonly reused: Readonly<Record<number, number>> | undefined;
+  /** Ids of the texts among them that this thread has made, by their index. */
+  readonly textIds: Readonly<Record<number, string>> | undefined;
   /** Those that were decoded for an earlier task. */
   readonly lists: DecodedLists;
 }
@@ -37,6 +39,7 @@ const NO_BATCH: Batch = {
   bytes: { arena: new ArrayBuffer(0), buffers: [], headers: [] },
   values: [],
   reused: undefined,
+  textIds: undefined,
   lists: new DecodedLists(),
 };
 

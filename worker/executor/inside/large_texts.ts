@@ -9,7 +9,6 @@ import { Buffer, isAscii } from "node:buffer";
 import { noteDropped, sharedMemory } from "../../../internal/shared_memory.ts";
 import { PayloadKind, payloadOfKind } from "../../../protocol/payload_kinds.ts";
 import type { Serialized } from "../../../protocol/serialized.ts";
-import { serializeValue } from "../../../protocol/values.ts";
 
 /** Minimum number of characters. The encoder has room for shorter texts in the buffer that it keeps. */
 const LENGTH_MIN = 2 ** 18;
@@ -22,17 +21,28 @@ const { byteLength } = Buffer;
 const { latin1Slice } = Buffer.prototype as { latin1Slice(): string };
 const encoder = new TextEncoder();
 
-/** As {@linkcode serializeValue}, for a thread that shares its results with the worker. */
-export function serializeToShare(value: unknown, path?: string): Serialized { // hot: per task
-  const isLargeText = typeof value === "string" && value.length >= LENGTH_MIN && value.isWellFormed();
-  if (!isLargeText) return serializeValue(value, path);
-  const nbytes = byteLength(value);
-  const frame = sharedMemory(HEAD_BYTES + nbytes);
+/** Whether a value is a text that takes this way. */
+export function isLargeText(value: unknown): value is string { // hot: per task
+  return typeof value === "string" && value.length >= LENGTH_MIN && value.isWellFormed();
+}
+
+/** Serializes a large text into one of the spare buffers, or into new shared memory. */
+export function shareText(text: string, spares: readonly Uint8Array[] = []): Serialized {
+  const nbytes = byteLength(text);
+  const size = bufferSizeFor(HEAD_BYTES + nbytes);
+  const spare = spares.find(({ length }) => length === size);
+  const frame = (spare ?? sharedMemory(size)).subarray(0, HEAD_BYTES + nbytes);
   frame[0] = STR_32;
   new DataView(frame.buffer).setUint32(1, nbytes);
-  encoder.encodeInto(value, frame.subarray(HEAD_BYTES));
-  noteDropped(frame.length);
+  encoder.encodeInto(text, frame.subarray(HEAD_BYTES));
+  if (spare === undefined) noteDropped(size); // else it was counted when it came
   return payloadOfKind(PayloadKind.plain, frame);
+}
+
+/** Rounds up by at most an eighth. Texts are seldom of the same length, and could else reuse no buffer. */
+function bufferSizeFor(nbytes: number): number {
+  const step = 2 ** Math.floor(Math.log2(nbytes)) / 8;
+  return Math.ceil(nbytes / step) * step;
 }
 
 /** Returns the large text of ASCII in a frame of plain data; undefined for all else, or if damaged. */

@@ -8,9 +8,9 @@ import { encodeFailure } from "../../../protocol/remote_error.ts";
 import type { Serialized } from "../../../protocol/serialized.ts";
 import type { Job } from "./job.ts";
 import { takeBack } from "./new_arrays.ts";
-import { OutcomeKind, type PackedOutcome, Packer, type ThreadReport } from "./packing.ts";
+import { OutcomeKind, type PackedOutcome, Packer, type PackLarge, type ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
-import { hasKeptNothing, intoSpares, isSelfContained } from "./spare_memory.ts";
+import { hasKeptNothing, intoSpares, isSelfContained, sparesOf } from "./spare_memory.ts";
 
 /** Collects outcomes for one report. */
 export class OutcomeBatch<Large> {
@@ -21,7 +21,7 @@ export class OutcomeBatch<Large> {
   #since = 0;
 
   /** `large` makes of a large frame what is sent. */
-  constructor(large: (frame: Uint8Array) => Large, garbageBytes = 0) {
+  constructor(large: PackLarge<Large>, garbageBytes = 0) {
     this.#garbageBytes = garbageBytes;
     this.#packer = new Packer(large);
   }
@@ -46,17 +46,17 @@ export class OutcomeBatch<Large> {
    * throws and adds nothing.
    */
   // hot: per task
-  success(job: Job, ended: number, stop: number, typename: string, result: Serialized): void {
-    const { slot, start, called, waited, task } = job;
-    const spares = task.length > 7 ? task[7]?.spares : undefined;
+  success(job: Job, ended: number, stop: number, typename: string, result: Serialized, textId: string): void {
+    const { slot, start, called, waited } = job;
+    const spares = sparesOf(job);
     this.#add(
       slot,
       spares !== undefined && isSelfContained(job, result) ? OutcomeKind.selfContained : OutcomeKind.success,
       start,
       stop,
       typename,
-      "",
-      spares === undefined ? result : intoSpares(job, spares, result),
+      textId,
+      spares === undefined ? result : intoSpares(spares, result),
       called - start,
       waited,
       stop - ended,
@@ -89,7 +89,7 @@ export class OutcomeBatch<Large> {
     start: number,
     stop: number,
     name: string,
-    traceback: string,
+    detail: string,
     payload: Serialized,
     deserialize = 0,
     waited = 0,
@@ -101,7 +101,7 @@ export class OutcomeBatch<Large> {
       Math.round(start * 1000),
       Math.round(stop * 1000),
       name,
-      traceback,
+      detail,
       Math.round(deserialize * 1000),
       Math.round(waited * 1000),
       Math.round(serialize * 1000),

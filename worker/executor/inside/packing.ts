@@ -88,6 +88,8 @@ export interface PackedTasks {
   readonly tasks: readonly PackedTask[];
   /** For large payloads that several tasks take: by their index, a number that is theirs in all batches. */
   readonly reused?: Readonly<Record<number, number>>;
+  /** For texts that the thread has made, and may still have: by their index, the id that it gave. */
+  readonly textIds?: Readonly<Record<number, string>>;
   /** Bodies that the thread has not got yet: index of the function, place and length, in turns. */
   readonly bodies?: readonly number[];
   /** Functions that are forgotten before: no task will need them, or their bodies come again. */
@@ -112,7 +114,8 @@ export const OutcomeKind = {
 
 /**
  * An outcome. Times are microseconds: `start` and `stop` since the thread's time origin, the others are parts
- * of what is between them. `name` is the type's name or the short text.
+ * of what is between them. `name` is the type's name or the short text. `detail` is the traceback, or the
+ * id under which the thread keeps the result (`recent_texts.ts`), or empty.
  */
 export type PackedOutcome = [
   slot: number,
@@ -120,7 +123,7 @@ export type PackedOutcome = [
   start: number,
   stop: number,
   name: string,
-  traceback: string,
+  detail: string,
   deserialize: number,
   waited: number,
   serialize: number,
@@ -129,8 +132,8 @@ export type PackedOutcome = [
 ];
 
 /**
- * Bytes and headers of a batch. Between threads, each large frame is a whole buffer, shared if others read
- * it.
+ * Bytes and headers of a batch. Between threads, each large frame has a buffer of its own, shared if others
+ * read it.
  */
 export interface PackedBytes<Large = ArrayBufferLike> {
   /** Small frames. */
@@ -305,10 +308,17 @@ export function isShared(buffer: ArrayBufferLike): buffer is SharedArrayBuffer {
   return buffer instanceof SharedArrayBuffer;
 }
 
-/** Returns the memory of a large frame if threads share it; else a copy that they can share. */
-export function shared(frame: Uint8Array): SharedArrayBuffer {
-  const { buffer, byteLength } = frame;
-  return isShared(buffer) && buffer.byteLength === byteLength ? buffer : sharedCopy(frame).buffer;
+/** Makes of a large frame what is sent. `isPlain` tells that it has plain data. */
+export type PackLarge<Large> = (frame: Uint8Array, isPlain?: boolean) => Large;
+
+/**
+ * Returns the memory of a large frame if threads share it; else a copy that they can share. Only plain data
+ * need not fill its buffer: other frames can become the buffers of arrays.
+ */
+export function shared(frame: Uint8Array, isPlain = false): SharedArrayBuffer {
+  const { buffer, byteLength, byteOffset } = frame;
+  const fits = isPlain ? byteOffset === 0 : buffer.byteLength === byteLength;
+  return isShared(buffer) && fits ? buffer : sharedCopy(frame).buffer;
 }
 
 /** Returns the memory of a large frame that nobody else needs; a copy if its buffer has more. */
@@ -318,14 +328,14 @@ export function movable(frame: Uint8Array): ArrayBufferLike {
 
 /** Gathers the bytes of a batch. Reused from batch to batch. */
 export class Packer<Large = ArrayBuffer> {
-  readonly #large: (frame: Uint8Array) => Large;
+  readonly #large: PackLarge<Large>;
   #arena = new Uint8Array(ARENA_BYTES_START);
   #used = 0;
   #buffers: Large[] = [];
   #headers: SerializedHeader[] = [];
 
   /** `large` makes of a large frame what is sent: {@linkcode shared}, or the frame as it is. */
-  constructor(large: (frame: Uint8Array) => Large) {
+  constructor(large: PackLarge<Large>) {
     this.#large = large;
   }
 
@@ -335,9 +345,9 @@ export class Packer<Large = ArrayBuffer> {
   }
 
   /** Takes a frame and returns its place. */
-  frame(frame: Uint8Array): number { // hot: per task
+  frame(frame: Uint8Array, isPlain = false): number { // hot: per task
     const size = frame.byteLength;
-    if (size >= LARGE_FRAME_BYTES) return -this.#buffers.push(this.#large(frame));
+    if (size >= LARGE_FRAME_BYTES) return -this.#buffers.push(this.#large(frame, isPlain));
     const place = this.#used;
     if (place + size > this.#arena.byteLength) this.#grow(place + size);
     this.#arena.set(frame, place);
@@ -348,11 +358,11 @@ export class Packer<Large = ArrayBuffer> {
   /** Takes the frames of a payload: appends their places to `row`, and returns the index of the header. */
   payload(payload: Serialized, row: (number | string)[]): number { // hot: per task
     const { frames, header } = payload;
+    const kind = kindOf(payload);
     for (let i = 0; i < frames.length; i++) {
       const frame = frames[i] as Uint8Array;
-      row.push(this.frame(frame), frame.byteLength);
+      row.push(this.frame(frame, kind === PayloadKind.plain), frame.byteLength);
     }
-    const kind = kindOf(payload);
     return kind === undefined ? this.#headers.push(header) - 1 : -1 - kind;
   }
 

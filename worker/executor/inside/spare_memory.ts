@@ -4,14 +4,16 @@
  * @module
  */
 
+import { kindOf, PayloadKind } from "../../../protocol/payload_kinds.ts";
 import { Serialized } from "../../../protocol/serialized.ts";
 import type { Job } from "./job.ts";
 import { changesNothing } from "./load_function.ts";
-import { bufferAt, isShared } from "./packing.ts";
+import { bufferAt, isShared, type PackedBytes } from "./packing.ts";
 
 /** Whether a task that has returned `result` is known to refer to no memory of other results any more. */
 export function isSelfContained(job: Job, result: Serialized): boolean {
-  if (result.frames.some(({ buffer }) => isShared(buffer))) return false;
+  const isCopy = kindOf(result) === PayloadKind.plain;
+  if (!isCopy && result.frames.some(({ buffer }) => isShared(buffer))) return false;
   return job.lent === undefined || hasKeptNothing(job);
 }
 
@@ -20,9 +22,18 @@ export function hasKeptNothing({ fn, clientEnd }: Job): boolean {
   return clientEnd === undefined && fn?.isImmediate === true && changesNothing(fn.get());
 }
 
-/** Returns a result whose frames are copied to those of the buffers at `places` that have their sizes. */
-export function intoSpares({ batch }: Job, places: readonly number[], result: Serialized): Serialized {
-  const spares = places.map((place) => new Uint8Array(bufferAt(batch.bytes, place)));
+/** Returns the buffers that a task has got for its result; undefined if nobody reuses memory for it. */
+export function sparesOf({ task, batch }: Job): Uint8Array[] | undefined { // hot: per task
+  const places = task.length > 7 ? task[7]?.spares : undefined;
+  return places === undefined ? undefined : buffersAt(batch.bytes, places);
+}
+
+function buffersAt(bytes: PackedBytes, places: readonly number[]): Uint8Array[] {
+  return places.map((place) => new Uint8Array(bufferAt(bytes, place)));
+}
+
+/** Returns a result whose frames are copied to those spares that have their sizes, which are removed. */
+export function intoSpares(spares: Uint8Array[], result: Serialized): Serialized {
   const frames = result.frames.map((frame) => {
     const index = isShared(frame.buffer) ? -1 : spares.findIndex(({ length }) => length === frame.length);
     const [spare] = index < 0 ? [] : spares.splice(index, 1);

@@ -35,6 +35,7 @@ import {
   REUSED_BYTES_MIN,
   unpackPayload,
 } from "./packing.ts";
+import { takeText } from "./recent_texts.ts";
 import { placeAt, placeCarried } from "./references.ts";
 import type { ReusedOperands } from "./reused_operands.ts";
 
@@ -108,6 +109,9 @@ function decodeLarge(
   operands: ReusedOperands,
 ): unknown {
   const { batch } = job;
+  const textId = batch.textIds?.[index];
+  const text = textId === undefined ? undefined : takeText(textId);
+  if (text !== undefined) return text;
   const unpack = (copied: Parameters<typeof unpackPayload>[4]) =>
     unpackPayload(batch.bytes, row[0], row, 2, copied);
   const isLent = borrow(job, position, row, operands.validates);

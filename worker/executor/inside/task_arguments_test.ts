@@ -33,6 +33,7 @@ Deno.test("decodeArguments does not search all places for each of many large inp
     bytes,
     values,
     reused: undefined,
+    textIds: undefined,
     lists: new DecodedLists(),
   });
   const operands = new ReusedOperands({ garbageBytes: 0, validate: false }, () => {});

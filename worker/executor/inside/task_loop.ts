@@ -19,6 +19,7 @@ import { isReschedule } from "../reschedule.ts";
 import { DecodedLists } from "./decoded_lists.ts";
 import { Inbox } from "./inbox.ts";
 import { type Batch, Job, JobFacts } from "./job.ts";
+import { isLargeText, shareText } from "./large_texts.ts";
 import { LeftGarbage } from "./left_garbage.ts";
 import { callImportedBy } from "./load_function.ts";
 import { LoadedFunctions } from "./loaded_functions.ts";
@@ -32,13 +33,16 @@ import {
   OutcomeKind,
   type PackedTask,
   type PackedTasks,
+  type PackLarge,
   type RunTasks,
   SlotState,
   type ThreadReport,
 } from "./packing.ts";
+import { keepText } from "./recent_texts.ts";
 import { RunSpans } from "./run_spans.ts";
 import { Series } from "./series.ts";
 import { NOBODY, type Slots, STOP, StopOrder } from "./slots.ts";
+import { sparesOf } from "./spare_memory.ts";
 import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./stop_checks.ts";
 import { type ArgumentParts, checkLent, decodeArguments, functionOf } from "./task_arguments.ts";
 import type { TaskRules } from "./task_rules.ts";
@@ -77,10 +81,10 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   readonly processLimit?: ArrayLike<number> | undefined;
   /** Reports to the executor. */
   readonly post: (report: ThreadReport<Large>) => void;
-  /** Serializes a result. Default: {@linkcode serializeValue}. */
-  readonly serialize?: typeof serializeValue;
+  /** Whether the worker keeps large results in memory that it shares with this thread. Default: false. */
+  readonly sharesResults?: boolean;
   /** Makes of a large frame of a result what is reported, before any other code runs. */
-  readonly large: (frame: Uint8Array) => Large;
+  readonly large: PackLarge<Large>;
   /** Called when it begins or stops waiting for a promise. */
   readonly onAwait: (isAwaiting: boolean) => void;
   /** Pauses for the clients of tasks. */
@@ -277,13 +281,14 @@ export class TaskLoop<Large> {
   }
 
   #take({ text, bytes }: RunTasks): void {
-    const { functions, values, reused, tasks, bodies = [], forgotten = [] } = JSON.parse(text) as PackedTasks;
+    const packed = JSON.parse(text) as PackedTasks;
+    const { functions, values, reused, textIds, tasks, bodies = [], forgotten = [] } = packed;
     for (let i = 0; i < forgotten.length; i++) this.#functions.release(forgotten[i] as FunctionHash);
     for (let i = 0; i < bodies.length; i += 3) {
       const hash = functions[bodies[i] as number] as FunctionHash;
       this.#functions.add(hash, frameView(bytes, bodies[i + 1] as number, bodies[i + 2] as number));
     }
-    const batch: Batch = { bytes, values, reused, lists: new DecodedLists() };
+    const batch: Batch = { bytes, values, reused, textIds, lists: new DecodedLists() };
     this.#inputs.add(sum(bytes.buffers, (buffer) => isShared(buffer) ? buffer.byteLength : 0));
     if (this.#next > 0) { // a thread that is never idle must not keep what it ran
       this.#queue = this.#queue.slice(this.#next);
@@ -508,10 +513,11 @@ export class TaskLoop<Large> {
     if (isDue && this.#inspect(job)?.isRepaired === false) return;
     const ended = now();
     this.#garbage.beforeResult(job.called - job.start);
-    const result = (this.#parts.serialize ?? serializeValue)(value, "result");
+    const isText = isLargeText(value) && this.#parts.sharesResults === true;
+    const result = isText ? shareText(value, sparesOf(job)) : serializeValue(value, "result");
     const stop = now();
     job.fn?.ran(stop - job.start);
-    this.#outcomes.success(job, ended, stop, typenameOf(value), result);
+    this.#outcomes.success(job, ended, stop, typenameOf(value), result, isText ? keepText(value) : "");
     this.#series?.noteResult(job.key, result.nbytes);
     this.#end(job);
     if (this.#outcomes.hasLarge) this.flush(); // before its task can change it

@@ -12,7 +12,7 @@ import { bytesPayload, deserializeValue, serializeValue } from "../../../protoco
 import { copied } from "../../../testing/counted_copies.ts";
 import { type AnyFunction, failure, Harness, success } from "../../../testing/executor_harness.ts";
 import type { ExecutionRequest } from "../executor.ts";
-import { serializeToShare } from "../inside/large_texts.ts";
+import { shareText } from "../inside/large_texts.ts";
 import { shared } from "../inside/packing.ts";
 
 const SIZE = 1 << 20;
@@ -435,6 +435,7 @@ Deno.test("A task is self-contained only if nothing of it can refer to its opera
   const cases: readonly (readonly [AnyFunction, boolean])[] = [
     [(x: Uint8Array) => x.slice(), true],
     [(x: Uint8Array) => Reflect.set(globalThis, "copy", x.fill(1)), true],
+    [(x: Uint8Array) => "a".repeat(x.length), true],
     [(x: Uint8Array) => ({ x }), false],
     [(x: Uint8Array) => Reflect.set(globalThis, "first", () => x[0]), false],
     [(x: Uint8Array) => void setTimeout(() => x[0]), false],
@@ -456,8 +457,41 @@ Deno.test("A task that has been in a thread that ended gets no spare buffers, an
 
 Deno.test("A large text passes a task without a copy of its bytes", async () => {
   await using harness = await Harness.start({ entry });
-  const operand = serializeToShare("a".repeat(SIZE));
+  const operand = shareText("a".repeat(SIZE));
   assertEquals(await countCopies(harness)((x: string) => x + "!", operand), 0);
+});
+
+/** Has a task make a text, and overwrites its last byte with "!". So it shows who has decoded it. */
+async function markedText(harness: Harness, letter: string): Promise<Serialized> {
+  const request = harness.request((letter: string) => letter.repeat(2 ** 18), [letter]);
+  harness.executor.execute([request]);
+  const { result } = success(await harness.outcome(request.key));
+  result.frames[0]?.fill("!".charCodeAt(0), -1);
+  return result;
+}
+
+const endOf = (text: string) => text.slice(-2);
+
+Deno.test("The first task that takes a large text of its own thread gets it without decoding", async () => {
+  await using harness = await Harness.start({ nthreads: 1 });
+  const seen = new Set<string>();
+  for (let round = 0; round < 5; round++) { // a collection of garbage may come in between
+    const [a, b] = [await markedText(harness, "a"), await markedText(harness, "b")];
+    const ends = [];
+    for (const text of [b, a, a]) ends.push(await apply(harness, endOf, text));
+    seen.add(ends.join());
+  }
+  assert(seen.has("bb,aa,a!"), [...seen].join(" "));
+});
+
+Deno.test("A thread does not take the text of the thread before it for its own", async () => {
+  await using harness = await Harness.start({ nthreads: 1 });
+  const old = await markedText(harness, "a");
+  const exit = harness.request(() => Deno.exit(1), []);
+  harness.executor.execute([exit]);
+  await harness.outcome(exit.key);
+  await markedText(harness, "b");
+  assertEquals(await apply(harness, endOf, old), "a!");
 });
 
 Deno.test("If memory is scarce, a large operand is freed before the result of its task is serialized", async () => {

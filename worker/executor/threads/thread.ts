@@ -486,11 +486,11 @@ export class ExecutorThread {
     const entry = this.#entries.inSlot(slot);
     if (kind !== OutcomeKind.skipped && entry !== undefined) {
       const { request } = entry;
-      this.#outcomes.push(
-        entry.stopReason === "cancelled" // it may have cut itself short
-          ? { kind: "withdrawn", key: request.key, runId: request.runId }
-          : unpackOutcome(request, row, bytes, zeroTime, this.number),
-      );
+      const outcome: ExecutionOutcome = entry.stopReason === "cancelled" // it may have cut itself short
+        ? { kind: "withdrawn", key: request.key, runId: request.runId }
+        : unpackOutcome(request, row, bytes, zeroTime, this.number);
+      if (outcome.kind === "success" && row[5] !== "") this.#packer.noteText(outcome.result, row[5]);
+      this.#outcomes.push(outcome);
       this.#release(entry);
     }
     this.#freeSlots[this.#freeCount++] = slot;
