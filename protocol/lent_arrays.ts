@@ -24,6 +24,8 @@ const { isView } = ArrayBuffer;
 /** Classes of lent arrays, by the built-in class that each stands for; and their prototypes. */
 const classes = new Map<ArrayClass, ArrayClass>();
 const prototypes = new Set<unknown>();
+/** How far each memory is lent. After that it may have bytes of an earlier result. */
+const lentBytes = new WeakMap<ArrayBufferLike, number>();
 
 let methodsFor = (_Builtin: ArrayClass): Readonly<Record<string, unknown>> => ({});
 
@@ -39,7 +41,8 @@ export function setLentMethods(make: typeof methodsFor): void {
 function lentClass(Builtin: ArrayClass): ArrayClass {
   class Lent extends Builtin {
     override get buffer(): ArrayBuffer {
-      return new Uint8Array(new Uint8Array(memoryOf(this))).buffer;
+      const memory = memoryOf(this);
+      return new Uint8Array(new Uint8Array(memory, 0, lentBytes.get(memory))).buffer;
     }
 
     override subarray(begin?: number, end?: number): Uint8Array {
@@ -60,7 +63,9 @@ function lentClass(Builtin: ArrayClass): ArrayClass {
 export function lend(array: ArrayBufferView): ArrayBufferView {
   const Builtin = array.constructor as ArrayClass;
   const Lent = classes.get(Builtin) ?? lentClass(Builtin);
-  return new Lent(array.buffer, array.byteOffset, (array as Uint8Array).length);
+  const { buffer, byteOffset, byteLength } = array;
+  lentBytes.set(buffer, Math.max(lentBytes.get(buffer) ?? 0, byteOffset + byteLength));
+  return new Lent(buffer, byteOffset, (array as Uint8Array).length);
 }
 
 /** Whether a value is a lent array. */

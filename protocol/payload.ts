@@ -4,6 +4,7 @@
  * @module
  */
 
+import { fillsBuffer } from "../internal/buffer_sizes.ts";
 import { COMPRESS_MIN_BYTES, type Compression, decompress, maybeCompress } from "./compression.ts";
 import { SerializationError, Serialized } from "./serialized.ts";
 
@@ -156,10 +157,9 @@ export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   return joined;
 }
 
-/** As {@linkcode ownBytes}, but shared memory is not copied: nobody may change it. */
+/** As {@linkcode ownBytes}, but shared memory is not copied: nobody may change it, or read past them. */
 export function sharedBytes(bytes: Uint8Array): Uint8Array {
-  const { buffer, byteLength } = bytes;
-  return buffer instanceof SharedArrayBuffer && buffer.byteLength === byteLength ? bytes : ownBytes(bytes);
+  return bytes.buffer instanceof SharedArrayBuffer && fillsBuffer(bytes) ? bytes : ownBytes(bytes);
 }
 
 /**

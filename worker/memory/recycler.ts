@@ -34,7 +34,7 @@ export class Recycler {
   readonly #spares: SpareBuffers;
   /** Results that have their memory to themselves, each with the number of those who may still read it. */
   readonly #readers = new WeakMap<Serialized, number>();
-  /** Sizes of the large buffers of each function's last result, if it had some. */
+  /** Sizes of the large frames of each function's last result, if it had some. */
   readonly #sizes = new Map<FunctionHash, readonly number[]>();
   readonly #runs = new KeyTable<Key, Run>();
   /** Bytes of buffers that further tasks may get. */
@@ -68,7 +68,7 @@ export class Recycler {
 
   /** Notes a result of a function, whose next one may be alike. */
   learn(hash: FunctionHash, result: Serialized): void {
-    const sizes = sizesOf(result);
+    const sizes = largeFrames(result).map(({ length }) => length);
     if (sizes.length === 0) return void this.#sizes.delete(hash);
     if (this.#sizes.size === FUNCTIONS_MAX) this.#sizes.clear();
     this.#sizes.set(hash, sizes);
@@ -94,7 +94,9 @@ export class Recycler {
     const run = this.#runs.size === 0 ? undefined : this.#runs.get(key);
     if (run === undefined) return;
     this.#runs.delete(key);
-    const resultSizes = result === undefined ? [] : sizesOf(result);
+    const resultSizes = result === undefined
+      ? []
+      : largeFrames(result).map(({ buffer }) => buffer.byteLength);
     const unmatched = [...resultSizes];
     for (const nbytes of run.spareSizes) {
       this.#room += nbytes;
@@ -129,7 +131,6 @@ function isLarge(input: Inputs[number]): boolean {
   return input[1].nbytes >= RECYCLED_BYTES_MIN;
 }
 
-/** Returns the sizes of the buffers of large frames. A text does not fill its own. */
-function sizesOf({ frames }: Serialized): number[] {
-  return frames.filter(({ length }) => length >= RECYCLED_BYTES_MIN).map(({ buffer }) => buffer.byteLength);
+function largeFrames({ frames }: Serialized): Uint8Array[] {
+  return frames.filter(({ length }) => length >= RECYCLED_BYTES_MIN);
 }

@@ -93,3 +93,10 @@ Deno.test("SpareBuffers drops what has waited for a whole term of its timer", ()
   spares.clear();
   assertEquals(clock.timers.size, 0);
 });
+
+Deno.test("SpareBuffers gives the smallest buffer that fits, and else one that is a little too small", () => {
+  const spares = new SpareBuffers(new ManualClock(), Infinity);
+  for (const size of [88, 89, 101, 112, 113]) spares.add(new Uint8Array(size));
+  assertEquals([100, 100, 100, 100].map((size) => spares.take(size)?.length), [101, 112, 89, undefined]);
+  assertEquals(spares.nbytes, 88 + 113);
+});

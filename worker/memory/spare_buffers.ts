@@ -1,9 +1,10 @@
 /**
- * Buffers of released results, which wait a moment for a new result of their size.
+ * Buffers of released results, which wait a moment for a new result of about their size.
  *
  * @module
  */
 
+import { bestFit, nearMiss } from "../../internal/buffer_sizes.ts";
 import type { Clock } from "../../internal/clock.ts";
 import { noteDropped } from "../../internal/shared_memory.ts";
 import { sum } from "../../internal/sum.ts";
@@ -44,13 +45,18 @@ export class SpareBuffers {
     if (this.#cancelTimer === undefined) this.#dropOldest(0);
   }
 
-  /** Removes and returns the newest buffer of exactly this size, if there is one. */
+  /**
+   * Removes and returns a buffer for a result of about this size, if there is one. It may be a little too
+   * small: then the task's thread makes one with more room in its place.
+   */
   take(nbytes: number): Uint8Array | undefined {
-    const index = this.#buffers.findLastIndex(({ length }) => length === nbytes);
+    const best = bestFit(this.#buffers, nbytes);
+    const index = best < 0 ? nearMiss(this.#buffers, nbytes) : best;
     if (index < 0) return undefined;
     if (index < this.#old) this.#old--;
-    this.#nbytes -= nbytes;
-    return this.#buffers.splice(index, 1)[0];
+    const [buffer] = this.#buffers.splice(index, 1) as [Uint8Array];
+    this.#nbytes -= buffer.length;
+    return buffer;
   }
 
   /** Drops all buffers, and leaves no timer. */

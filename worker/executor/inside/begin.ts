@@ -19,7 +19,7 @@ import { noteThrowers } from "./callbacks.ts";
 import { captureConsole } from "./console.ts";
 import { announceTasks } from "../current_task.ts";
 import { CallSender } from "./packed_calls.ts";
-import type { PackLarge, ThreadCommand, ThreadReport } from "./packing.ts";
+import type { ThreadCommand, ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
 import { LinkPauses } from "./link_pauses.ts";
 import { rehearse } from "./rehearsal.ts";
@@ -40,9 +40,9 @@ export interface Surroundings<Large> extends Pick<TaskLoopParts<Large>, "sharesR
   /** Reports to the executor. */
   readonly post: (report: ThreadReport<Large>) => void;
   /** Makes of a large frame of a result what is reported. */
-  readonly large: PackLarge<Large>;
+  readonly large: (frame: Uint8Array) => Large;
   /** The same for arguments with which tasks call actors. Default: `large`. */
-  readonly largeArgument?: PackLarge<Large>;
+  readonly largeArgument?: (frame: Uint8Array) => Large;
   /** Ends this thread or process at once. */
   readonly exit: () => void;
   /** Called when it begins or stops waiting for a promise. */

@@ -77,8 +77,8 @@ function onAwait(is: boolean): void {
 }
 
 /** A frame is the worker's as soon as it is reported. */
-function toShared(frame: Uint8Array, isPlain?: boolean): ArrayBufferLike {
-  const buffer = shared(frame, isPlain);
+function toShared(frame: Uint8Array): ArrayBufferLike {
+  const buffer = shared(frame);
   if (buffer !== frame.buffer) noteDropped(frame.byteLength); // else it was counted when it came
   return buffer;
 }

@@ -19,7 +19,6 @@ import {
   type PackedTasks,
   type PackedValue,
   Packer,
-  type PackLarge,
   REUSED_BYTES_MIN,
   type RunTasks,
   unpackPayload,
@@ -56,7 +55,7 @@ export class TaskPacker<Large> {
   readonly #textIds = new WeakMap<Serialized, string>();
 
   /** `large` makes of a large frame what is sent. */
-  constructor(large: PackLarge<Large>) {
+  constructor(large: (frame: Uint8Array) => Large) {
     this.#packer = new Packer(large);
   }
 

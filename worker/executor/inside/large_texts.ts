@@ -6,9 +6,9 @@
  */
 
 import { Buffer, isAscii } from "node:buffer";
-import { noteDropped, sharedMemory } from "../../../internal/shared_memory.ts";
 import { PayloadKind, payloadOfKind } from "../../../protocol/payload_kinds.ts";
 import type { Serialized } from "../../../protocol/serialized.ts";
+import { memoryFor } from "./spare_memory.ts";
 
 /** Minimum number of characters. The encoder has room for shorter texts in the buffer that it keeps. */
 const LENGTH_MIN = 2 ** 18;
@@ -27,22 +27,13 @@ export function isLargeText(value: unknown): value is string { // hot: per task
 }
 
 /** Serializes a large text into one of the spare buffers, or into new shared memory. */
-export function shareText(text: string, spares: readonly Uint8Array[] = []): Serialized {
+export function shareText(text: string, spares: Uint8Array[] = []): Serialized {
   const nbytes = byteLength(text);
-  const size = bufferSizeFor(HEAD_BYTES + nbytes);
-  const spare = spares.find(({ length }) => length === size);
-  const frame = (spare ?? sharedMemory(size)).subarray(0, HEAD_BYTES + nbytes);
+  const frame = memoryFor(HEAD_BYTES + nbytes, spares);
   frame[0] = STR_32;
   new DataView(frame.buffer).setUint32(1, nbytes);
   encoder.encodeInto(text, frame.subarray(HEAD_BYTES));
-  if (spare === undefined) noteDropped(size); // else it was counted when it came
   return payloadOfKind(PayloadKind.plain, frame);
-}
-
-/** Rounds up by at most an eighth. Texts are seldom of the same length, and could else reuse no buffer. */
-function bufferSizeFor(nbytes: number): number {
-  const step = 2 ** Math.floor(Math.log2(nbytes)) / 8;
-  return Math.ceil(nbytes / step) * step;
 }
 
 /** Returns the large text of ASCII in a frame of plain data; undefined for all else, or if damaged. */

@@ -12,7 +12,7 @@ Deno.test("shareText writes a large text as the encoder does, where it needs no 
     const text = part + LONG + part;
     const frame = shareText(text).frames[0] as Uint8Array;
     assert(Buffer.from(frame).equals(frameOf(text)), part);
-    assert(shared(frame, true) === frame.buffer, part);
+    assert(shared(frame) === frame.buffer, part);
     assert(largeAsciiIn(frame) === (isAscii(Buffer.from(part)) ? text : undefined), part);
   }
 });
@@ -28,7 +28,7 @@ Deno.test("isLargeText and largeAsciiIn leave other values, and damaged ones, to
 
 Deno.test("shareText reuses the buffer of a text of about its length, and shows nothing of that one", () => {
   const [before] = shareText(LONG + "b".repeat(1000)).frames as [Uint8Array];
-  for (const [more, isReused] of [[0, true], [2000, true], [LONG.length / 8, false]] as const) {
+  for (const [more, isReused] of [[0, true], [1000, true], [1001, false]] as const) {
     const text = LONG + "c".repeat(more);
     const [frame] = shareText(text, [new Uint8Array(before.buffer)]).frames as [Uint8Array];
     assertEquals(frame.buffer === before.buffer, isReused, `${more} more`);

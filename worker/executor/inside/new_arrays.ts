@@ -1,12 +1,14 @@
 /**
  * Memory for the large typed arrays of functions (`docs/decisions/0149-new-arrays-get-used-memory.md`).
  *
- * A task's array is garbage once its result is copied. To clear it for the next array of that size takes a
- * tenth of the time of new pages, and causes no collection of garbage.
+ * A task's array is garbage once its result is copied. To clear it for the next array of about that size
+ * takes a tenth of the time of new pages, and causes no collection of garbage. The buffer may then be longer
+ * than its array, but functions that keep nothing do not name `buffer`.
  *
  * @module
  */
 
+import { bestFit, fillsBuffer, newSize } from "../../../internal/buffer_sizes.ts";
 import { RECYCLED_BYTES_MIN } from "../../../internal/shared_memory.ts";
 import type { ArrayClass } from "../../../protocol/lent_arrays.ts";
 
@@ -51,21 +53,24 @@ export function makerOf(Builtin: ArrayClass, { clears } = { clears: true }): unk
   return function (source?: unknown, byteOffset?: unknown, length?: unknown) {
     const isLarge = typeof source === "number" && source >= lengthMin;
     if (!isLarge) return new Builtin(source, byteOffset, length);
-    const buffer = takeUnused(Math.trunc(source) * size);
-    if (buffer !== undefined && clears) new Uint8Array(buffer).fill(0);
-    const array = new Builtin(buffer ?? source);
+    const count = Math.trunc(source);
+    const buffer = bufferFor(count * size, clears);
+    const array = buffer === undefined ? new Builtin(source) : new Builtin(buffer, 0, count);
     made.add(array.buffer);
     return array;
   };
 }
 
-/** Removes and returns an unused buffer of exactly this size, if there is one. */
-function takeUnused(nbytes: number): ArrayBufferLike | undefined {
-  for (const buffers of unused.deref()?.results ?? []) {
-    const index = buffers.findIndex(({ byteLength }) => byteLength === nbytes);
-    if (index >= 0) return buffers.splice(index, 1)[0];
+/** Returns an unused buffer that fits, or a new one with room to spare; undefined if a usual one will do. */
+function bufferFor(nbytes: number, clears: boolean): ArrayBufferLike | undefined {
+  const results = unused.deref()?.results ?? [];
+  for (const buffers of results) {
+    const index = bestFit(buffers, nbytes);
+    if (index < 0) continue;
+    return new Uint8Array(buffers.splice(index, 1)[0] as ArrayBuffer).fill(0, clears ? 0 : nbytes).buffer;
   }
-  return undefined;
+  const size = newSize(results.flat(), nbytes);
+  return size > nbytes ? new ArrayBuffer(size) : undefined;
 }
 
 /**
@@ -84,9 +89,9 @@ export function takeBack(frames: readonly Uint8Array[], mostBytes: number): void
   unused = new WeakRef(holder);
 }
 
-/** Whether a frame is its whole buffer, and not mostly zeros: pages that nobody wrote to take no memory. */
+/** Whether a frame fills its buffer, and is not mostly zeros: pages that nobody wrote to take no memory. */
 function isWorthReusing(frame: Uint8Array): boolean {
-  if (frame.length !== frame.buffer.byteLength) return false;
+  if (!fillsBuffer(frame)) return false;
   let written = 0;
   for (let i = 0; i < SAMPLES; i++) {
     const start = Math.floor(i * frame.length / SAMPLES);

@@ -8,7 +8,7 @@ import { encodeFailure } from "../../../protocol/remote_error.ts";
 import type { Serialized } from "../../../protocol/serialized.ts";
 import type { Job } from "./job.ts";
 import { takeBack } from "./new_arrays.ts";
-import { OutcomeKind, type PackedOutcome, Packer, type PackLarge, type ThreadReport } from "./packing.ts";
+import { OutcomeKind, type PackedOutcome, Packer, type ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
 import { hasKeptNothing, intoSpares, isSelfContained, sparesOf } from "./spare_memory.ts";
 
@@ -21,7 +21,7 @@ export class OutcomeBatch<Large> {
   #since = 0;
 
   /** `large` makes of a large frame what is sent. */
-  constructor(large: PackLarge<Large>, garbageBytes = 0) {
+  constructor(large: (frame: Uint8Array) => Large, garbageBytes = 0) {
     this.#garbageBytes = garbageBytes;
     this.#packer = new Packer(large);
   }

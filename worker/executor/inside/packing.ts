@@ -16,6 +16,7 @@ import type { CarriedInputs } from "../../../messages/run_spec.ts";
 import type { LineLevel } from "../executor.ts";
 import type { LinkMessage } from "../links.ts";
 import type { TaskRules } from "./task_rules.ts";
+import { fillsBuffer } from "../../../internal/buffer_sizes.ts";
 import { sharedCopy } from "../../../internal/shared_memory.ts";
 import { copiedPayload, kindOf, PayloadKind, payloadOfKind } from "../../../protocol/payload_kinds.ts";
 import { Serialized, type SerializedHeader } from "../../../protocol/serialized.ts";
@@ -308,17 +309,9 @@ export function isShared(buffer: ArrayBufferLike): buffer is SharedArrayBuffer {
   return buffer instanceof SharedArrayBuffer;
 }
 
-/** Makes of a large frame what is sent. `isPlain` tells that it has plain data. */
-export type PackLarge<Large> = (frame: Uint8Array, isPlain?: boolean) => Large;
-
-/**
- * Returns the memory of a large frame if threads share it; else a copy that they can share. Only plain data
- * need not fill its buffer: other frames can become the buffers of arrays.
- */
-export function shared(frame: Uint8Array, isPlain = false): SharedArrayBuffer {
-  const { buffer, byteLength, byteOffset } = frame;
-  const fits = isPlain ? byteOffset === 0 : buffer.byteLength === byteLength;
-  return isShared(buffer) && fits ? buffer : sharedCopy(frame).buffer;
+/** Returns the memory of a large frame if threads share it; else a copy that they can share. */
+export function shared(frame: Uint8Array): SharedArrayBuffer {
+  return isShared(frame.buffer) && fillsBuffer(frame) ? frame.buffer : sharedCopy(frame).buffer;
 }
 
 /** Returns the memory of a large frame that nobody else needs; a copy if its buffer has more. */
@@ -328,14 +321,14 @@ export function movable(frame: Uint8Array): ArrayBufferLike {
 
 /** Gathers the bytes of a batch. Reused from batch to batch. */
 export class Packer<Large = ArrayBuffer> {
-  readonly #large: PackLarge<Large>;
+  readonly #large: (frame: Uint8Array) => Large;
   #arena = new Uint8Array(ARENA_BYTES_START);
   #used = 0;
   #buffers: Large[] = [];
   #headers: SerializedHeader[] = [];
 
   /** `large` makes of a large frame what is sent: {@linkcode shared}, or the frame as it is. */
-  constructor(large: PackLarge<Large>) {
+  constructor(large: (frame: Uint8Array) => Large) {
     this.#large = large;
   }
 
@@ -345,9 +338,9 @@ export class Packer<Large = ArrayBuffer> {
   }
 
   /** Takes a frame and returns its place. */
-  frame(frame: Uint8Array, isPlain = false): number { // hot: per task
+  frame(frame: Uint8Array): number { // hot: per task
     const size = frame.byteLength;
-    if (size >= LARGE_FRAME_BYTES) return -this.#buffers.push(this.#large(frame, isPlain));
+    if (size >= LARGE_FRAME_BYTES) return -this.#buffers.push(this.#large(frame));
     const place = this.#used;
     if (place + size > this.#arena.byteLength) this.#grow(place + size);
     this.#arena.set(frame, place);
@@ -358,11 +351,11 @@ export class Packer<Large = ArrayBuffer> {
   /** Takes the frames of a payload: appends their places to `row`, and returns the index of the header. */
   payload(payload: Serialized, row: (number | string)[]): number { // hot: per task
     const { frames, header } = payload;
-    const kind = kindOf(payload);
     for (let i = 0; i < frames.length; i++) {
       const frame = frames[i] as Uint8Array;
-      row.push(this.frame(frame, kind === PayloadKind.plain), frame.byteLength);
+      row.push(this.frame(frame), frame.byteLength);
     }
+    const kind = kindOf(payload);
     return kind === undefined ? this.#headers.push(header) - 1 : -1 - kind;
   }
 

@@ -4,6 +4,8 @@
  * @module
  */
 
+import { bestFit, newSize } from "../../../internal/buffer_sizes.ts";
+import { noteDropped, RECYCLED_BYTES_MIN, sharedMemory } from "../../../internal/shared_memory.ts";
 import { kindOf, PayloadKind } from "../../../protocol/payload_kinds.ts";
 import { Serialized } from "../../../protocol/serialized.ts";
 import type { Job } from "./job.ts";
@@ -32,13 +34,21 @@ function buffersAt(bytes: PackedBytes, places: readonly number[]): Uint8Array[] 
   return places.map((place) => new Uint8Array(bufferAt(bytes, place)));
 }
 
-/** Returns a result whose frames are copied to those spares that have their sizes, which are removed. */
+/** Returns shared memory for a frame: in one of the spares, which is removed, or else new. */
+export function memoryFor(nbytes: number, spares: Uint8Array[]): Uint8Array {
+  const index = bestFit(spares, nbytes);
+  if (index < 0) noteDropped(nbytes); // a spare was counted when it came
+  const memory = index < 0 ? sharedMemory(newSize(spares, nbytes)) : spares.splice(index, 1)[0] as Uint8Array;
+  return memory.subarray(0, nbytes);
+}
+
+/** Returns a result whose large frames are copied to shared memory, to the spares as far as they fit. */
 export function intoSpares(spares: Uint8Array[], result: Serialized): Serialized {
   const frames = result.frames.map((frame) => {
-    const index = isShared(frame.buffer) ? -1 : spares.findIndex(({ length }) => length === frame.length);
-    const [spare] = index < 0 ? [] : spares.splice(index, 1);
-    spare?.set(frame);
-    return spare ?? frame;
+    if (frame.length < RECYCLED_BYTES_MIN || isShared(frame.buffer)) return frame;
+    const memory = memoryFor(frame.length, spares);
+    memory.set(frame);
+    return memory;
   });
   return new Serialized(result.header, frames);
 }

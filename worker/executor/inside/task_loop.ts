@@ -33,7 +33,6 @@ import {
   OutcomeKind,
   type PackedTask,
   type PackedTasks,
-  type PackLarge,
   type RunTasks,
   SlotState,
   type ThreadReport,
@@ -84,7 +83,7 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   /** Whether the worker keeps large results in memory that it shares with this thread. Default: false. */
   readonly sharesResults?: boolean;
   /** Makes of a large frame of a result what is reported, before any other code runs. */
-  readonly large: PackLarge<Large>;
+  readonly large: (frame: Uint8Array) => Large;
   /** Called when it begins or stops waiting for a promise. */
   readonly onAwait: (isAwaiting: boolean) => void;
   /** Pauses for the clients of tasks. */

@@ -430,6 +430,43 @@ Deno.test("A task's result is copied to spare buffers of its sizes, each used on
   assertEquals([...arrays, ...spares].map((array) => array.at(-1)), [1, 2, 0, 1]);
 });
 
+/** Returns the result of a task that gets one spare buffer, full of nines. */
+async function withSpare(harness: Harness, fn: AnyFunction, nbytes: number): Promise<Serialized> {
+  const request = { ...requestFor(harness, fn, stored()), spares: [sharedMemory(nbytes).fill(9)] };
+  harness.executor.execute([request]);
+  return success(await harness.outcome(request.key)).result;
+}
+
+Deno.test("A result gets a buffer with room to spare only if its task had one of nearly its size", async () => {
+  await using harness = await Harness.start();
+  for (
+    const [given, expected] of [[SIZE + 1, SIZE + 1], [SIZE - 1, SIZE * 17 / 16], [2 * SIZE, SIZE]] as const
+  ) {
+    const { frames: [frame] } = await withSpare(harness, (x: Uint8Array) => x.slice(), given);
+    assertEquals([frame?.length, frame?.buffer.byteLength], [SIZE, expected]);
+  }
+});
+
+Deno.test("A result in a larger buffer is lent without a copy, and no task sees the rest", async () => {
+  await using harness = await Harness.start({ entry });
+  type Table = { column: Uint8Array };
+  const array = await withSpare(harness, (x: Uint8Array) => x.slice(), SIZE + 999);
+  const table = await withSpare(harness, (x: Uint8Array) => ({ column: x.slice() }), SIZE + 999);
+  const copies = countCopies(harness);
+  assertEquals(await copies((x: Uint8Array) => x.length, array), 0);
+  assertEquals(Math.round(await copies((t: Table) => t.column.length, table)), 0);
+  const ways: readonly (readonly [AnyFunction, Serialized])[] = [
+    [(x: Uint8Array) => x, array],
+    [(x: Uint8Array) => new Uint8Array(x.buffer), array],
+    [(x: Uint8Array) => new Uint8Array(x["buf" + "fer" as "buffer"]), array],
+    [(t: Table) => t.column, table],
+    [(t: Table) => new Uint8Array(t.column.subarray(0, 1)["buf" + "fer" as "buffer"]), table],
+  ];
+  for (const [fn, operand] of ways) {
+    assertEquals((await apply(harness, fn, operand) as Uint8Array).buffer.byteLength, SIZE, String(fn));
+  }
+});
+
 Deno.test("A task is self-contained only if nothing of it can refer to its operand afterwards", async () => {
   await using harness = await Harness.start();
   const cases: readonly (readonly [AnyFunction, boolean])[] = [
