@@ -44,6 +44,7 @@ import {
 } from "./short_forms.ts";
 import { RecordSpecimens } from "./record_specimens.ts";
 import { readShortUtf8 } from "./short_utf8.ts";
+import { TextWindow } from "./text_window.ts";
 import { decodeUtf8 } from "./utf8.ts";
 import { isWide, wideRecords } from "./wide_records.ts";
 
@@ -84,6 +85,7 @@ export class Decoder implements ValueReader {
   #bytes: Uint8Array = NO_BYTES;
   /** A view of the bytes, once it was needed: to make one takes longer than to read a small value. */
   #numbers: DataView | undefined = undefined;
+  #window: TextWindow | undefined = undefined;
   #at = 0;
   #depth = 0;
   #values = 0;
@@ -184,6 +186,7 @@ export class Decoder implements ValueReader {
   #read(bytes: Uint8Array): void {
     this.#bytes = bytes;
     this.#numbers = undefined;
+    this.#window = this === shared ? TextWindow.of(bytes) : undefined;
     this.#at = 0;
   }
 
@@ -195,7 +198,7 @@ export class Decoder implements ValueReader {
   /** Keeps no large message in memory, and nothing that the next one, from another peer, could repeat. */
   #forget(): void {
     this.#bytes = NO_BYTES;
-    this.#numbers = undefined;
+    this.#numbers = this.#window = undefined;
     this.#payloads = undefined;
     if (this.#lastFields.length > 0) this.#lastFields = this.#fields = [];
   }
@@ -535,7 +538,9 @@ export class Decoder implements ValueReader {
   #string(count: number): string { // hot: per string
     const at = this.#take(count);
     if (count === 0) return "";
-    const known = count > READ_BYTES ? undefined : this.#strings.read(this.#bytes, at, count);
+    const known = count > READ_BYTES
+      ? this.#window?.read(at, count)
+      : this.#strings.read(this.#bytes, at, count);
     return known ?? this.#text(at, count);
   }
 

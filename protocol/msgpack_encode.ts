@@ -9,6 +9,7 @@ import { classNameOf } from "../internal/short_names.ts";
 import type { Slab } from "../internal/slab.ts";
 import { codeAt } from "../internal/code_at.ts";
 import { mayBeFloatList } from "../internal/float_lists.ts";
+import { encoderMemory } from "./encoder_memory.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { NUMBER_BYTES, writeFloat, writeNumber } from "./msgpack_numbers.ts";
 import { isBareArray, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
@@ -412,7 +413,7 @@ export class Encoder implements ValueWriter {
   }
 
   #allocate(bytes: number): void {
-    this.#bytes = new Uint8Array(bytes);
+    this.#bytes = encoderMemory(bytes);
     this.#view = new DataView(this.#bytes.buffer);
   }
 

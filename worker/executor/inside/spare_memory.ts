@@ -6,8 +6,10 @@
 
 import { bestFit, newSize } from "../../../internal/buffer_sizes.ts";
 import { noteDropped, RECYCLED_BYTES_MIN, sharedMemory } from "../../../internal/shared_memory.ts";
+import { takeBackEncoded } from "../../../protocol/encoder_memory.ts";
 import { kindOf, PayloadKind } from "../../../protocol/payload_kinds.ts";
 import { Serialized } from "../../../protocol/serialized.ts";
+import { isTypedArray } from "../../../protocol/values.ts";
 import type { Job } from "./job.ts";
 import { changesNothing } from "./load_function.ts";
 import { bufferAt, isShared, type PackedBytes } from "./packing.ts";
@@ -42,12 +44,17 @@ export function memoryFor(nbytes: number, spares: Uint8Array[]): Uint8Array {
   return memory.subarray(0, nbytes);
 }
 
-/** Returns a result whose large frames are copied to shared memory, to the spares as far as they fit. */
+/**
+ * Returns a result whose large frames are copied to shared memory, to the spares as far as they fit. What an
+ * encoder wrote of the given one must not be read afterwards.
+ */
 export function intoSpares(spares: Uint8Array[], result: Serialized): Serialized {
+  const encoded = isTypedArray(result.header) ? undefined : result.frames[0]; // others are arrays of the task
   const frames = result.frames.map((frame) => {
     if (frame.length < RECYCLED_BYTES_MIN || isShared(frame.buffer)) return frame;
     const memory = memoryFor(frame.length, spares);
     memory.set(frame);
+    if (frame === encoded) takeBackEncoded(frame);
     return memory;
   });
   return new Serialized(result.header, frames);
