@@ -218,24 +218,35 @@ async def run(client, count, start):
     return sum([len(await client.run(lambda: 1)) for _ in range(count)]) == 2 * count
 
 
-async def arrays(client, count, start):
+async def arrays(client, count, start, length_of=lambda i: 1_000_000):
     def total(i):
-        array = delayed(numpy.full)(1_000_000, float(i))
+        array = delayed(numpy.full)(length_of(i), float(i))
         for _ in range(3):
             array = delayed(numpy.add)(array, 1)
         return delayed(numpy.sum)(array)
 
     sums = await client.gather(client.compute([total(i) for i in range(count)]))
-    return sums == [(i + 3) * 1_000_000 for i in range(count)]
+    return sums == [(i + 3) * length_of(i) for i in range(count)]
 
 
 callbacks = arrays
+
+
+async def uneven(client, count, start):
+    return await arrays(client, count, start, lambda i: 1_000_000 + i * 7919 % 10_007)
 
 
 async def texts(client, count, start):
     make = delayed(lambda i: "a line of text.\n" * (500_000 + i))
     lengths = await client.gather(client.compute([delayed(len)(make(i).upper()) for i in range(count)]))
     return lengths == [16 * (500_000 + i) for i in range(count)]
+
+
+async def lines(client, count, start):
+    make = delayed(lambda i: (" a line " * 10 + "\n") * (100_000 + i))
+    trim = delayed(lambda lines: [line.strip() for line in lines])
+    lengths = client.compute([delayed(len)(trim(make(i).split("\n"))) for i in range(count)])
+    return await client.gather(lengths) == [100_001 + i for i in range(count)]
 
 
 async def spill(client, count, start):

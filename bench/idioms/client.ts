@@ -201,15 +201,8 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     for (let i = 0; i < count; i++) answers += Object.keys(await client.run(() => 1)).length;
     return answers === 2 * count;
   },
-  arrays: pipelines((array) => {
-    const next = new Float64Array(array.length);
-    for (let i = 0; i < array.length; i++) next[i] = array[i] as number + 1;
-    return next;
-  }, (array) => {
-    let sum = 0;
-    for (let i = 0; i < array.length; i++) sum += array[i] as number;
-    return sum;
-  }),
+  arrays: pipelines(increased, sumOf),
+  uneven: pipelines(increased, sumOf, (i) => 1_000_000 + i * 7919 % 10_007),
   callbacks: pipelines((array) => array.map((x) => x + 1), (array) => array.reduce((sum, x) => sum + x, 0)),
   async texts(client, count) {
     const make = delayed((i: number) => "a line of text.\n".repeat(500_000 + i), { pure: false });
@@ -217,6 +210,16 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     const measure = delayed((text: string) => text.length);
     const lengths = await client.gather(client.compute(indices(count).map((i) => measure(upper(make(i))))));
     return lengths.every((length, i) => length === 16 * (500_000 + i));
+  },
+  async lines(client, count) {
+    const make = delayed((i: number) => " a line ".repeat(10).concat("\n").repeat(100_000 + i), {
+      pure: false,
+    });
+    const split = delayed((text: string) => text.split("\n"));
+    const trim = delayed((lines: string[]) => lines.map((line) => line.trim()));
+    const measure = delayed((lines: string[]) => lines.length);
+    const lengths = client.compute(indices(count).map((i) => measure(trim(split(make(i))))));
+    return (await client.gather(lengths)).every((length, i) => length === 100_001 + i);
   },
   async spill(client, count) {
     const firsts = bytesOf(client, count, 2 ** 20);
@@ -227,13 +230,26 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
   },
 };
 
+function increased(array: Float64Array): Float64Array {
+  const next = new Float64Array(array.length);
+  for (let i = 0; i < array.length; i++) next[i] = array[i] as number + 1;
+  return next;
+}
+
+function sumOf(array: Float64Array): number {
+  let sum = 0;
+  for (let i = 0; i < array.length; i++) sum += array[i] as number;
+  return sum;
+}
+
 /** Returns an idiom that makes arrays, increases each three times, and adds it up. */
-function pipelines(addOne: (array: Float64Array) => Float64Array, addUp: (array: Float64Array) => number) {
-  const make = delayed((i: number) => new Float64Array(1_000_000).fill(i), { pure: false });
+function pipelines(addOne: typeof increased, addUp: typeof sumOf, lengthOf = (_i: number) => 1_000_000) {
+  const full = delayed((length: number, i: number) => new Float64Array(length).fill(i), { pure: false });
+  const make = (i: number) => full(lengthOf(i), i);
   const [increase, total] = [delayed(addOne), delayed(addUp)];
   return async (client: Client, count: number) => {
     const sums = client.compute(indices(count).map((i) => total(increase(increase(increase(make(i)))))));
-    return (await client.gather(sums)).every((sum, i) => sum === (i + 3) * 1_000_000);
+    return (await client.gather(sums)).every((sum, i) => sum === (i + 3) * lengthOf(i));
   };
 }
 

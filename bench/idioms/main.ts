@@ -38,8 +38,10 @@ const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] 
   ["weights", 100, "tasks that each fetch 1 MB from an actor, and send it as much"],
   ["run", 100, "calls of `client.run`, one after the other, after the first"],
   ["arrays", 100, "arrays of 8 MB, each made, increased three times and added up; workers with 4 GiB"],
-  ["callbacks", 100, "such arrays, here by `map` and `reduce` in place of loops"],
+  ["uneven", 100, "such arrays, whose lengths differ by up to 1 %"],
+  ["callbacks", 100, "such arrays of one length, here by `map` and `reduce` in place of loops"],
   ["texts", 100, "texts of 8 MB, each made, put in capitals and measured; workers with 4 GiB"],
+  ["lines", 20, "such texts, each split into 100,000 lines, which are trimmed and counted"],
   ["spill", 1200, "results of 1 MiB, most of them written to disk and read again"],
 ];
 
@@ -69,7 +71,7 @@ const lines = ["| what | Python Dask | here | better by |", "|---|--:|--:|--:|"]
 for (const [name, count, what] of IDIOMS) {
   if (text["only"] !== undefined && text["only"] !== name) continue;
   await using forOne = new AsyncDisposableStack();
-  const needsMemory = ["arrays", "callbacks", "texts"].includes(name);
+  const needsMemory = ["arrays", "uneven", "callbacks", "texts", "lines"].includes(name);
   const [theirs, ours] = needsMemory ? await startBoth(forOne, "4GiB") : small;
   const seconds = (cluster: Cluster, program: string) =>
     printedBy<number>({ command: [...cluster.clientCommand(`idioms/${program}`), name, String(count)] });
