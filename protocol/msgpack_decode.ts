@@ -186,7 +186,7 @@ export class Decoder implements ValueReader {
   #read(bytes: Uint8Array): void {
     this.#bytes = bytes;
     this.#numbers = undefined;
-    this.#window = this === shared ? TextWindow.of(bytes) : undefined;
+    this.#window = TextWindow.of(bytes);
     this.#at = 0;
   }
 

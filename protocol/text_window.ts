@@ -22,9 +22,14 @@ const scratch = new Uint8Array(words.buffer);
 
 let isAllowed = false;
 
-/** Lets this thread use windows. A slice keeps its whole window, so it is not for values that live long. */
-export function allowTextWindows(allows: boolean): void {
-  isAllowed = allows;
+/** Decodes with windows. A slice keeps its whole window, so this is not for values that live long. */
+export function withTextWindows<T>(decode: () => T): T {
+  isAllowed = true;
+  try {
+    return decode();
+  } finally {
+    isAllowed = false;
+  }
 }
 
 /** The window of one value. */
@@ -38,7 +43,7 @@ export class TextWindow {
   #end = 0;
   #streak = 0;
 
-  /** Returns one for the bytes of a value, if they are many, and if this thread may. */
+  /** Returns one for the bytes of a value, if they are many, within {@linkcode withTextWindows}. */
   static of(bytes: Uint8Array): TextWindow | undefined { // hot: per value
     return isAllowed && bytes.length > 2 * WINDOW_BYTES ? new TextWindow(bytes) : undefined;
   }

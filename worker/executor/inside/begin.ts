@@ -13,7 +13,6 @@ import { cleanMessagesBy, tracebackText } from "../../../protocol/remote_error.t
 import { cleanStacksBy } from "../../../protocol/structured_clone.ts";
 import { THREAD } from "./actor.ts";
 import { setLentMethods } from "../../../protocol/lent_arrays.ts";
-import { allowTextWindows } from "../../../protocol/text_window.ts";
 import { loopMethods } from "./array_loops.ts";
 import { Builtins } from "./builtins.ts";
 import { noteThrowers } from "./callbacks.ts";
@@ -94,7 +93,6 @@ export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTas
       post({ op: "unusable", reason: "it could not end by itself", functionHash: undefined });
     }
   };
-  allowTextWindows(!rules.keepsState);
   setErrorLength(rules.errorLength);
   cleanStacksBy(cleanStack);
   cleanMessagesBy(withoutChecks);

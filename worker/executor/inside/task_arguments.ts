@@ -15,6 +15,7 @@
 import { crc32 } from "node:zlib";
 import type { ActorAt } from "../../../protocol/clone_format.ts";
 import { isArrayKind } from "../../../protocol/payload_kinds.ts";
+import { withTextWindows } from "../../../protocol/text_window.ts";
 import {
   deserializeArguments,
   deserializeLent,
@@ -38,9 +39,12 @@ import {
 import { takeText } from "./recent_texts.ts";
 import { placeAt, placeCarried } from "./references.ts";
 import type { ReusedOperands } from "./reused_operands.ts";
+import type { TaskRules } from "./task_rules.ts";
 
 /** What a thread gives for the arguments of its tasks. */
 export interface ArgumentParts {
+  /** How tasks run. */
+  readonly rules: Pick<TaskRules, "keepsState">;
   /** Operands that several tasks take. */
   readonly operands: ReusedOperands;
   /** Returns the handle of an actor. Default: tasks take none. */
@@ -60,15 +64,15 @@ export function functionOf(job: Job): TaskFunction {
 }
 
 /** The arguments of a task, with the results of other tasks in their places. */
-export function decodeArguments(job: Job, { operands, actorAt }: ArgumentParts): unknown[] { // hot: per task
+export function decodeArguments(job: Job, parts: ArgumentParts): unknown[] { // hot: per task
   const [, , , place, length, references, dependencies, extras] = job.task;
   const { bytes } = job.batch;
   const given = length < 0 ? unpackValue(job.batch, place) : frameView(bytes, place, length);
-  const args = deserializeArguments(given, actorAt);
+  const args = deserializeArguments(given, parts.actorAt);
   const carried = extras?.carried;
   if (carried !== undefined) placeCarried(args, [frameView(bytes, carried[0], carried[1]), carried[2]]);
   if (references.length === 0) return args;
-  const results = dependencies.map((index, position) => decodeDependency(job, position, index, operands));
+  const results = dependencies.map((index, position) => decodeDependency(job, position, index, parts));
   for (let i = 0; i < references.length; i++) {
     const reference = references[i] as PackedReference;
     const position = reference[0];
@@ -92,12 +96,12 @@ function unpackValue(batch: Batch, index: number): ReturnType<typeof unpackPaylo
   return unpackPayload(batch.bytes, row[0], row, 2, --row[1] > 0 ? Copied.all : Copied.shared);
 }
 
-function decodeDependency(job: Job, position: number, index: number, operands: ReusedOperands): unknown {
+function decodeDependency(job: Job, position: number, index: number, parts: ArgumentParts): unknown {
   const { batch } = job;
   const row = batch.values[index];
   if (row === undefined) throw noValue(index);
   const isSmall = row.length === 4 && (row[3] as number) < REUSED_BYTES_MIN; // most have one frame
-  return isSmall ? decodeOwn(batch, row, index) : decodeLarge(job, position, row, index, operands);
+  return isSmall ? decodeOwn(batch, row, index) : decodeLarge(job, position, row, index, parts);
 }
 
 /** Returns an operand with as little copying and decoding as its function allows. */
@@ -106,7 +110,7 @@ function decodeLarge(
   position: number,
   row: PackedValue,
   index: number,
-  operands: ReusedOperands,
+  { operands, rules }: ArgumentParts,
 ): unknown {
   const { batch } = job;
   const textId = batch.textIds?.[index];
@@ -115,7 +119,8 @@ function decodeLarge(
   const unpack = (copied: Parameters<typeof unpackPayload>[4]) =>
     unpackPayload(batch.bytes, row[0], row, 2, copied);
   const isLent = borrow(job, position, row, operands.validates);
-  const decode = isLent ? () => deserializeLent(unpack(Copied.small)) : () => decodeOwn(batch, row, index);
+  const read = isLent ? () => deserializeLent(unpack(Copied.small)) : () => decodeOwn(batch, row, index);
+  const decode = rules.keepsState ? read : () => withTextWindows(read);
   const number = batch.reused?.[index];
   if (number === undefined) return decode();
   // A value with lent arrays is kept apart from one with copies.

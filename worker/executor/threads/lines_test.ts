@@ -1,0 +1,34 @@
+import { assertEquals } from "@std/assert";
+import type { Key } from "../../../messages/common.ts";
+import { deserializeValue, serializeValue } from "../../../protocol/values.ts";
+import { Harness, success } from "../../../testing/executor_harness.ts";
+import type { Serialized } from "../../../protocol/serialized.ts";
+
+const LINES = serializeValue(Array.from({ length: 100_000 }, (_, i) => String(i).padEnd(200)));
+const ROOT = import.meta.resolve("../../../");
+
+/** A task. Whether a few lines keep the memory of all: of its operand, and of a value that it decodes. */
+async function keepsAll(operand: string[], root: string): Promise<boolean[]> {
+  const values = await import(`${root}protocol/values.ts`);
+  const { collectAtOnce } = await import(`${root}internal/garbage.ts`);
+  const heap = () => (collectAtOnce(), Deno.memoryUsage().heapUsed);
+  const fetched: string[] = values.deserializeValue(values.serializeValue(operand)); // as its client would
+  return [operand, fetched].map((lines) => {
+    const before = heap();
+    for (let i = 0; i < lines.length; i++) if (i % 20 > 0) lines[i] = "";
+    return before - heap() < 10e6;
+  });
+}
+
+function run(harness: Harness, operand: Serialized) {
+  const request = harness.request(keepsAll, [null, ROOT], { references: [["x", 0]] });
+  harness.executor.execute([{ ...request, dependencies: [["x" as Key, operand]] }]);
+  return harness.outcome(request.key);
+}
+
+Deno.test("Lines are slices of windows only in the operand of a task, not of an actor or of a client", async () => {
+  for (const keepsState of [false, true]) {
+    await using harness = await Harness.start({ keepsState });
+    assertEquals(deserializeValue(success(await run(harness, LINES)).result), [!keepsState, false]);
+  }
+});
