@@ -78,9 +78,9 @@ const CLASSES: Readonly<Record<string, string>> = {
 };
 
 /**
- * Decodes a typed array of the family `dask`. It shares memory with `bytes` if they are their whole buffer.
+ * Decodes a typed array of the family `dask`.
  *
- * @param own Returns its memory.
+ * @param own Returns its memory. Default: that of `bytes` if they are their whole buffer, else a copy.
  * @throws {SerializationError} If JavaScript has no equivalent of Python's type.
  */
 export function typedArrayOf(

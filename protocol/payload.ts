@@ -157,7 +157,7 @@ export function joinBytes(parts: readonly Uint8Array[]): Uint8Array {
   return joined;
 }
 
-/** As {@linkcode ownBytes}, but shared memory is not copied: nobody may change it, or read past them. */
+/** As {@linkcode ownBytes}, but shared memory is not copied: nobody may change it, or read past `bytes`. */
 export function sharedBytes(bytes: Uint8Array): Uint8Array {
   return bytes.buffer instanceof SharedArrayBuffer && fillsBuffer(bytes) ? bytes : ownBytes(bytes);
 }

@@ -14,8 +14,11 @@ import { say } from "../../tools/run.ts";
 import { type Cluster, makeCertificates, printedBy, startCluster } from "../clusters.ts";
 import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";
 
-/** Idioms by their names in `client.ts` and `client.py`, each with how often it is done, and what it is. */
-const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] = [
+/** Its name in `client.ts` and `client.py`, how often it is done, and what it is. */
+type Idiom = readonly [name: string, count: number, what: string, memoryLimit?: string];
+
+/** One with a memory limit gets clusters of its own. */
+const IDIOMS: readonly Idiom[] = [
   ["results", 500, "results of 20 kB, each asked for by itself, at once"],
   ["limited", 2000, "such results, each with a time-out of its own"],
   ["scatter", 300, "numbers, each scattered by itself, at once"],
@@ -37,11 +40,11 @@ const IDIOMS: readonly (readonly [name: string, count: number, what: string])[] 
   ["actor", 500, "calls of an actor, one after the other"],
   ["weights", 100, "tasks that each fetch 1 MB from an actor, and send it as much"],
   ["run", 100, "calls of `client.run`, one after the other, after the first"],
-  ["arrays", 100, "arrays of 8 MB, each made, increased three times and added up; workers with 4 GiB"],
-  ["uneven", 100, "such arrays, whose lengths differ by up to 1 %"],
-  ["callbacks", 100, "such arrays of one length, here by `map` and `reduce` in place of loops"],
-  ["texts", 100, "texts of 8 MB, each made, put in capitals and measured; workers with 4 GiB"],
-  ["lines", 20, "such texts, each split into 100,000 lines, which are trimmed and counted"],
+  ["arrays", 100, "arrays of 8 MB, each made, increased three times and added up", "4GiB"],
+  ["uneven", 100, "such arrays, whose lengths differ by up to 1 %", "4GiB"],
+  ["callbacks", 100, "such arrays of one length, here by `map` and `reduce` in place of loops", "4GiB"],
+  ["texts", 100, "texts of 8 MB, each made, put in capitals and measured", "4GiB"],
+  ["lines", 20, "such texts, each split into 100,000 lines, which are trimmed and counted", "4GiB"],
   ["spill", 1200, "results of 1 MiB, most of them written to disk and read again"],
 ];
 
@@ -68,11 +71,10 @@ await using forAll = new AsyncDisposableStack();
 const small = await startBoth(forAll, "500MiB");
 
 const lines = ["| what | Python Dask | here | better by |", "|---|--:|--:|--:|"];
-for (const [name, count, what] of IDIOMS) {
+for (const [name, count, what, limit] of IDIOMS) {
   if (text["only"] !== undefined && text["only"] !== name) continue;
   await using forOne = new AsyncDisposableStack();
-  const needsMemory = ["arrays", "uneven", "callbacks", "texts", "lines"].includes(name);
-  const [theirs, ours] = needsMemory ? await startBoth(forOne, "4GiB") : small;
+  const [theirs, ours] = limit === undefined ? small : await startBoth(forOne, limit);
   const seconds = (cluster: Cluster, program: string) =>
     printedBy<number>({ command: [...cluster.clientCommand(`idioms/${program}`), name, String(count)] });
   const [dask, here]: [number[], number[]] = [[], []];
@@ -82,7 +84,8 @@ for (const [name, count, what] of IDIOMS) {
   }
   const times = [dask, here].map((all) => `${Math.round(1000 * quantile(all)).toLocaleString("en")} ms`);
   const gain = quantile(dask) / quantile(here);
-  const cells = [`${count.toLocaleString("en")} ${what}`, ...times, `${gain.toFixed(gain < 1 ? 2 : 1)}×`];
+  const title = `${count.toLocaleString("en")} ${what}${limit === undefined ? "" : `; limit ${limit}`}`;
+  const cells = [title, ...times, `${gain.toFixed(gain < 1 ? 2 : 1)}×`];
   lines.push(`| ${cells.join(" | ")} |`);
   say(lines.at(-1) ?? "");
 }

@@ -29,7 +29,7 @@ export function keepable(received: Serialized): Serialized { // hot: per result
 
 /**
  * A link takes a column of exactly 64 MiB for a shard, and reads the next one into the same buffer. Threads
- * share only whole buffers, so each gets its own here. Else both would be copied for each task.
+ * share only frames that fill their buffers, so each gets its own here. Else each task would copy both.
  */
 function apart(payload: Serialized): Serialized {
   const { header, frames } = payload;

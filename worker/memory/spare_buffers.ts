@@ -47,7 +47,7 @@ export class SpareBuffers {
 
   /**
    * Removes and returns a buffer for a result of about this size, if there is one. It may be a little too
-   * small: then the task's thread makes one with more room in its place.
+   * small. That tells the task's thread that sizes vary, so it makes one with room to spare in its place.
    */
   take(nbytes: number): Uint8Array | undefined {
     const best = bestFit(this.#buffers, nbytes);

@@ -67,7 +67,9 @@ function bufferFor(nbytes: number, clears: boolean): ArrayBufferLike | undefined
   for (const buffers of results) {
     const index = bestFit(buffers, nbytes);
     if (index < 0) continue;
-    return new Uint8Array(buffers.splice(index, 1)[0] as ArrayBuffer).fill(0, clears ? 0 : nbytes).buffer;
+    const [buffer] = buffers.splice(index, 1) as [ArrayBuffer];
+    new Uint8Array(buffer).fill(0, clears ? 0 : nbytes); // nothing overwrites what follows the array
+    return buffer;
   }
   const size = newSize(results.flat(), nbytes);
   return size > nbytes ? new ArrayBuffer(size) : undefined;

@@ -44,6 +44,8 @@ export class OutcomeBatch<Large> {
   /**
    * Adds the result of a task, whose function ended at `ended`. If its name or frames can't be packed, it
    * throws and adds nothing.
+   *
+   * @param textId Under which this thread keeps the result (`recent_texts.ts`); else empty.
    */
   // hot: per task
   success(job: Job, ended: number, stop: number, typename: string, result: Serialized, textId: string): void {

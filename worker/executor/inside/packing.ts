@@ -309,7 +309,10 @@ export function isShared(buffer: ArrayBufferLike): buffer is SharedArrayBuffer {
   return buffer instanceof SharedArrayBuffer;
 }
 
-/** Returns the memory of a large frame if threads share it; else a copy that they can share. */
+/**
+ * Returns the memory of a large frame if threads share it; else a copy that they can share. The frame is at
+ * its start. Bytes of an earlier result may follow.
+ */
 export function shared(frame: Uint8Array): SharedArrayBuffer {
   return isShared(frame.buffer) && fillsBuffer(frame) ? frame.buffer : sharedCopy(frame).buffer;
 }

@@ -14,14 +14,14 @@ const HEAP_PART = 1 / 8;
 
 /** The oldest first. A full collection of garbage frees them, except in the turn in which they were made. */
 const recent = new Map<string, WeakRef<{ text: string }>>();
-let count = 0;
+let lastId = 0;
 
 /** Keeps a text if there is room. Returns its id, which is never empty; else "". */
 export function keepText(text: string): string {
   const heap = getHeapStatistics();
   if (heap.used_heap_size > heap.heap_size_limit * HEAP_PART) return "";
   if (recent.size === COUNT_MAX) takeText(recent.keys().next().value as string);
-  const id = String(++count);
+  const id = String(++lastId);
   recent.set(id, new WeakRef({ text }));
   return id;
 }

@@ -16,7 +16,7 @@ import { bufferAt, isShared, type PackedBytes } from "./packing.ts";
 
 /** Whether a task that has returned `result` is known to refer to no memory of other results any more. */
 export function isSelfContained(job: Job, result: Serialized): boolean {
-  const isCopy = kindOf(result) === PayloadKind.plain;
+  const isCopy = kindOf(result) === PayloadKind.plain; // a large text is shared, but is no part of an operand
   if (!isCopy && result.frames.some(({ buffer }) => isShared(buffer))) return false;
   return job.lent === undefined || hasKeptNothing(job);
 }
@@ -26,7 +26,10 @@ export function hasKeptNothing({ fn, clientEnd }: Job): boolean {
   return clientEnd === undefined && fn?.isImmediate === true && changesNothing(fn.get());
 }
 
-/** Returns the buffers that a task has got for its result; undefined if nobody reuses memory for it. */
+/**
+ * Returns the buffers that a task has got for its result; undefined if nobody reuses memory for it. Each call
+ * returns all of them, so only one caller may write: `shareText` for a large text, else `intoSpares`.
+ */
 export function sparesOf({ task, batch }: Job): Uint8Array[] | undefined { // hot: per task
   const places = task.length > 7 ? task[7]?.spares : undefined;
   return places === undefined ? undefined : buffersAt(batch.bytes, places);
@@ -45,8 +48,8 @@ export function memoryFor(nbytes: number, spares: Uint8Array[]): Uint8Array {
 }
 
 /**
- * Returns a result whose large frames are copied to shared memory, to the spares as far as they fit. What an
- * encoder wrote of the given one must not be read afterwards.
+ * Returns a result whose large frames are copied to shared memory, to the spares as far as they fit. Do not
+ * read `result` afterwards: the encoder may reuse its first frame.
  */
 export function intoSpares(spares: Uint8Array[], result: Serialized): Serialized {
   const encoded = isTypedArray(result.header) ? undefined : result.frames[0]; // others are arrays of the task

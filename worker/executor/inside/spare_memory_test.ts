@@ -23,3 +23,9 @@ Deno.test("intoSpares gives no array of a task to the encoder", () => {
     assert(bufferOf(floats(1)) !== buffer, value.constructor.name);
   }
 });
+
+Deno.test("intoSpares keeps no buffer of more than 32 MiB for the encoder", () => {
+  const huge = serializeValue(new Array<number>(2 ** 22).fill(0.5));
+  intoSpares([], huge);
+  assert(bufferOf(floats(1)) !== huge.frames[0]?.buffer);
+});
