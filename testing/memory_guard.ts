@@ -25,6 +25,7 @@ export function guardWith(
     results: () => ({ nbytes: 0, mayLeave: false }),
     onScarce: () => {},
     trim: () => {},
+    onWait: () => {},
     onPause: () => {},
     ...parts,
   });

@@ -51,11 +51,17 @@ export class Operands {
     onRead: (values: Values | undefined) => void,
   ): Promise<void> {
     const held = await taken;
-    if (this.#awaited.get(execute.key) !== execute) return held[Symbol.dispose]();
+    if (this.#awaited.get(execute.key) !== execute) return this.#giveBack(held);
     this.#awaited.delete(execute.key);
     if (held.values.length === execute.dependencies.length) return onRead(this.#hold(execute, held));
-    held[Symbol.dispose]();
+    this.#giveBack(held);
     onRead(undefined);
+  }
+
+  /** Releases inputs that no task has seen. */
+  #giveBack(held: Held): void {
+    for (const [, value] of held.values) this.#store.recycler?.noteDone(value);
+    held[Symbol.dispose]();
   }
 
   #hold({ key, dependencies }: Execute, held: Held): Values {

@@ -114,7 +114,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #transfers: Transfers;
   readonly #heartbeats: Heartbeats;
   readonly #runThreads: RunThreads;
-  readonly #status = new Status((status) => this.#changeStatus(status));
+  readonly #status = new Status((status) => this.#tellStatus(status), (mayBegin) => this.#go(mayBegin));
   #closing: Promise<void> | undefined;
   /** Whether a client wants to know what tasks write to their console. */
   #isConsoleWanted = false;
@@ -429,6 +429,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       isBusy: () => Object.keys(this.#performer.executing()).length > 0,
       onScarce: () => [this.#executor, this.#actors].forEach((threads) => threads.collectGarbage()),
       onPause: (isPaused) => this.#status.setShort(isPaused),
+      onWait: (isWaiting) => this.#status.setWaiting(isWaiting),
     });
   }
 
@@ -467,10 +468,9 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   }
 
   /** Begins tasks, or no more of them, and says so. */
-  #changeStatus(status: WorkerStatus): void {
-    const op = status === "running" ? "unpause" : "pause";
+  #go(mayBegin: boolean): void {
+    const op = mayBegin ? "unpause" : "pause";
     this.#performer.handle([{ op, stimulus_id: this.#performer.stimulusId(op) }]);
-    this.#tellStatus(status);
   }
 
   /** A task has written to its console. */

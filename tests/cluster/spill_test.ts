@@ -53,9 +53,8 @@ Deno.test("a worker writes results to disk that memory has no room for, and give
   assertEquals([...Deno.readDirSync(`${folder}/dask-scratch-space`)], []);
 });
 
-Deno.test("a worker that can't read results from disk any more loses no others: they are computed again", async () => {
-  using log = new LogWatch();
-  await using stack = new AsyncDisposableStack();
+/** Starts a cluster whose worker keeps 1 MB of results in memory. */
+async function startWithLittleRoom(stack: AsyncDisposableStack, nthreads: number) {
   const localDirectory = await Deno.makeTempDir({ prefix: "dask-spill-" });
   stack.defer(() => Deno.remove(localDirectory, { recursive: true }));
   const scheduler = stack.use(await Scheduler.start({ host: "127.0.0.1", port: 0, protocol: "tcp" }));
@@ -64,8 +63,34 @@ Deno.test("a worker that can't read results from disk any more loses no others: 
   const settings = { [`${memory}.target`]: 0.01, [`${memory}.spill`]: false, [`${memory}.pause`]: false };
   const config = new Config().with(settings, "a test");
   stack.use(
-    await Worker.start(scheduler.address, { nthreads: 1, memoryLimit: "100MB", localDirectory, config }),
+    await Worker.start(scheduler.address, { nthreads, memoryLimit: "100MB", localDirectory, config }),
   );
+  return { client, localDirectory };
+}
+
+Deno.test("arrays stay as they were while tasks, the disk and a client take turns with their memory", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { client } = await startWithLittleRoom(stack, 2);
+  const make = (i: number) => new Int32Array(50_000 + 10 * i).fill(i);
+  const numbers = Array.from({ length: 40 }, (_, i) => i);
+  const rounds = [client.map(make, numbers)];
+  for (let round = 0; round < 4; round++) {
+    const last = rounds[round] ?? [];
+    rounds.push(client.map((array: Int32Array) => array.map((x) => x + 100), last));
+    const same = client.map((array: Int32Array) => array, last.slice(0, 10)); // these share memory
+    for (const arrays of await Promise.all([client.gather(last.slice(0, 20)), client.gather(same)])) {
+      assert(arrays.every((array, i) => array.every((x) => x === i + 100 * round)), `round ${round}`);
+    }
+  }
+  const sums = client.map((array: Int32Array) => array.reduce((sum, x) => sum + x, 0), rounds.flat());
+  const expected = rounds.flatMap((_, round) => numbers.map((i) => make(i).length * (i + 100 * round)));
+  assertEquals(await client.gather(sums), expected);
+});
+
+Deno.test("a worker that can't read results from disk any more loses no others: they are computed again", async () => {
+  using log = new LogWatch();
+  await using stack = new AsyncDisposableStack();
+  const { client, localDirectory } = await startWithLittleRoom(stack, 1);
   const kept = client.with({ pure: false }).submit(() => crypto.randomUUID());
   const id = await kept.result();
   const [fetched, operand] = ["fetched", "operand"].map((key) => client.with({ key }).submit(block, 7));

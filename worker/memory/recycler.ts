@@ -1,20 +1,21 @@
 /**
- * Gives the memory of released results to tasks, for their own results
+ * Gives the memory of results that were released or written to disk to tasks and to reads, for new results
  * (`docs/decisions/0147-memory-of-arrays-is-reused.md`).
  *
- * Whoever still read that memory would get wrong numbers. So each reader of a result is counted, and only a
- * task that is known to have kept nothing of it is taken off again. All other results become garbage.
+ * Whoever still read that memory would get wrong numbers. So each reader of a result is counted, and only the
+ * disk, or a task that is known to have kept nothing of it, is taken off again. Other results become garbage.
  *
  * @module
  */
 
+import { newSize } from "../../internal/buffer_sizes.ts";
 import type { Clock } from "../../internal/clock.ts";
 import { KeyTable } from "../../internal/key_table.ts";
-import { noteDropped, RECYCLED_BYTES_MIN } from "../../internal/shared_memory.ts";
+import { noteDropped, RECYCLED_BYTES_MIN, sharedMemory } from "../../internal/shared_memory.ts";
 import { sum } from "../../internal/sum.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
-import { SpareBuffers } from "./spare_buffers.ts";
+import { SpareBuffers, type SpareCounts } from "./spare_buffers.ts";
 
 /** Maximum number of functions of which sizes of results are remembered. */
 const FUNCTIONS_MAX = 256;
@@ -46,14 +47,33 @@ export class Recycler {
     this.#room = mostBytes;
   }
 
-  /** Bytes that {@linkcode Recycler.clear} would give up. */
-  get spareBytes(): number {
-    return this.#spares.nbytes;
+  /** The buffers that {@linkcode Recycler.clear} would give up. */
+  get spares(): SpareCounts {
+    return this.#spares;
   }
 
   /** The store hands a result to anybody: a task, a link or the disk. */
   noteReader(value: Serialized): void { // hot: per input
     this.#count(value, 1);
+  }
+
+  /** One who got a result reads it no more, and has handed it to nobody. */
+  noteDone(value: Serialized): void {
+    this.#count(value, -1);
+  }
+
+  /** Returns shared memory for a frame that is read from disk. It may have bytes of an earlier result. */
+  memoryFor(nbytes: number): Uint8Array {
+    const spare = nbytes < RECYCLED_BYTES_MIN ? undefined : this.#spares.take(nbytes);
+    if (spare === undefined) return sharedMemory(nbytes);
+    if (spare.length >= nbytes) return spare.subarray(0, nbytes);
+    noteDropped(spare.length);
+    return sharedMemory(newSize([spare], nbytes)).subarray(0, nbytes);
+  }
+
+  /** A result was read from disk into memory of its own, for so many who have waited for it. */
+  noteReadBack(value: Serialized, readers: number): void {
+    if (value.nbytes >= RECYCLED_BYTES_MIN) this.#readers.set(value, readers);
   }
 
   /** A result has left the store's memory. */

@@ -4,9 +4,12 @@ import { sharedMemory } from "../../internal/shared_memory.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import { bytesPayload } from "../../protocol/values.ts";
 import { ManualClock } from "../../testing/manual_clock.ts";
+import { Operands } from "../operands.ts";
+import type { Execute } from "../state/instruction.ts";
 import { MemoryStore } from "./memory_store.ts";
 import { Recycler } from "./recycler.ts";
 import { SpareBuffers } from "./spare_buffers.ts";
+import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import type { Held, Store } from "./store.ts";
 
@@ -56,6 +59,66 @@ Deno.test("Recycler reuses a result only if all who got it are known to have kep
 
 Deno.test("Recycler does not reuse a result that is being written to disk", () => {
   assert(!isReused(spilling, (store) => store.evict(SIZE)));
+});
+
+/** Returns a store whose only result, X, is on disk, and the memory that it had. */
+async function withSpilled(stack: AsyncDisposableStack) {
+  const parent = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
+  const [scope, clock] = [new Scope(), new ManualClock()];
+  const recycler = new Recycler(clock, Infinity);
+  const parts = { openFolder: () => SpillFolder.create(parent), recycler, scope, clock, onLost() {} };
+  const store = stack.use(new SpillingStore({ ...parts, target: 1e9, maxSpill: 1e9 }));
+  stack.use(scope);
+  const memory = sharedMemory(SIZE + 8).fill(1);
+  const result = bytesPayload(memory.subarray(0, SIZE));
+  recycler.learn(MAKE, result);
+  recycler.begin(X, MAKE, []);
+  recycler.end(X, result);
+  store.lowerTarget(0);
+  store.set(X, result);
+  await scope.idle();
+  store.lowerTarget(Infinity);
+  return { store, recycler, scope, memory };
+}
+
+Deno.test("Recycler gives the memory of a result that is on disk to a read", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { store, memory } = await withSpilled(stack);
+  memory.fill(9);
+  const frame = (await store.take([X])).values[0]?.[1].frames[0];
+  assert(frame?.buffer === memory.buffer);
+  assertEquals([frame.length, [...new Set(frame)]], [SIZE, [1]]);
+});
+
+Deno.test("Recycler reuses a result that was read back only when all who waited for it are done", async () => {
+  for (const [target, done, isSpare] of [[1e9, 2, true], [1e9, 1, false], [0, 0, false]] as const) {
+    await using stack = new AsyncDisposableStack();
+    const { store, recycler } = await withSpilled(stack);
+    store.lowerTarget(target);
+    for (const { values } of (await Promise.all([store.take([X]), store.take([X])])).slice(0, done)) {
+      recycler.begin(Y, USE, values);
+      recycler.end(Y, SMALL);
+    }
+    store.evict(SIZE);
+    assertEquals([store.nbytes.memory, recycler.spares.nbytes > 0], [0, isSpare], `${done} are done`);
+  }
+});
+
+Deno.test("Recycler reuses a result that was read for a task that was withdrawn meanwhile", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { store, recycler, scope, memory } = await withSpilled(stack);
+  const operands = new Operands(store, scope);
+  operands.take({ key: Y, dependencies: [X] } as unknown as Execute, () => {});
+  operands.withdraw(Y);
+  await scope.idle();
+  store.evict(SIZE);
+  assertEquals(recycler.spares.nbytes, memory.length);
+});
+
+Deno.test("Recycler makes memory with room to spare for a read that a buffer is a little too small for", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { length, buffer } = (await withSpilled(stack)).recycler.memoryFor(SIZE + 16);
+  assertEquals([length, buffer.byteLength], [SIZE + 16, (SIZE + 16) * 17 / 16]);
 });
 
 Deno.test("Recycler gives tasks no more buffers while those that they have reach its limit", () => {

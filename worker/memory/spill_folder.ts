@@ -9,32 +9,53 @@ import { getLogger } from "../../config/logging.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { sharedMemory } from "../../internal/shared_memory.ts";
 import { pauseIfBusy } from "../../internal/turns.ts";
-import { COMPRESS_MIN_BYTES, type Compression } from "../../protocol/compression.ts";
+import { COMPRESS_MIN_BYTES, type Compression, maybeCompress } from "../../protocol/compression.ts";
 import { BIG_FRAME_BYTES } from "../../protocol/frames.ts";
+import { lz4DecompressInto } from "../../protocol/lz4.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/serialized.ts";
-import { packSlice, slicesOf, unpackSlice } from "./packed_slices.ts";
 import { makeWorkFolder, type WorkFolder } from "./work_space.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
 /** Bytes that are written, read and summed at once, so that others have their turn in between. */
 const SLICE = 4 << 20;
+/** Bytes that are compressed at once, which takes a few milliseconds. */
+const COMPRESSED_SLICE = 1 << 20;
 
 /** Bytes that small results are gathered to before they are written. */
 const GATHERED = 1 << 20;
+/** To copy more bytes takes longer than a write of their own. */
+const GATHERED_SLICE_MAX = GATHERED / 2;
+
+/** How a result is read. */
+export interface ReadOptions {
+  /** It takes no memory before this has settled. */
+  readonly room?: Promise<void> | undefined;
+  /** Gives the shared memory for large frames. Default: it is new. */
+  readonly memory?: { memoryFor(nbytes: number): Uint8Array } | undefined;
+}
 
 /** A result on disk. */
 export interface Spilled {
   /** Bytes of its frames. */
   readonly nbytes: number;
   /**
-   * Reads it, but takes no memory before `room` has settled.
+   * Reads it.
    *
    * @throws {Error} If the file can't be read, or was changed.
    */
-  read(room?: Promise<void>): Promise<Serialized>;
+  read(options?: ReadOptions): Promise<Serialized>;
   /** Gives up its place. Whoever reads it gets it nevertheless. */
   free(): void;
+}
+
+/** Where a result is in its file. The file has nothing but the slices of frames. */
+interface Extent {
+  readonly offset: number;
+  /** CRC-32 of all frames. */
+  readonly sum: number;
+  /** Bytes of each slice in the file, fewer than it has if it is compressed; undefined if none is. */
+  readonly sizes: readonly number[] | undefined;
 }
 
 /** Writes results to files, several to one. A file is removed with its last result. */
@@ -71,48 +92,40 @@ export class SpillFolder implements AsyncDisposable {
   /** Writes results to one file. Either all of them are written, or none. */
   async write(values: readonly Serialized[]): Promise<Spilled[]> {
     const path = `${this.path}/${this.#files++}`;
-    const sums: number[] = [];
-    const sizes: number[] = [];
+    const extents: Extent[] = [];
+    let end = 0;
     try {
       using file = await Deno.open(path, { createNew: true, write: true, mode: 0o600 });
       const buffer = new WriteBuffer(file);
       for (const { frames, nbytes } of values) {
-        const isPacked = this.#isPacked(nbytes);
-        let [sum, size] = [0, 0];
-        for (const frame of frames) {
-          for (const slice of slicesOf(frame, isPacked ? undefined : SLICE)) {
-            sum = crc32(slice, sum);
-            const parts = isPacked ? packSlice(slice, this.#compression) : [slice];
-            for (const part of parts) {
-              size += part.byteLength;
-              if (!buffer.add(part)) await buffer.write(part);
-            }
-            if (isPacked) await pauseIfBusy("go on");
-          }
+        const compression = nbytes < COMPRESS_MIN_BYTES ? null : this.#compression;
+        const offset = end;
+        const sizes: number[] = [];
+        let sum = 0;
+        for (const slice of slicesOf(frames, compression === null ? SLICE : COMPRESSED_SLICE)) {
+          sum = crc32(slice, sum);
+          const bytes = maybeCompress(slice, compression) ?? slice;
+          sizes.push(bytes.length);
+          end += bytes.length;
+          if (!buffer.add(bytes)) await buffer.write(bytes);
+          if (compression !== null) await pauseIfBusy("go on");
         }
-        sums.push(sum);
-        sizes.push(size);
+        // A copy of the list has no room for more.
+        extents.push({ offset, sum, sizes: end - offset < nbytes ? sizes.slice() : undefined });
       }
       await buffer.write();
     } catch (error) {
       await Deno.remove(path).catch(() => {}); // what matters is why it could not be written
       throw error;
     }
-    let offset = 0;
-    const file = new SpillFile(path, values.length, (nbytes) => this.#remove(path, nbytes));
-    const spilled = values.map((value, i) => {
-      const result = new SpilledResult(file, value, offset, sums[i] ?? 0, this.#isPacked(value.nbytes));
-      offset += sizes[i] ?? 0;
-      return result;
-    });
-    file.nbytes = offset;
-    this.#nbytes += offset;
-    return spilled;
+    this.#nbytes += end;
+    const file = this.#fileOf(path, values.length, end);
+    return values.map((value, i) => new SpilledResult(file, value, extents[i] as Extent));
   }
 
-  /** Small results stay as they are. */
-  #isPacked(nbytes: number): boolean {
-    return this.#compression !== null && nbytes >= COMPRESS_MIN_BYTES;
+  /** Apart from `write`, whose variables its callback would keep. */
+  #fileOf(path: string, results: number, nbytes: number): SpillFile {
+    return new SpillFile(path, results, () => this.#remove(path, nbytes));
   }
 
   #remove(path: string, nbytes: number): void {
@@ -130,27 +143,33 @@ export class SpillFolder implements AsyncDisposable {
   }
 }
 
+function* slicesOf(frames: readonly Uint8Array[], size: number): Generator<Uint8Array, void, undefined> {
+  for (const frame of frames) {
+    for (let from = 0; from < frame.length; from += size) yield frame.subarray(from, from + size);
+  }
+}
+
 /** Gathers small slices, as each write takes the time of many of them. */
 class WriteBuffer {
   readonly #file: Deno.FsFile;
-  readonly #bytes = new Uint8Array(GATHERED);
+  #bytes: Uint8Array | undefined;
   #used = 0;
 
   constructor(file: Deno.FsFile) {
     this.#file = file;
   }
 
-  /** Takes a copy of a slice, if there is room for it. */
+  /** Takes a copy of a slice, if it is small, and there is room for it. */
   add(slice: Uint8Array): boolean {
-    if (this.#used + slice.byteLength > GATHERED) return false;
-    this.#bytes.set(slice, this.#used);
+    if (slice.byteLength > Math.min(GATHERED - this.#used, GATHERED_SLICE_MAX)) return false;
+    (this.#bytes ??= new Uint8Array(GATHERED)).set(slice, this.#used);
     this.#used += slice.byteLength;
     return true;
   }
 
   /** Writes what was gathered, and `slice` after that. */
   async write(slice?: Uint8Array): Promise<void> {
-    await writeAll(this.#file, this.#bytes.subarray(0, this.#used));
+    if (this.#bytes !== undefined) await writeAll(this.#file, this.#bytes.subarray(0, this.#used));
     this.#used = 0;
     if (slice !== undefined && !this.add(slice)) await writeAll(this.#file, slice);
   }
@@ -160,41 +179,35 @@ async function writeAll(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {
   for (let done = 0; done < bytes.byteLength;) done += await file.write(bytes.subarray(done));
 }
 
-/** A result in a file. There can be very many, so each is only one object, or two. */
-class SpilledResult implements Spilled {
+/** A result in a file. There can be very many, so a small one is only one object. */
+class SpilledResult implements Spilled, Extent {
   readonly #file: SpillFile;
   readonly #header: SerializedHeader;
-  readonly #offset: number;
-  /** CRC-32 of all frames. */
-  readonly #sum: number;
   /** Bytes of each frame, if there are several. */
   readonly #lengths: readonly number[] | undefined;
-  /** Whether it is compressed, as far as that made it smaller. */
-  readonly #isPacked: boolean;
   readonly nbytes: number;
+  readonly offset: number;
+  readonly sum: number;
+  readonly sizes: Extent["sizes"];
 
-  constructor(
-    file: SpillFile,
-    { header, frames, nbytes }: Serialized,
-    offset: number,
-    sum: number,
-    isPacked: boolean,
-  ) {
-    this.#isPacked = isPacked;
+  constructor(file: SpillFile, { header, frames, nbytes }: Serialized, { offset, sum, sizes }: Extent) {
     this.#file = file;
     this.#header = header;
-    this.#offset = offset;
-    this.#sum = sum;
     this.#lengths = frames.length === 1 ? undefined : frames.map(({ byteLength }) => byteLength);
     this.nbytes = nbytes;
+    this.offset = offset;
+    this.sum = sum;
+    this.sizes = sizes;
   }
 
-  async read(room?: Promise<void>): Promise<Serialized> {
-    const lengths = this.#lengths ?? [this.nbytes];
-    return new Serialized(
-      this.#header,
-      await this.#file.read(this.#offset, lengths, this.#sum, this.#isPacked, room),
-    );
+  read({ room, memory = { memoryFor: sharedMemory } }: ReadOptions = {}): Promise<Serialized> {
+    return this.#file.read(room, async (file) => {
+      // Shared, or each task that takes it would need a copy.
+      const frames = (this.#lengths ?? [this.nbytes])
+        .map((length) => length >= BIG_FRAME_BYTES ? memory.memoryFor(length) : new Uint8Array(length));
+      await readFrames(file, this, frames);
+      return new Serialized(this.#header, frames);
+    });
   }
 
   free(): void {
@@ -205,9 +218,7 @@ class SpilledResult implements Spilled {
 /** A file with several results. */
 class SpillFile {
   readonly #path: string;
-  readonly #onUnused: (nbytes: number) => void;
-  /** Bytes of all results. */
-  nbytes = 0;
+  readonly #onUnused: () => void;
   /** Number of results that are needed, and of those that are being read. */
   #uses: number;
   /** Number of reads that wait or go on, and the last of them. */
@@ -216,27 +227,21 @@ class SpillFile {
   /** Open while there are reads. */
   #handle: Deno.FsFile | undefined;
 
-  constructor(path: string, results: number, onUnused: (nbytes: number) => void) {
+  constructor(path: string, results: number, onUnused: () => void) {
     this.#path = path;
     this.#uses = results;
     this.#onUnused = onUnused;
   }
 
   free(): void {
-    if (--this.#uses === 0) this.#onUnused(this.nbytes);
+    if (--this.#uses === 0) this.#onUnused();
   }
 
   /** Reads go one after the other, by one handle, which is closed behind the last of them. */
-  async read(
-    offset: number,
-    lengths: readonly number[],
-    sum: number,
-    isPacked: boolean,
-    room: Promise<void> | undefined,
-  ): Promise<Uint8Array[]> {
+  async read<T>(room: Promise<void> | undefined, from: (file: Deno.FsFile) => Promise<T>): Promise<T> {
     this.#uses++;
     this.#reads++;
-    const reading = this.#last.then(() => room).then(() => this.#read(offset, lengths, sum, isPacked));
+    const reading = this.#last.then(() => room).then(() => this.#read(from));
     this.#last = reading.then(() => {}, () => {}); // without the bytes, which would stay as long as the file
     try {
       return await reading;
@@ -247,31 +252,11 @@ class SpillFile {
     }
   }
 
-  async #read(
-    offset: number,
-    lengths: readonly number[],
-    sum: number,
-    isPacked: boolean,
-  ): Promise<Uint8Array[]> {
+  async #read<T>(from: (file: Deno.FsFile) => Promise<T>): Promise<T> {
     try {
       // What the system has in memory is there at once, so that reads would keep all else waiting.
       await pauseIfBusy("go on");
-      const file = this.#handle ??= await Deno.open(this.#path);
-      await file.seek(offset, Deno.SeekMode.Start);
-      let found = 0;
-      const frames: Uint8Array[] = [];
-      for (const length of lengths) {
-        // Shared, or each task that takes it would need a copy.
-        const frame = length >= BIG_FRAME_BYTES ? sharedMemory(length) : new Uint8Array(length);
-        for (const slice of slicesOf(frame, isPacked ? undefined : SLICE)) {
-          if (isPacked) await unpackSlice(slice, (bytes) => fill(file, bytes));
-          else await fill(file, slice);
-          found = crc32(slice, found);
-        }
-        frames.push(frame);
-      }
-      if (found !== sum) throw new Error("its content has changed");
-      return frames;
+      return await from(this.#handle ??= await Deno.open(this.#path));
     } finally {
       if (--this.#reads === 0) {
         this.#handle?.close();
@@ -279,6 +264,21 @@ class SpillFile {
       }
     }
   }
+}
+
+/** Overwrites frames that have the lengths of those in the file. */
+async function readFrames(file: Deno.FsFile, extent: Extent, frames: readonly Uint8Array[]): Promise<void> {
+  file.seekSync(extent.offset, Deno.SeekMode.Start); // it does not wait for the disk
+  const sizes = extent.sizes?.values();
+  let sum = 0;
+  for (const slice of slicesOf(frames, sizes === undefined ? SLICE : COMPRESSED_SLICE)) {
+    const size = sizes?.next().value ?? slice.length;
+    const bytes = size < slice.length ? new Uint8Array(size) : slice;
+    await fill(file, bytes);
+    if (bytes !== slice) lz4DecompressInto(bytes, slice);
+    sum = crc32(slice, sum);
+  }
+  if (sum !== extent.sum) throw new Error("its content has changed");
 }
 
 async function fill(file: Deno.FsFile, bytes: Uint8Array): Promise<void> {

@@ -61,6 +61,14 @@ export interface SpillingStoreParts {
   readonly onLost: (key: Key) => void;
 }
 
+/** A result that is being read from disk. */
+interface Reading {
+  /** Undefined if it is lost. */
+  readonly result: Promise<Serialized | undefined>;
+  /** How often it was asked for. */
+  takers: number;
+}
+
 /** Keeps results in memory up to a number of bytes, and the others on disk. */
 export class SpillingStore implements Store {
   /** See {@linkcode Store.recycler}. */
@@ -76,7 +84,7 @@ export class SpillingStore implements Store {
   /** Results that are in both places. */
   readonly #readBack = new KeyTable<Key, Serialized>();
   /** Results that are being read. */
-  readonly #reading = new TextMap<Key, Promise<Serialized | undefined>>();
+  readonly #reading = new TextMap<Key, Reading>();
   /** See {@linkcode Store.traffic}. */
   readonly traffic: { readonly written: Traffic; readonly read: Traffic } = {
     written: { bytes: 0, count: 0, seconds: 0 },
@@ -84,6 +92,8 @@ export class SpillingStore implements Store {
   };
   #memory = 0;
   #disk = 0;
+  /** Bytes of results that stay in memory now. */
+  #target: number;
   /** Bytes that are to leave memory although there are no more than `target`. */
   #excess = 0;
   #isWriting = false;
@@ -95,6 +105,7 @@ export class SpillingStore implements Store {
   /** Creates an empty store. */
   constructor(parts: SpillingStoreParts) {
     this.#parts = parts;
+    this.#target = parts.target;
     this.recycler = parts.recycler;
     this.#retries = new ReadRetries(parts.clock, parts.scope.signal);
   }
@@ -107,6 +118,16 @@ export class SpillingStore implements Store {
   /** Whether there are results in memory that are large enough for the disk. */
   get mayEvict(): boolean {
     return this.#large.size > 0;
+  }
+
+  /** Whether results are on their way to disk. */
+  get isWriting(): boolean {
+    return this.#isWriting;
+  }
+
+  /** Keeps fewer bytes in memory than it was made for, from the next result on. `Infinity` ends that. */
+  lowerTarget(nbytes: number): void {
+    this.#target = Math.min(nbytes, this.#parts.target);
   }
 
   /** See {@linkcode Store.size}. */
@@ -141,7 +162,7 @@ export class SpillingStore implements Store {
     this.delete(key);
     (value.nbytes < SMALLEST ? this.#small : this.#large).set(key, value);
     this.#memory += value.nbytes;
-    if (this.#memory > this.#parts.target) this.evict(0);
+    if (this.#memory > this.#target) this.evict(0);
   }
 
   /** See {@linkcode Store.catchUp}. */
@@ -161,7 +182,7 @@ export class SpillingStore implements Store {
 
   /** Bytes that have yet to leave memory. */
   get #backlog(): number {
-    return Math.max(this.#memory - this.#parts.target, this.#excess);
+    return Math.max(this.#memory - this.#target, this.#excess);
   }
 
   /** See {@linkcode Store.delete}. */
@@ -208,7 +229,7 @@ export class SpillingStore implements Store {
   #use(key: Key): Serialized | undefined {
     const value = this.#large.get(key);
     // The order matters only if some have to leave soon.
-    if (value !== undefined && 2 * this.#memory > this.#parts.target) {
+    if (value !== undefined && 2 * this.#memory > this.#target) {
       this.#large.delete(key);
       this.#large.set(key, value);
     }
@@ -220,27 +241,32 @@ export class SpillingStore implements Store {
     const spilled = this.#spilled.get(key);
     if (spilled === undefined) return undefined;
     const known = this.#reading.get(key);
-    if (known !== undefined) return known;
+    if (known !== undefined) {
+      known.takers++;
+      return known.result;
+    }
     const begun = this.#parts.clock.now();
-    const read = () =>
-      this.#parts.gate?.()?.pass(spilled.nbytes, (room) => spilled.read(room)) ?? spilled.read();
+    const readWith = (room?: Promise<void>) => spilled.read({ room, memory: this.recycler });
+    const read = () => this.#parts.gate?.()?.pass(spilled.nbytes, readWith) ?? readWith();
     const isKept = () => this.#spilled.get(key) === spilled; // else its file may be gone
-    const reading = this.#retries.run(read, isKept).then((value) => {
+    const result = this.#retries.run(read, isKept).then((value) => {
       this.#count(this.traffic.read, [value], begun);
       if (this.#reading.get(key) !== reading) return value; // deleted meanwhile
       this.#reading.delete(key);
+      this.recycler?.noteReadBack(value, reading.takers); // before it can leave again
       this.#large.set(key, value);
       this.#readBack.set(key, value);
       this.#memory += value.nbytes;
       this.#disk -= value.nbytes;
-      if (this.#memory > this.#parts.target) this.evict(0);
+      if (this.#memory > this.#target) this.evict(0);
       return value;
     }).catch((error) => {
       if (this.#reading.get(key) === reading) this.#lose(key, error);
       return undefined;
     });
+    const reading: Reading = { result, takers: 1 };
     this.#reading.set(key, reading);
-    return reading;
+    return result;
   }
 
   #lose(key: Key, error: unknown): void {
@@ -271,7 +297,7 @@ export class SpillingStore implements Store {
   /** While nothing can be written, those results can still leave that were read from the disk. */
   #dropWritten(): void {
     for (const [key, value] of this.#readBack) {
-      if (this.#memory <= this.#parts.target && this.#excess === 0) break;
+      if (this.#memory <= this.#target && this.#excess === 0) break;
       assert(this.#large.has(key), "A result was read back, and is not in memory");
       this.#drop(key, value);
     }
@@ -337,6 +363,7 @@ export class SpillingStore implements Store {
     for (const [i, [key, value]] of batch.entries()) {
       const spilled = written[i];
       assert(spilled !== undefined, "A result was written, and is nowhere");
+      this.recycler?.noteDone(value);
       if (this.#large.get(key) === value) {
         this.#spilled.set(key, spilled);
         this.#drop(key, value);

@@ -135,20 +135,21 @@ export class WorkerMemory implements AsyncDisposable {
 
   /** Begins to look at the process. */
   watch(
-    { hasNanny, ...does }: Pick<MemoryGuardParts, "used" | "isBusy" | "onScarce" | "onPause"> & {
+    { hasNanny, ...does }: Pick<MemoryGuardParts, "used" | "isBusy" | "onScarce" | "onPause" | "onWait"> & {
       readonly hasNanny: boolean;
     },
   ): void {
     const { store, limit } = this;
     const terminate = hasNanny ? this.#settings.terminate : Infinity;
     if (limit === 0) return;
+    const spilling = store instanceof SpillingStore ? store : undefined;
     this.#guard = new MemoryGuard({
       clock: this.#clock,
       limit,
       thresholds: { ...this.#settings, terminate },
       intervalMs: this.#settings.intervalMs,
       ...does,
-      dropped: () => droppedBytes() + (store.recycler?.spareBytes ?? 0),
+      dropped: () => droppedBytes() + (store.recycler?.spares.nbytes ?? 0),
       collect: (isPaused) => {
         store.recycler?.clear();
         makeRoom(isPaused);
@@ -156,9 +157,10 @@ export class WorkerMemory implements AsyncDisposable {
       trim: (room) => this.#trimmer.trim(room),
       results: () => {
         const nbytes = store.nbytes.memory;
-        return { nbytes, mayLeave: store instanceof SpillingStore ? store.mayEvict : nbytes > 0 };
+        return { nbytes, mayLeave: spilling?.mayEvict ?? nbytes > 0 };
       },
-      evict: store instanceof SpillingStore ? (nbytes) => store.evict(nbytes) : undefined,
+      evict: spilling && ((nbytes) => spilling.evict(nbytes)),
+      store: spilling,
     });
   }
 

@@ -76,7 +76,7 @@ async function pauses(used: number, hasNanny: boolean, terminate = SETTINGS.term
     await using memory = await WorkerMemory.open({ ...SETTINGS, terminate, directory }, 1, clock);
     memory.store.set("a" as Key, new Serialized({}, [new Uint8Array(8)]));
     const onPause = (isPaused: boolean) => seen.push(isPaused);
-    memory.watch({ hasNanny, used: () => used, isBusy: () => false, onScarce: () => {}, onPause });
+    memory.watch({ hasNanny, used: () => used, isBusy: () => false, onScarce() {}, onWait() {}, onPause });
     for (let i = 0; i < 100; i++) for (const look of looks) look();
   }
   await Deno.remove(directory, { recursive: true });
@@ -107,7 +107,14 @@ Deno.test("WorkerMemory reads results from disk when there is room, also those t
       while (store.nbytes.memory > 0) await systemClock.sleep(1);
     }
     let used = 700_000;
-    memory.watch({ hasNanny: true, used: () => used, isBusy: () => true, onScarce() {}, onPause() {} });
+    memory.watch({
+      hasNanny: true,
+      used: () => used,
+      isBusy: () => true,
+      onScarce() {},
+      onWait() {},
+      onPause() {},
+    });
     const [first, second] = [store.take([early]), store.take([late])];
     used = 850_000;
     store.delete(late);
