@@ -114,7 +114,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #transfers: Transfers;
   readonly #heartbeats: Heartbeats;
   readonly #runThreads: RunThreads;
-  readonly #status = new Status((status) => this.#tellStatus(status), (mayBegin) => this.#go(mayBegin));
+  readonly #status = new Status((status) => this.#tellStatus(status), (may) => this.#allowTasks(may));
   #closing: Promise<void> | undefined;
   /** Whether a client wants to know what tasks write to their console. */
   #isConsoleWanted = false;
@@ -467,8 +467,8 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#stream.send({ op: "worker-status-change", status, stimulus_id });
   }
 
-  /** Begins tasks, or no more of them, and says so. */
-  #go(mayBegin: boolean): void {
+  /** Lets tasks begin, or stops that. */
+  #allowTasks(mayBegin: boolean): void {
     const op = mayBegin ? "unpause" : "pause";
     this.#performer.handle([{ op, stimulus_id: this.#performer.stimulusId(op) }]);
   }

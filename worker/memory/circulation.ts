@@ -1,7 +1,7 @@
 /**
  * Memory *circulates* while results go to disk, and new ones get their buffers
- * (`docs/decisions/0157-memory-circulates.md`). The process then keeps its size without collections of
- * garbage, which would take those buffers away.
+ * (`docs/decisions/0157-memory-circulates.md`). The process then keeps its size with few collections of
+ * garbage, each of which takes those buffers away.
  *
  * @module
  */
@@ -12,8 +12,10 @@ import type { MemoryThresholds } from "./memory_pressure.ts";
 const LASTING_LOOKS = 10;
 /** Maximum number of looks between two collections: nobody knows what garbage tasks have left. */
 const UNCOLLECTED_LOOKS_MAX = 30;
+/** After so many looks without reuse, garbage is collected as usual: the next task may need the room. */
+const UNUSED_LOOKS_MAX = 3;
 /** Part of the limit that must be left for results. With less, each new one would go to disk. */
-const RESULTS_SHARE_MIN = 0.15;
+const RESULTS_SHARE_MIN = 0.2;
 
 /** Bytes of a worker at one look. */
 export interface MemoryUse {
@@ -55,8 +57,9 @@ export class Circulation {
   }
 
   /** Whether scarce memory is no reason to collect garbage now. */
-  get savesCollection(): boolean {
-    return this.isOn && this.#looksSince.collection < UNCOLLECTED_LOOKS_MAX;
+  get skipsCollection(): boolean {
+    const { reuse, collection } = this.#looksSince;
+    return this.isOn && reuse < UNUSED_LOOKS_MAX && collection < UNCOLLECTED_LOOKS_MAX;
   }
 
   /**
@@ -77,7 +80,8 @@ export class Circulation {
     since.collection++;
     this.#reused = reused;
     const unmanaged = Math.max(used - results - spares - garbage, 0);
-    const room = this.#limit * Math.min(target, spill) - unmanaged;
+    // A worker whose memory does not circulate swings between these two. With less, more would go to disk.
+    const room = (this.#limit * Math.min(target, spill) + this.#limit * spill) / 2 - unmanaged;
     const isRecent = Math.max(since.scarce, since.reuse) < LASTING_LOOKS;
     const isMostlyReused = garbage <= spares + reused - this.#reusedAtCollection;
     this.#target = isRecent && isMostlyReused && room >= this.#limit * RESULTS_SHARE_MIN ? room : Infinity;

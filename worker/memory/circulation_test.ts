@@ -10,7 +10,7 @@ function circulating(thresholds = THRESHOLDS) {
   let [now, target, tick] = [USUAL, NaN, () => {}];
   const seen: string[] = [];
   const spares = { nbytes: 0, taken: 0 };
-  const store = { recycler: { spares }, isWriting: true, lowerTarget: (nbytes: number) => target = nbytes };
+  const store = { recycler: { spares }, isWriting: true, capTarget: (nbytes: number) => target = nbytes };
   const clock: Clock = { ...systemClock, every: (_ms, callback) => (tick = callback, () => {}) };
   const guard = guardWith({
     clock,
@@ -33,7 +33,7 @@ function circulating(thresholds = THRESHOLDS) {
     }
     return [target, ...seen.splice(0)];
   };
-  assertEquals(look(), [400, "collect"]);
+  assertEquals(look(), [450, "collect"]);
   return { look, reads: guard.reads, [Symbol.dispose]: () => guard[Symbol.dispose]() };
 }
 
@@ -41,14 +41,20 @@ const BEHIND = { results: 560, spares: 0 };
 
 Deno.test("While memory circulates, garbage is collected only at every thirtieth look", () => {
   using worker = circulating();
-  assertEquals(worker.look({}, 29), [400]);
-  assertEquals(worker.look(), [400, "collect"]);
+  assertEquals(worker.look({}, 29), [450]);
+  assertEquals(worker.look(), [450, "collect"]);
+});
+
+Deno.test("Spare buffers are collected soon after the last was taken, to make room for other work", () => {
+  using worker = circulating();
+  assertEquals(worker.look({ taken: 0 }, 2), [450]);
+  assertEquals(worker.look({ taken: 0 }), [450, "collect"]);
 });
 
 Deno.test("Memory stops circulating if it is ample, not reused, mostly garbage, or needed for other things", () => {
   const cases = [
     [{ spares: 0 }, 10, []],
-    [{ taken: 0 }, 10, ["collect"]],
+    [{ taken: 0, results: 500, spares: 10 }, 10, ["collect"]],
     [{ spares: 0, garbage: 150 }, 1, ["collect"]],
     [{ unmanaged: 500, results: 100 }, 1, ["collect"]],
   ] as const;
@@ -60,23 +66,23 @@ Deno.test("Memory stops circulating if it is ample, not reused, mostly garbage, 
 
 Deno.test("While memory circulates, tasks and reads wait for a disk that is behind, without a collection", async () => {
   using worker = circulating();
-  assertEquals(worker.look(BEHIND), [400, "wait"]);
+  assertEquals(worker.look(BEHIND), [450, "wait"]);
   const reading = worker.reads.pass(1, (room) => Promise.race([room, "waits"]));
-  assertEquals(worker.look(), [400, "go on"]);
+  assertEquals(worker.look(), [450, "go on"]);
   assertEquals(await reading, "waits");
 });
 
 Deno.test("Nobody waits for a disk that takes nothing, or in a worker that is never to pause", () => {
   for (const [pause, isWriting] of [[0.8, false], [Infinity, true]] as const) {
     using worker = circulating({ ...THRESHOLDS, pause });
-    assertEquals(worker.look({ ...BEHIND, isWriting }), [400]);
+    assertEquals(worker.look({ ...BEHIND, isWriting }), [450]);
   }
 });
 
 Deno.test("A process that is too large halts and collects though memory circulates; if that lasts, it pauses", () => {
   using worker = circulating();
   const large = { spares: 210, taken: 0 };
-  assertEquals(worker.look(large), [400, "collect", "wait"]);
+  assertEquals(worker.look(large), [450, "collect", "wait"]);
   assertEquals(worker.look(large, 9).filter((done) => done !== "collect"), [Infinity, "pause", "go on"]);
-  assertEquals(worker.look(), [400, "resume"]);
+  assertEquals(worker.look(), [450, "resume"]);
 });

@@ -46,7 +46,7 @@ export interface CirculatingStore {
   /** Whether results are on their way to disk. */
   readonly isWriting: boolean;
   /** Keeps at most so many bytes of results in memory, from the next result on, until it is called again. */
-  lowerTarget(nbytes: number): void;
+  capTarget(nbytes: number): void;
 }
 
 /** What a {@linkcode MemoryGuard} is made with. */
@@ -79,7 +79,7 @@ export interface MemoryGuardParts {
   readonly trim: (room: number) => void;
   /** Stops beginning tasks, or goes on. */
   readonly onPause: (isPaused: boolean) => void;
-  /** The same while memory circulates. That is soon over, so nobody else is to be told. */
+  /** As `onPause`, while memory circulates. The scheduler is not told, or it would send tasks elsewhere. */
   readonly onWait: (isWaiting: boolean) => void;
 }
 
@@ -158,7 +158,7 @@ export class MemoryGuard implements Disposable {
     if (excess > 0) evict?.(excess);
     const isScarce = relief.evict > 0 || relief.isPaused;
     this.#looksSinceCollection++;
-    if (!isScarce || (this.#circulation.savesCollection && !relief.isPaused)) this.#quiet.looks = 0;
+    if (!isScarce || (this.#circulation.skipsCollection && !relief.isPaused)) this.#quiet.looks = 0;
     else if (this.#countScarceLook(share)) {
       if (relief.evict === 0 || !this.#mayDelayCollection(share)) this.#collect(relief.isPaused);
       onScarce();
@@ -175,7 +175,7 @@ export class MemoryGuard implements Disposable {
     const { nbytes: spares, taken: reused } = store.recycler.spares;
     const garbage = this.#share(dropped() - spares);
     this.#circulation.look({ used, results: results().nbytes, spares, garbage, reused });
-    store.lowerTarget(this.#circulation.target);
+    store.capTarget(this.#circulation.target);
   }
 
   get #isHalted(): boolean {

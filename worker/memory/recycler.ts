@@ -2,8 +2,9 @@
  * Gives the memory of results that were released or written to disk to tasks and to reads, for new results
  * (`docs/decisions/0147-memory-of-arrays-is-reused.md`).
  *
- * Whoever still read that memory would get wrong numbers. So each reader of a result is counted, and only the
- * disk, or a task that is known to have kept nothing of it, is taken off again. Other results become garbage.
+ * Whoever still read that memory would get wrong numbers. So each reader of a result is counted. It is taken
+ * off only if it is known to have kept nothing: a finished write, a task that never began, or one whose
+ * source shows that. All other results become garbage.
  *
  * @module
  */

@@ -74,10 +74,10 @@ async function withSpilled(stack: AsyncDisposableStack) {
   recycler.learn(MAKE, result);
   recycler.begin(X, MAKE, []);
   recycler.end(X, result);
-  store.lowerTarget(0);
+  store.capTarget(0);
   store.set(X, result);
   await scope.idle();
-  store.lowerTarget(Infinity);
+  store.capTarget(Infinity);
   return { store, recycler, scope, memory };
 }
 
@@ -94,7 +94,7 @@ Deno.test("Recycler reuses a result that was read back only when all who waited 
   for (const [target, done, isSpare] of [[1e9, 2, true], [1e9, 1, false], [0, 0, false]] as const) {
     await using stack = new AsyncDisposableStack();
     const { store, recycler } = await withSpilled(stack);
-    store.lowerTarget(target);
+    store.capTarget(target);
     for (const { values } of (await Promise.all([store.take([X]), store.take([X])])).slice(0, done)) {
       recycler.begin(Y, USE, values);
       recycler.end(Y, SMALL);

@@ -57,7 +57,7 @@ export class SpareBuffers implements SpareCounts {
 
   /**
    * Removes and returns a buffer for a result of about this size, if there is one. It may be a little too
-   * small. That tells the task's thread that sizes vary, so it makes one with room to spare in its place.
+   * small. That tells the taker that sizes vary, so it makes one with room to spare in its place.
    */
   take(nbytes: number): Uint8Array | undefined {
     const best = bestFit(this.#buffers, nbytes);

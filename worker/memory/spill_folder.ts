@@ -54,7 +54,7 @@ interface Extent {
   readonly offset: number;
   /** CRC-32 of all frames. */
   readonly sum: number;
-  /** Bytes of each slice in the file, fewer than it has if it is compressed; undefined if none is. */
+  /** Bytes of each slice on disk. One that is shorter than in memory is compressed. Undefined if none is. */
   readonly sizes: readonly number[] | undefined;
 }
 
@@ -110,7 +110,7 @@ export class SpillFolder implements AsyncDisposable {
           if (!buffer.add(bytes)) await buffer.write(bytes);
           if (compression !== null) await pauseIfBusy("go on");
         }
-        // A copy of the list has no room for more.
+        // Copied, as a list that grew by `push` keeps unused room.
         extents.push({ offset, sum, sizes: end - offset < nbytes ? sizes.slice() : undefined });
       }
       await buffer.write();

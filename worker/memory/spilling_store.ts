@@ -126,7 +126,7 @@ export class SpillingStore implements Store {
   }
 
   /** Keeps fewer bytes in memory than it was made for, from the next result on. `Infinity` ends that. */
-  lowerTarget(nbytes: number): void {
+  capTarget(nbytes: number): void {
     this.#target = Math.min(nbytes, this.#parts.target);
   }
 
