@@ -132,7 +132,7 @@ export interface PackedTask {
 
 /** Returns the body of a function that a program of Python wrote. */
 export function bodyOfSource(source: string): Uint8Array {
-  return encodeMsgpack({ kind: "source", name: "eval", source });
+  return encodeMsgpack({ kind: "source", name: "eval", source, for_python: true });
 }
 
 /** Returns references as `deno_task` writes them, with the canonical forms of their keys. */

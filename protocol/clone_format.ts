@@ -14,6 +14,8 @@
  * @module
  */
 
+import { SerializationError } from "./serialized.ts";
+
 /** What a slot stands for. From `Array` on it makes an object; objects are numbered from 0. */
 export const CloneKind = {
   Null: 0,
@@ -105,4 +107,13 @@ export function isShape(names: readonly unknown[]): names is readonly string[] {
     names.every((name) =>
       typeof name === "string" && name.length <= SHAPE_NAME_LENGTH_MAX && name.isWellFormed()
     );
+}
+
+/** Returns the error for a body that can't be read. */
+export function damaged(reason: string, cause?: unknown): SerializationError {
+  return new SerializationError(
+    `Cannot read a value of the family "javascript": ${reason}`,
+    "",
+    cause === undefined ? undefined : { cause },
+  );
 }

@@ -32,6 +32,7 @@ import {
   type ValueWriter,
 } from "./short_forms.ts";
 import { writeShortUtf8 } from "./short_utf8.ts";
+import { HAS_TABLE, isTable } from "./tables.ts";
 
 /** Bytes are not MessagePack in Dask's dialect, or a value can't be written in it. */
 export class MsgpackError extends Error {
@@ -58,7 +59,10 @@ const LOOP_LENGTH = 64;
 const NUMBERS_AT_ONCE = 4096;
 
 /** Data is left to a clone if repeated long texts have more characters than this, and are much of it. */
-const REPEATED_MAX = 2 ** 20;
+export const REPEATED_MAX = 2 ** 20;
+
+/** After more bytes it does not pay to begin again for a table. */
+const BEFORE_TABLE_BYTES = 16 * 1024;
 
 const textEncoder = new TextEncoder();
 
@@ -74,6 +78,8 @@ export class Encoder implements ValueWriter {
   readonly #plain: boolean;
   /** Whether canonical forms of keys are written as the keys. */
   readonly #keys: boolean;
+  /** Whether a list that is better written by columns throws {@linkcode HAS_TABLE}. */
+  stopsAtTables = false;
   #bytes = new Uint8Array(INITIAL_BYTES);
   #view = new DataView(this.#bytes.buffer);
   #length = 0;
@@ -149,6 +155,12 @@ export class Encoder implements ValueWriter {
     const written = this.#bytes.subarray(0, length);
     this.#allocate(INITIAL_BYTES);
     return written;
+  }
+
+  /** Forgets what was written, and frees a large buffer. */
+  abandon(): void {
+    this.begin();
+    if (this.#bytes.length > KEPT_BYTES) this.#allocate(INITIAL_BYTES);
   }
 
   /**
@@ -259,6 +271,7 @@ export class Encoder implements ValueWriter {
 
   #array(value: readonly unknown[]): void {
     if (this.#plain && !isBareArray(value)) throw NOT_PLAIN; // a hole is refused as `undefined`
+    if (this.stopsAtTables && this.#length < BEFORE_TABLE_BYTES && isTable(value)) throw HAS_TABLE;
     this.#enter(value);
     const length = value.length;
     this.#head(length, 0x90, 0xdc);

@@ -33,6 +33,27 @@ export function isBareArray(array: readonly unknown[]): boolean { // hot: per ar
   return isSurelyNameless(array) || Object.values(array).length === length;
 }
 
+/** Whether an array lacks an element. */
+export function hasHole(array: readonly unknown[]): boolean {
+  if (!array.includes(undefined)) return false;
+  for (let i = 0; i < array.length; i++) if (!(i in array)) return true;
+  return false;
+}
+
+/** To copy a property into it throws. That is found out sooner than the keys of a date are listed. */
+const REJECTS_WRITES: object = Object.freeze(Object.create(null));
+
+/** Whether an object is a date without properties. A short way for the dates of many rows. */
+export function isBareDate(object: object): object is Date { // hot: per date
+  try {
+    Date.prototype.getTime.call(object); // throws if it only has the prototype
+    Object.assign(REJECTS_WRITES, object);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /** Whether objects with this prototype are plain, in this realm or another. */
 export function isPlainPrototype(prototype: object | null): boolean {
   return prototype === null || prototype === Object.prototype ||

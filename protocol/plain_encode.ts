@@ -7,6 +7,7 @@
 import { Slab } from "../internal/slab.ts";
 import { Encoder } from "./msgpack_encode.ts";
 import { NOT_PLAIN } from "./plain_data.ts";
+import { HAS_TABLE } from "./tables.ts";
 
 const plain = new Encoder(true);
 /** Its blocks are small, as arguments and results may be kept for long. */
@@ -18,15 +19,27 @@ const slab = new Slab(1024);
  *
  * @param isOwn Whether it is an array that only the caller knows, which needs no check itself.
  */
-// hot: per task
 export function encodePlain(value: unknown, isOwn = false): Uint8Array<ArrayBuffer> | undefined {
+  return encode(value, isOwn, false) as Uint8Array<ArrayBuffer> | undefined;
+}
+
+/** As {@linkcode encodePlain}, but gives up at a list that is better written by columns. */
+export function encodeUnlessTable(value: unknown, isOwn = false): Encoded { // hot: per task
+  return encode(value, isOwn, true);
+}
+
+type Encoded = Uint8Array<ArrayBuffer> | "has table" | undefined;
+
+function encode(value: unknown, isOwn: boolean, stopsAtTables: boolean): Encoded { // hot: per task
   plain.begin();
+  plain.stopsAtTables = stopsAtTables;
   try {
     if (isOwn) plain.items(value as readonly unknown[]);
     else plain.value(value);
   } catch (error) {
-    plain.begin(); // forgets the value
+    plain.abandon();
     if (error === NOT_PLAIN) return undefined;
+    if (error === HAS_TABLE) return "has table";
     throw error;
   }
   return plain.end(slab);

@@ -26,12 +26,24 @@ const MISSES_MOST = 65_521;
 
 type Fields = Record<string, unknown>;
 
+/** The values of records, by fields. */
+export interface SplitRecords {
+  /** A place for each field of each record: first those of the first field. It has the numbers. */
+  readonly numbers: Float64Array;
+  /** For each field that has other values, these; with holes for the numbers. */
+  readonly others: (unknown[] | undefined)[];
+}
+
 /** The functions of a kind. */
 interface Access {
   /** Returns the values of a record of this kind, followed by null. */
   readonly read: (record: object) => readonly unknown[];
   /** Gives an empty record its fields. */
   readonly fill: (record: Fields, values: readonly unknown[]) => void;
+  /** Puts the values of records of this kind into their columns. */
+  readonly split: (records: readonly object[], into: SplitRecords) => void;
+  /** Returns the records of a column for each field, which has `count` items. */
+  readonly join: (columns: readonly ArrayLike<unknown>[], count: number) => object[];
 }
 
 const textEncoder = new TextEncoder();
@@ -79,6 +91,8 @@ export interface RecordKind extends Access {
   readonly packed: readonly PackedName[];
   /** Keeps their hidden class, without which a wide one would be a dictionary (`wide_records.ts`). */
   readonly specimen: object | undefined;
+  /** Keeps the hidden class of those that `join` makes. */
+  joinedSpecimen: object | undefined;
 }
 
 /** The known kinds with one number of fields. */
@@ -88,11 +102,10 @@ export class RecordKinds {
   #interval = MISSES_FIRST;
   #misses = 0;
 
-  /** Returns the kind of a record with these names. After many misses it learns one. */
-  named(names: readonly string[]): RecordKind | undefined { // hot: per record
+  /** Returns the kind of so many `records` with these names. After many misses it learns one. */
+  named(names: readonly string[], records = 1): RecordKind | undefined { // hot: per record
     for (const kind of this.#kinds) if (areSameNames(kind.names, names)) return kind;
-    if (++this.#misses >= this.#interval) this.#learn(names);
-    return undefined;
+    return (this.#misses += records) >= this.#interval ? this.#learn(names) : undefined;
   }
 
   /** Returns a kind whose first name stands at `at`. */
@@ -109,13 +122,14 @@ export class RecordKinds {
     if (names.length === count) this.#learn(names); // else a name came twice
   }
 
-  #learn(names: readonly string[]): void {
+  #learn(names: readonly string[]): RecordKind | undefined {
     this.#misses = 0;
     const at = this.#kinds.findIndex((kind) => areSameNames(kind.names, names));
     const kind = at < 0 ? newKind(names) : this.#kinds.splice(at, 1)[0];
-    if (kind === undefined || this.#kinds.unshift(kind) <= SIMILAR_MAX) return;
+    if (kind === undefined || this.#kinds.unshift(kind) <= SIMILAR_MAX) return kind;
     this.#kinds.pop();
     this.#interval = Math.min(2 * this.#interval + 1, MISSES_MOST);
+    return kind;
   }
 }
 
@@ -137,7 +151,8 @@ function newKind(given: readonly string[]): RecordKind | undefined {
   // Not for others: its nulls would make V8 allocate for each float that a program stores in such a record.
   const specimen = isWide(names.length) ? specimenOf(names) : undefined;
   const packed = names.map((name) => new PackedName(name));
-  return { read: access.read, fill: access.fill, names, packed, specimen };
+  const { read, fill, split, join } = access;
+  return { read, fill, split, join, names, packed, specimen, joinedSpecimen: undefined };
 }
 
 function isUsual(name: string): boolean {
@@ -155,14 +170,34 @@ let sources = 0;
 function accessorsFor(fields: number): ((...names: readonly string[]) => Access) | undefined {
   const each = (text: (i: number) => string) => Array.from({ length: fields }, (_, i) => text(i)).join(", ");
   // With a null, V8 gives all lists of values the same form.
+  // Only records that a constructor fills have room for all fields in themselves. Others grow several times.
   const source = `"use strict"; // kind ${++sources}
+    function Row(columns, i) { ${each((i) => `this[name${i}] = columns[${i}][i]`)} }
+    Row.prototype = Object.prototype;
     return {
       read: (record) => [${each((i) => `record[name${i}]`)}, null],
       fill: (record, values) => { ${each((i) => `record[name${i}] = values[${i}]`)} },
+      split(records, { numbers, others }) {
+        for (let i = 0, count = records.length, value; i < count; i++) {
+          const record = records[i];
+          ${each(splitField)};
+        }
+      },
+      join(columns, count) {
+        const records = [];
+        for (let i = 0; i < count; i++) records.push(new Row(columns, i));
+        return records;
+      },
     };`;
   try {
     return new Function(each((i) => `name${i}`), source) as (...names: readonly string[]) => Access;
   } catch {
     return undefined; // `--disallow-code-generation-from-strings`
   }
+}
+
+function splitField(field: number): string {
+  return `typeof (value = record[name${field}]) === "number"
+    ? numbers[${field} * count + i] = value
+    : (others[${field}] ??= new Array(count))[i] = value`;
 }

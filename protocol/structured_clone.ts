@@ -23,7 +23,7 @@ import {
 import { isLent, memoryOf } from "./lent_arrays.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { Encoder } from "./msgpack_encode.ts";
-import { areSameNames, isBareArray, isIndex, isPlainPrototype } from "./plain_data.ts";
+import { areSameNames, hasHole, isBareArray, isBareDate, isIndex, isPlainPrototype } from "./plain_data.ts";
 import { kindsWith, type RecordKind } from "./record_kinds.ts";
 import { SerializationError, shownPath, Written } from "./serialized.ts";
 import { adviceFor } from "./unsendable.ts";
@@ -441,20 +441,6 @@ class CloneWriter {
 
 keepSpecimen(new CloneWriter(spare, ""));
 
-/** To copy a property into it throws. That is found out sooner than the keys of a date are listed. */
-const REJECTS_WRITES: object = Object.freeze(Object.create(null));
-
-/** A short way for the dates of many rows. */
-function isBareDate(object: object): object is Date { // hot: per date
-  try {
-    Date.prototype.getTime.call(object); // throws if it only has the prototype
-    Object.assign(REJECTS_WRITES, object);
-    return true;
-  } catch {
-    return false;
-  }
-}
-
 /** Libraries return such subclasses, as D3 does. */
 function copyAdvice(object: object): string {
   const copy = Array.isArray(object)
@@ -463,12 +449,6 @@ function copyAdvice(object: object): string {
     ? "new Map(x)"
     : object instanceof Set && "new Set(x)";
   return copy === false ? "" : ` (${copy} makes a copy without it)`;
-}
-
-function hasHole(array: readonly unknown[]): boolean {
-  if (!array.includes(undefined)) return false;
-  for (let i = 0; i < array.length; i++) if (!(i in array)) return true;
-  return false;
 }
 
 function stepText(parent: object, step: Step): string {

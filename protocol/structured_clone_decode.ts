@@ -8,7 +8,15 @@
 import { codeOf, ownErrorClass } from "../internal/errors.ts";
 import { isNumberList } from "../internal/float_lists.ts";
 import { keepSpecimen } from "../internal/specimens.ts";
-import { type ActorAt, CloneKind, DECIMALS_MAX, DENO_ERRORS, ERROR_FIELDS, isShape } from "./clone_format.ts";
+import {
+  type ActorAt,
+  CloneKind,
+  damaged,
+  DECIMALS_MAX,
+  DENO_ERRORS,
+  ERROR_FIELDS,
+  isShape,
+} from "./clone_format.ts";
 import { lend } from "./lent_arrays.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { expectElements } from "./msgpack_containers.ts";
@@ -16,7 +24,6 @@ import { define, isIndex } from "./plain_data.ts";
 import { decodeSeries, type SeriesReader } from "./msgpack_decode.ts";
 import { ownBytes, sharedBytes } from "./payload.ts";
 import { kindsWith, type RecordKind } from "./record_kinds.ts";
-import { SerializationError } from "./serialized.ts";
 import { isWide, wideRecords } from "./wide_records.ts";
 
 /** What is read for a slot of the kind `Nothing`. */
@@ -470,12 +477,4 @@ function indexOf(value: unknown): number {
 
 function missing(what: string): never {
   throw damaged(`no ${what}`);
-}
-
-function damaged(reason: string, cause?: unknown): SerializationError {
-  return new SerializationError(
-    `Cannot read a value of the family "javascript": ${reason}`,
-    "",
-    cause === undefined ? undefined : { cause },
-  );
 }

@@ -32,6 +32,11 @@ export function withTextWindows<T>(decode: () => T): T {
   }
 }
 
+/** Whether texts that are decoded now may be slices of a longer one. */
+export function mayKeepWindows(): boolean {
+  return isAllowed;
+}
+
 /** The window of one value. */
 export class TextWindow {
   readonly #bytes: Uint8Array;

@@ -8,6 +8,10 @@ import { messageOf } from "../internal/errors.ts";
 import { nameOn } from "../internal/named_properties.ts";
 import { classNameOf } from "../internal/short_names.ts";
 import type { ActorAt, AddressOf } from "./clone_format.ts";
+import { decodeColumns } from "./columns_decode.ts";
+import { encodeColumns } from "./columns_encode.ts";
+import { ColumnsMark, isColumns } from "./columns_format.ts";
+import { READ_COLUMNS } from "./columns_source.ts";
 import { isLent, lend, memoryOf } from "./lent_arrays.ts";
 import { decodeMsgpack } from "./msgpack_decode.ts";
 import { typedArrayOf } from "./numpy.ts";
@@ -15,11 +19,13 @@ import { joinBytes, joinFrames, ownBytes, sharedBytes } from "./payload.ts";
 import { fromInline, isMarked, kindOfArray, PayloadKind, payloadOfKind } from "./payload_kinds.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { encodePickle } from "./pickle_encode.ts";
-import { encodePlain } from "./plain_encode.ts";
+import { encodePlain, encodeUnlessTable } from "./plain_encode.ts";
+import { definedBy } from "./python_source.ts";
 import { type KnownObjects, plainFromPython, valueForPython } from "./python_values.ts";
 import { SerializationError, Serialized, type SerializedHeader } from "./serialized.ts";
 import { encodeClone, isBuiltinView, viewName } from "./structured_clone.ts";
 import { decodeClone, decodeLentClone } from "./structured_clone_decode.ts";
+import { sampleOf } from "./tables.ts";
 
 export { SerializationError };
 
@@ -36,13 +42,29 @@ export function bytesPayload(bytes: Uint8Array): Serialized {
  * @throws {SerializationError} If a part of it can't be serialized; the error has its path.
  */
 export function serializeValue(value: unknown, path = "value"): Serialized {
+  const encoded = encodeData(value, false);
+  if (encoded instanceof Uint8Array) return payloadOfKind(PayloadKind.plain, encoded);
+  return encoded ?? otherPayload(value, path);
+}
+
+/** As {@linkcode serializeValue}, but all plain data is MessagePack, which Python reads as it is. */
+export function serializeWithoutColumns(value: unknown, path = "value"): Serialized {
   const frame = encodePlain(value);
-  if (frame !== undefined) return payloadOfKind(PayloadKind.plain, frame);
-  if (ArrayBuffer.isView(value)) {
-    const payload = viewPayload(value);
-    if (payload !== undefined) return payload;
-  }
-  return clonePayload(value, path);
+  return frame === undefined ? otherPayload(value, path) : payloadOfKind(PayloadKind.plain, frame);
+}
+
+function otherPayload(value: unknown, path: string): Serialized {
+  return (ArrayBuffer.isView(value) ? viewPayload(value) : undefined) ?? clonePayload(value, path);
+}
+
+/** Returns a frame of plain data, or a payload with columns; undefined if the value is neither. */
+function encodeData(value: unknown, isOwn: boolean): Uint8Array | Serialized | undefined { // hot: per task
+  const frame = encodeUnlessTable(value, isOwn);
+  if (frame instanceof Uint8Array) return frame;
+  const sample = sampleOf(value);
+  if (sample === "unsuited" || (sample === "has none" && frame === undefined)) return undefined;
+  const body = encodeColumns(value);
+  return body === undefined ? encodePlain(value, isOwn) : payloadOfKind(PayloadKind.clone, body);
 }
 
 function viewPayload(view: ArrayBufferView): Serialized | undefined {
@@ -91,7 +113,7 @@ export function deserializeLent(payload: Serialized): unknown {
 
 function lentFromFrames(header: SerializedHeader, frames: readonly Uint8Array[], depth: number): unknown {
   if (header["is-collection"] === true) return collectionOf(header, frames, depth, lentFromFrames);
-  if (header["serializer"] === "javascript") return decodeLentClone(frames[0] ?? missing(), frames.slice(1));
+  if (header["serializer"] === "javascript") return ownValue(frames, decodeLentClone);
   if (header["serializer"] !== "dask") return fromFrames(header, frames.map(ownBytes), undefined, depth);
   const array = daskValue(header, frames, sharedBytes);
   return array.buffer instanceof ArrayBuffer ? array : lend(array);
@@ -120,13 +142,31 @@ export function payloadForPython(payload: Serialized): Serialized {
   const { serializer } = payload.header;
   if (serializer !== "javascript" && serializer !== "msgpack") return payload;
   try {
-    if (serializer === "javascript") return pickledPayload(deserializeValue(payload));
+    if (serializer === "javascript") return convertedPayload(payload);
     const frame = joinBytes(joinFrames(payload));
-    return isContainer(frame[0] ?? 0) ? picklePayload(new PyObject(UNPACK, [frame])) : payload;
+    return isContainer(frame[0] ?? 0) ? packedPayload(frame) : payload;
   } catch (error) {
     const frame = new TextEncoder().encode(messageOf(error));
     return new Serialized({ "serializer": "error", "num-sub-frames": 1 }, [frame]);
   }
+}
+
+/**
+ * Converts a payload of the family `javascript` for Python. Plain data arrives as if it had no columns.
+ *
+ * @throws {SerializationError} If Python has no equivalent of a part; the error has its path.
+ */
+export function convertedPayload(payload: Serialized): Serialized {
+  const body = joinFrames(payload)[0] ?? missing();
+  if (body[0] !== ColumnsMark.Plain) return pickledPayload(deserializeValue(payload));
+  if (body.length > CONVERTED_BYTES_MAX) return picklePayload(new PyObject(UNPACK_COLUMNS, [body]));
+  const value = decodeColumns(body);
+  const frame = encodePlain(value);
+  return frame === undefined ? pickledPayload(value) : packedPayload(frame);
+}
+
+function packedPayload(frame: Uint8Array): Serialized {
+  return picklePayload(new PyObject(UNPACK, [frame]));
 }
 
 /**
@@ -157,6 +197,10 @@ const UNPACK = new PyObject(
   new PyTuple([UNPACKB, new PyTuple([]), { use_list: true, strict_map_key: false }, null]),
 );
 
+const UNPACK_COLUMNS = definedBy("read_columns", READ_COLUMNS);
+/** Smaller columns are converted in less time than Python takes to compile its reader. */
+const CONVERTED_BYTES_MAX = 16 * 1024;
+
 const NESTED_MAX = 64;
 
 function fromFrames(
@@ -174,7 +218,7 @@ function fromFrames(
     case "dask":
       return daskValue(header, frames);
     case "javascript":
-      return decodeClone(frames[0] ?? missing(), frames.slice(1));
+      return ownValue(frames, decodeClone);
     case "pickle":
       return fromPickle(frames[0] ?? missing(), frames.slice(1), known);
     case "error":
@@ -191,6 +235,12 @@ function fromFrames(
   }
 }
 
+/** Deserializes a value of the family `javascript`: columns, or else a clone. */
+function ownValue(frames: readonly Uint8Array[], fromClone: typeof decodeLentClone): unknown {
+  const body = frames[0] ?? missing();
+  return isColumns(body) ? decodeColumns(body) : fromClone(body, frames.slice(1));
+}
+
 function fromPickle(
   pickle: Uint8Array,
   buffers: readonly Uint8Array[],
@@ -198,16 +248,19 @@ function fromPickle(
 ): unknown {
   const value = decodePickle(pickle, buffers);
   const packed = packedIn(value);
-  if (packed !== undefined) return decodeMsgpack(packed);
+  if (packed !== undefined) return packed.read(packed.bytes);
   return plainFromPython(value, buffers.reduce((sum, { length }) => sum + length, pickle.length), known);
 }
 
-/** Returns the MessagePack that {@linkcode payloadForPython} wrapped; undefined if it is something else. */
-function packedIn(value: unknown): Uint8Array | undefined {
+/** Returns what {@linkcode payloadForPython} wrapped, and its reader; undefined if it is something else. */
+function packedIn(value: unknown): { bytes: Uint8Array; read: (bytes: Uint8Array) => unknown } | undefined {
   if (!(value instanceof PyObject && value.callable instanceof PyObject)) return undefined;
-  const [unpack] = value.callable.args;
-  const isOwn = unpack instanceof PyGlobal && unpack.path === UNPACKB.path;
-  return isOwn && value.args[0] instanceof Uint8Array ? value.args[0] : undefined;
+  const [[bytes], [unpack]] = [value.args, value.callable.args];
+  if (!(bytes instanceof Uint8Array)) return undefined;
+  if (unpack === READ_COLUMNS) return { bytes, read: decodeColumns };
+  return unpack instanceof PyGlobal && unpack.path === UNPACKB.path
+    ? { bytes, read: decodeMsgpack }
+    : undefined;
 }
 
 function daskValue(
@@ -281,7 +334,7 @@ function missing(): never {
  * `args[1].rows[3]`.
  */
 export function serializeArguments(args: readonly unknown[], addressOf?: AddressOf): Uint8Array | Serialized {
-  return encodePlain(args, true) ?? clonePayload(args, "args", addressOf); // hot: per task
+  return encodeData(args, true) ?? clonePayload(args, "args", addressOf); // hot: per task
 }
 
 /**
@@ -301,8 +354,7 @@ export function deserializeArguments(args: Uint8Array | Serialized, actorAt?: Ac
 
 function deserializeWithActors(payload: Serialized, actorAt: ActorAt | undefined): unknown {
   if (payload.header["serializer"] !== "javascript") return deserializeValue(payload);
-  const [body = missing(), ...buffers] = joinFrames(payload);
-  return decodeClone(body, buffers, actorAt);
+  return ownValue(joinFrames(payload), (body, buffers) => decodeClone(body, buffers, actorAt));
 }
 
 /**

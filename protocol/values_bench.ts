@@ -27,6 +27,11 @@ const values: Readonly<Record<string, unknown>> = {
     (_, i) => ({ id: i, name: `name ${i}`, score: i / 3 }),
   ),
   "10 thousand objects with dates": Array.from({ length: 10_000 }, (_, i) => ({ id: i, at: new Date(i) })),
+  "10 thousand objects with 24 floats": Array.from(
+    { length: 10_000 },
+    (_, i) => Object.fromEntries(Array.from({ length: 24 }, (_, field) => [`field${field}`, i + field / 32])),
+  ),
+  "10 thousand lines": Array.from({ length: 10_000 }, (_, i) => `line ${i}`.padEnd(80, ".")),
   "Float64Array of 1 MB": new Float64Array(125_000),
   "10 thousand entries of a Map": new Map(Array.from({ length: 10_000 }, (_, i) => [`key ${i}`, i])),
 };

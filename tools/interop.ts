@@ -78,6 +78,7 @@ async function main(args: readonly string[]): Promise<number> {
       "guides.ts",
       "versions.ts",
       "graph_source.ts",
+      "columns.ts",
       "libraries.ts",
     ].map((name) => new URL(name, folder).href);
     const ran = await run([Deno.execPath(), "test", "-A", ...TIME_LIMIT, ...args, ...files], {

@@ -34,10 +34,11 @@ import type { KeyState } from "../state/key_state.ts";
 import type { Announce } from "../state/stimulus.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import {
-  deserializeValue,
+  convertedPayload,
   payloadForPython,
   pickledPayload,
   serializeValue,
+  serializeWithoutColumns,
   typenameOf,
 } from "../../protocol/values.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
@@ -572,12 +573,12 @@ export class Scatterer {
  * @throws {SerializationError} If Python has no equivalent of a part.
  */
 function payloadOfPython(value: unknown): Serialized {
-  const payload = serializeValue(value);
+  const payload = serializeWithoutColumns(value);
   return payload.header["serializer"] === "dask" ? payload : pickledPayload(value);
 }
 
 /** The same for a value that was serialized for this package. */
 function convertedForPython(payload: Serialized): Serialized {
   const isOwn = payload.header["serializer"] === "javascript";
-  return isOwn ? pickledPayload(deserializeValue(payload)) : payloadForPython(payload);
+  return isOwn ? convertedPayload(payload) : payloadForPython(payload);
 }

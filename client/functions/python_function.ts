@@ -7,6 +7,7 @@
 import { shortName } from "../../internal/short_names.ts";
 import { PyGlobal, PyObject } from "../../protocol/pickle.ts";
 import { encodePickle } from "../../protocol/pickle_encode.ts";
+import { definedBy, EVAL } from "../../protocol/python_source.ts";
 import { valueForPython } from "../../protocol/python_values.ts";
 import { bodyHash } from "./body_hash.ts";
 import type { NamedFunctionBody } from "./function_source.ts";
@@ -21,14 +22,7 @@ export interface PythonFunctionBody extends NamedFunctionBody {
 const REFERENCE = /^(?!lambda:)([\w.]+):([\w.]+)$/u;
 const DEFINITION = /^(?:async\s+)?def\s+(\w+)/gmu;
 
-const EVAL = new PyGlobal("builtins", "eval");
 const PARTIAL = new PyObject(EVAL, ["lambda f, names: __import__('functools').partial(f, **names)"]);
-
-/** Describes the function that Python source defines under this name. */
-function defined(name: string, source: string): PyObject {
-  const find = new PyObject(EVAL, [`lambda source, names: (exec(source, names), names["${name}"])[1]`]);
-  return new PyObject(find, [source, new Map()]);
-}
 
 /** Functions that each thread of Python keeps. The one that was used longest ago goes. */
 const KEPT = 32;
@@ -37,7 +31,7 @@ const KEPT = 32;
  * Runs source, and returns the function that its last statement defines or names. A thread runs it once: it
  * may be long, or load a model. Threads share nothing, so it may also open a connection.
  */
-const MAKER = defined(
+const MAKER = definedBy(
   "make",
   `
 def make(source):

@@ -18,9 +18,10 @@ import { LOOSE_ANNOTATION, packTask, RUNTIME_ANNOTATION } from "../../messages/p
 import type { Reference, TaskArguments } from "../../messages/run_spec.ts";
 import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
 import { encodePickle } from "../../protocol/pickle_encode.ts";
+import { EVAL } from "../../protocol/python_source.ts";
 import { pythonKey } from "../../protocol/python_values.ts";
 import { Pickled, Serialized } from "../../protocol/serialized.ts";
-import { aliasOf, EVAL, pickleOf, TASK } from "./python_task.ts";
+import { aliasOf, pickleOf, TASK } from "./python_task.ts";
 import { SentTasks } from "./sent_tasks.ts";
 
 const LOADS = new PyGlobal("pickle", "loads");

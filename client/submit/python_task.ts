@@ -8,14 +8,13 @@ import type { Key } from "../../messages/common.ts";
 import type { OpaqueSpec } from "../../messages/run_spec.ts";
 import { PERSISTENT, PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
 import { encodePickle } from "../../protocol/pickle_encode.ts";
+import { EVAL } from "../../protocol/python_source.ts";
 import { pythonKey, valueForPython } from "../../protocol/python_values.ts";
 import { TEXT_ATTRIBUTE } from "../../protocol/remote_error.ts";
 import { Pickled } from "../../protocol/serialized.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 
 const ALIAS = new PyGlobal("dask._task_spec", "Alias");
-/** Python's function `eval`. */
-export const EVAL: PyGlobal = new PyGlobal("builtins", "eval");
 const PARSE_INPUT = new PyGlobal("dask._task_spec", "parse_input");
 /** The class of Dask's tasks. */
 export const TASK: PyGlobal = new PyGlobal("dask._task_spec", "Task");

@@ -372,9 +372,20 @@ function ownMessages(): unknown[] {
     { op: "free_keys", keys: ["inc-1"], ...stimulus },
     { op: "get_data", keys: ["inc-1"], who: null },
     { status: "OK", data: { a: serializeValue(new Map([[1, new Float64Array(3)]])) } },
+    { status: "OK", data: { a: serializeValue(table()) } },
     {
       status: "OK",
       data: { a: new Serialized({ serializer: "pickle" }, [new Uint8Array([0x80, 4, 0x4e, 0x2e])]) },
     },
   ];
+}
+
+/** A value with each part that columns can have. */
+function table(): unknown[] {
+  const odd = [
+    { at: new Date(0), tags: ["a", 1.5, null], place: { x: 0.5, y: 300, z: true } },
+    "text",
+    undefined,
+  ];
+  return [...Array.from({ length: 64 }, (_, i) => ({ id: i, name: i % 2 === 0 ? "even" : "odd" })), ...odd];
 }

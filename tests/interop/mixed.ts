@@ -54,6 +54,9 @@ Deno.test("Client.python runs functions of Python, with results of both language
     toTypescript: client.submit((xs: number[]) => xs.length, range),
     nested: client.python("lambda d: d['a'][0] + d['b']")({ a: [range, 1], b: list }),
     plain: client.python("builtins:repr")(client.submit(() => ({ a: [1, "b"], c: null }))),
+    table: client.python("lambda rows: repr(rows[99])")(
+      client.submit(() => Array.from({ length: 100 }, (_, i) => ({ i, half: i / 2, tags: [`t${i}`] }))),
+    ),
     converted: client.python('lambda v: f\'{v["when"]:%Y} {v["all"].sum()}\'')(values),
     awaited: client.python("async def later(x):\n    return x\n")(5),
     halfOfPair: client.python("lambda s: (s, [ord(c) for c in s])")("a\ud800x"),
@@ -69,6 +72,7 @@ Deno.test("Client.python runs functions of Python, with results of both language
     toTypescript: 4,
     nested: [0, 1, 2, 3, 1, 2, 3],
     plain: "{'a': [1, 'b'], 'c': None}",
+    table: "{'i': 99, 'half': 49.5, 'tags': ['t99']}",
     converted: "1970 9.0",
     awaited: 5,
     halfOfPair: ["a\ud800x", [97, 0xd800, 120]],

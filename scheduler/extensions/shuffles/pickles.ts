@@ -7,6 +7,7 @@
 import type { Address } from "../../../messages/common.ts";
 import { PyGlobal, PyObject, PyTuple } from "../../../protocol/pickle.ts";
 import { encodePickle } from "../../../protocol/pickle_encode.ts";
+import { definedBy } from "../../../protocol/python_source.ts";
 
 /** How a run distributes its output partitions. */
 export interface Distribution {
@@ -39,11 +40,7 @@ def run_of(runs):
     return run
 `;
 
-const EVAL = new PyGlobal("builtins", "eval");
-const RUN_OF = new PyObject(
-  new PyObject(EVAL, ["lambda source, names: (exec(source, names), names['run_of'])[1]"]),
-  [SOURCE, new Map()],
-);
+const RUN_OF = definedBy("run_of", SOURCE);
 
 /** Pickles the last of some runs; the others are those on which its distribution depends. */
 export function pickleRun(runs: readonly Distribution[]): Uint8Array {

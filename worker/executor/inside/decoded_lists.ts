@@ -5,7 +5,6 @@
  * @module
  */
 
-import { deserializeFrame } from "../../../protocol/values.ts";
 import type { PackedValue } from "./packing.ts";
 
 /** Maximum bytes of the frames of all lists that are kept. Tasks need the thread's heap. */
@@ -16,8 +15,9 @@ export class DecodedLists {
   #lists: Map<PackedValue, readonly unknown[]> | undefined = undefined;
   #bytes = 0;
 
-  /** Returns the plain data in the frame of `value` for one of its users, who may change it. */
-  decode(value: PackedValue, frame: Uint8Array): unknown { // hot: per input
+  /** Returns what `read` finds in the frame of `value` for one of its users, who may change it. */
+  // hot: per input
+  decode(value: PackedValue, frame: Uint8Array, read: (frame: Uint8Array) => unknown): unknown {
     const usersLeft = --value[1];
     const isLast = usersLeft === 0;
     const known = this.#lists?.get(value);
@@ -27,7 +27,7 @@ export class DecodedLists {
       this.#bytes -= frame.length;
       return known;
     }
-    const decoded = deserializeFrame(frame);
+    const decoded = read(frame);
     if (isLast || this.#bytes + frame.length > KEPT_BYTES || !isFlatList(decoded)) return decoded;
     (this.#lists ??= new Map()).set(value, decoded);
     this.#bytes += frame.length;

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { encodeMsgpack } from "../../../protocol/msgpack.ts";
+import { decodeMsgpack, encodeMsgpack } from "../../../protocol/msgpack.ts";
 import { DecodedLists } from "./decoded_lists.ts";
 import type { PackedValue } from "./packing.ts";
 
@@ -7,9 +7,9 @@ import type { PackedValue } from "./packing.ts";
 function isKept(lists: DecodedLists, length: number): () => boolean {
   const value: PackedValue = [-1, 2];
   const frame = encodeMsgpack(new Array(length).fill(1));
-  lists.decode(value, frame);
+  lists.decode(value, frame, decodeMsgpack);
   frame[frame.length - 1] = 2;
-  return () => (lists.decode(value, frame) as number[]).at(-1) === 1;
+  return () => (lists.decode(value, frame, decodeMsgpack) as number[]).at(-1) === 1;
 }
 
 Deno.test("DecodedLists decodes a list once for all its users, as long as those that it keeps are small", () => {

@@ -83,6 +83,14 @@ export function isImmediate(fn: TaskFunction): boolean {
   return immediate.has(fn);
 }
 
+/** Functions that programs of Python wrote. */
+const forPython = new WeakSet<TaskFunction>();
+
+/** Whether Python is likely to read the results of a loaded function. */
+export function isForPython(fn: TaskFunction): boolean {
+  return forPython.has(fn);
+}
+
 /** A function body is invalid. */
 export class FunctionLoadError extends Error {
   /** Class name. */
@@ -145,6 +153,7 @@ export function loadFunction(
   if (fields["read_only"] === true) readOnly.add(fn);
   if (fields["harmless"] === true) harmless.add(fn);
   if (fields["immediate"] === true) immediate.add(fn);
+  if (fields["for_python"] === true) forPython.add(fn);
   return fn;
 }
 

@@ -9,6 +9,7 @@ import type { FunctionHash } from "../../../messages/common.ts";
 import {
   changesNothing,
   FunctionLoadError,
+  isForPython,
   isHarmless,
   isImmediate,
   loadFunction,
@@ -41,6 +42,8 @@ export class LoadedFunction {
   isHarmless = false;
   /** Whether nothing that it begins goes on when it has returned. */
   isImmediate = false;
+  /** Whether Python is likely to read its results. */
+  isForPython = false;
   /** Whether it is compiled, small, and keeps nothing of its tasks, as it could in its own properties. */
   outlivesRelease = false;
 
@@ -60,6 +63,7 @@ export class LoadedFunction {
       this.#body = undefined;
       this.isHarmless = isHarmless(this.#fn);
       this.isImmediate = isImmediate(this.#fn);
+      this.isForPython = isForPython(this.#fn);
     }
     return this.#fn;
   }

@@ -14,10 +14,13 @@
 
 import { crc32 } from "node:zlib";
 import type { ActorAt } from "../../../protocol/clone_format.ts";
+import { decodeColumns } from "../../../protocol/columns_decode.ts";
+import { isColumns } from "../../../protocol/columns_format.ts";
 import { isArrayKind } from "../../../protocol/payload_kinds.ts";
 import { withTextWindows } from "../../../protocol/text_window.ts";
 import {
   deserializeArguments,
+  deserializeFrame,
   deserializeLent,
   deserializeValue,
   isTypedArray,
@@ -26,6 +29,7 @@ import type { Batch, Job } from "./job.ts";
 import { largeAsciiIn } from "./large_texts.ts";
 import { borrowsTypedArrays, FunctionLoadError, onlyReads, type TaskFunction } from "./load_function.ts";
 import {
+  CLONE,
   Copied,
   frameView,
   isShared,
@@ -129,10 +133,19 @@ function decodeLarge(
 
 /** Returns a value that no other task has. */
 function decodeOwn(batch: Batch, row: PackedValue, index: number): unknown { // hot: per input
-  if (row[0] !== PLAIN) return deserializeValue(unpackValue(batch, index));
-  // Plain data: decoding copies.
-  const frame = frameView(batch.bytes, row[2] as number, row[3] as number);
-  return largeAsciiIn(frame) ?? batch.lists.decode(row, frame);
+  if (!hasNoBuffers(batch, row)) return deserializeValue(unpackValue(batch, index));
+  const frame = firstFrame(batch, row);
+  if (row[0] !== PLAIN) return batch.lists.decode(row, frame, decodeColumns);
+  return largeAsciiIn(frame) ?? batch.lists.decode(row, frame, deserializeFrame);
+}
+
+/** Whether it is plain data or columns. Decoding copies all of these, so their frame is read where it is. */
+function hasNoBuffers(batch: Batch, row: PackedValue): boolean { // hot: per input
+  return row[0] === PLAIN || (row[0] === CLONE && isColumns(firstFrame(batch, row)));
+}
+
+function firstFrame({ bytes }: Batch, row: PackedValue): Uint8Array { // hot: per input
+  return frameView(bytes, row[2] as number, row[3] as number);
 }
 
 function noValue(index: number): RangeError {
@@ -141,7 +154,7 @@ function noValue(index: number): RangeError {
 
 /** Returns whether the task can be lent the large typed arrays of an operand, and notes that it is. */
 function borrow(job: Job, position: number, row: PackedValue, validate: boolean): boolean {
-  if (row[0] === PLAIN) return false;
+  if (hasNoBuffers(job.batch, row)) return false;
   const buffers = largeFramesOf(job.batch.bytes, row);
   // Two operands in one memory would be one array in a result that has both.
   if (buffers.length === 0 || buffers.some((one) => !isShared(one) || job.lent?.has(one))) return false;

@@ -12,7 +12,7 @@ import { isPromiseLike } from "../../../internal/promise_like.ts";
 import { sum } from "../../../internal/sum.ts";
 import type { ClientTask } from "../../../internal/task_place.ts";
 import type { FunctionHash } from "../../../messages/common.ts";
-import { serializeValue, typenameOf } from "../../../protocol/values.ts";
+import { serializeValue, serializeWithoutColumns, typenameOf } from "../../../protocol/values.ts";
 import type { Builtins, Change } from "./builtins.ts";
 import type { CurrentTask } from "../current_task.ts";
 import { isReschedule } from "../reschedule.ts";
@@ -513,7 +513,8 @@ export class TaskLoop<Large> {
     const ended = now();
     this.#garbage.beforeResult(job.called - job.start);
     const isText = isLargeText(value) && this.#parts.sharesResults === true;
-    const result = isText ? shareText(value, sparesOf(job)) : serializeValue(value, "result");
+    const serialize = job.fn?.isForPython === true ? serializeWithoutColumns : serializeValue;
+    const result = isText ? shareText(value, sparesOf(job)) : serialize(value, "result");
     const stop = now();
     job.fn?.ran(stop - job.start);
     this.#outcomes.success(job, ended, stop, typenameOf(value), result, isText ? keepText(value) : "");

@@ -1,0 +1,45 @@
+import { assertEquals } from "@std/assert";
+import type { FunctionHash } from "../../../messages/common.ts";
+import { bodyOfSource } from "../../../messages/packed_task.ts";
+import { deserializeValue } from "../../../protocol/values.ts";
+import { Harness, success } from "../../../testing/executor_harness.ts";
+
+const makeRows = (count: number) => Array.from({ length: count }, (_, id) => ({ id, half: id / 2 }));
+
+Deno.test("A table that a task returns goes by columns, unless a program of Python wrote its function", async () => {
+  await using harness = await Harness.start();
+  const functionHash = "f".repeat(64) as FunctionHash;
+  harness.executor.addFunction(functionHash, bodyOfSource(String(makeRows)));
+  const requests = [harness.request(makeRows, [100]), { ...harness.request(makeRows, [100]), functionHash }];
+  harness.executor.execute(requests);
+  const results = await Promise.all(
+    requests.map(async ({ key }) => success(await harness.outcome(key)).result),
+  );
+  assertEquals(results.map(({ header }) => header["serializer"]), ["javascript", "msgpack"]);
+  for (const result of results) assertEquals(deserializeValue(result), makeRows(100));
+});
+
+Deno.test("Tasks of one batch each get their own table or list of texts, which they may change", async () => {
+  await using harness = await Harness.start();
+  const spoil = (list: unknown[]) => {
+    const seen = JSON.stringify([list.length, list[0]]);
+    Object.assign(list[0] as object, { id: -1 });
+    list.length = 0;
+    return seen;
+  };
+  for (const x of [makeRows(100), makeRows(50_000), Array.from({ length: 100 }, (_, i) => String(i))]) {
+    const request = () => harness.request(spoil, [null], { references: [["x", 0]], results: { x } });
+    const first = request();
+    const requests = [
+      first,
+      ...[request(), request()].map((one) => ({ ...one, dependencies: first.dependencies })),
+    ];
+    harness.executor.execute(requests);
+    for (const { key } of requests) {
+      assertEquals(
+        deserializeValue(success(await harness.outcome(key)).result),
+        JSON.stringify([x.length, x[0]]),
+      );
+    }
+  }
+});
