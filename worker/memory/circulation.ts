@@ -35,7 +35,7 @@ export interface MemoryUse {
 export class Circulation {
   readonly #limit: number;
   readonly #thresholds: MemoryThresholds;
-  readonly #looksSince = { scarce: Infinity, reuse: Infinity, collection: Infinity };
+  readonly #looksSince = { scarce: Infinity, reuse: Infinity };
   #reused = 0;
   #reusedAtCollection = 0;
   #target = Infinity;
@@ -56,10 +56,9 @@ export class Circulation {
     return this.#target;
   }
 
-  /** Whether scarce memory is no reason to collect garbage now. */
-  get skipsCollection(): boolean {
-    const { reuse, collection } = this.#looksSince;
-    return this.isOn && reuse < UNUSED_LOOKS_MAX && collection < UNCOLLECTED_LOOKS_MAX;
+  /** Whether scarce memory is no reason to collect garbage, so many looks after the last collection. */
+  skipsCollection(looks: number): boolean {
+    return this.isOn && this.#looksSince.reuse < UNUSED_LOOKS_MAX && looks < UNCOLLECTED_LOOKS_MAX;
   }
 
   /**
@@ -77,7 +76,6 @@ export class Circulation {
     const since = this.#looksSince;
     since.scarce = used > this.#limit * spill ? 0 : since.scarce + 1;
     since.reuse = reused > this.#reused ? 0 : since.reuse + 1;
-    since.collection++;
     this.#reused = reused;
     const unmanaged = Math.max(used - results - spares - garbage, 0);
     // A worker whose memory does not circulate swings between these two. With less, more would go to disk.
@@ -89,7 +87,6 @@ export class Circulation {
 
   /** Garbage is being collected, and the spare buffers with it. */
   noteCollection(): void {
-    this.#looksSince.collection = 0;
     this.#reusedAtCollection = this.#reused;
   }
 }

@@ -157,8 +157,8 @@ export class MemoryGuard implements Disposable {
     const excess = relief.isPaused ? relief.evict : relief.evict - Math.floor(this.#share(dropped()));
     if (excess > 0) evict?.(excess);
     const isScarce = relief.evict > 0 || relief.isPaused;
-    this.#looksSinceCollection++;
-    if (!isScarce || (this.#circulation.skipsCollection && !relief.isPaused)) this.#quiet.looks = 0;
+    const maySkip = this.#circulation.skipsCollection(++this.#looksSinceCollection);
+    if (!isScarce || (maySkip && !relief.isPaused)) this.#quiet.looks = 0;
     else if (this.#countScarceLook(share)) {
       if (relief.evict === 0 || !this.#mayDelayCollection(share)) this.#collect(relief.isPaused);
       onScarce();
