@@ -1,5 +1,5 @@
 /**
- * The format of values with long lists of records or texts (`docs/decisions/0158-tables-go-by-columns.md`).
+ * The format of values with long lists of records or lines (`docs/decisions/0158-tables-go-by-columns.md`).
  * `columns_encode.ts` writes it, and `columns_decode.ts` reads it. It is of the family `javascript`.
  *
  * A body is a series of MessagePack values: a {@linkcode ColumnsMark}, then a *column* with the value as its

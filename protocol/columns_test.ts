@@ -23,7 +23,8 @@ import {
 
 const many = <T>(count: number, make: (i: number) => T): T[] =>
   Array.from({ length: count }, (_, i) => make(i));
-const rows = (count = 100) => many(count, (i) => ({ id: i, name: `row ${i}`, score: i / 7 }));
+const line = (i: number) => `${i}`.padEnd(24);
+const rows = (count = 256) => many(count, (i) => ({ id: i, name: `row ${i}`, score: i / 7 }));
 
 function goesByColumns(value: unknown): boolean {
   const { header, frames: [body] } = serializeValue(value);
@@ -37,6 +38,7 @@ function assertSame(actual: unknown, expected: unknown): void {
 }
 
 function assertArrives(value: unknown): void {
+  assert(goesByColumns(value));
   const payload = serializeValue(value);
   assertSame(deserializeValue(payload), value);
   assertSame(withTextWindows(() => deserializeValue(payload)), value);
@@ -92,12 +94,12 @@ Deno.test("encodeColumns keeps each field exact, and writes the same bytes with 
 Deno.test("serializeValue keeps numbers at the edges of each typed array, with and without a kind", () => {
   const edges = [0, 255, 256, -1, -0, 2 ** 31 - 1, 2 ** 31, -(2 ** 31), -(2 ** 31) - 1, 0.5, NaN, 2 ** 53];
   for (const edge of edges) {
-    assertArrives(many(70, (i) => ({ edge: i === 69 ? edge : 1 })));
+    assertArrives(many(300, (i) => ({ edge: i === 69 ? edge : 1 })));
     assertArrives(
       many(2000, (i) => ({ edge: i === 69 ? edge : 1, none: i === 5 ? undefined : edge, id: i })),
     );
   }
-  const [date] = deserializeValue(serializeValue(many(70, () => new Date(NaN)))) as Date[];
+  const [date] = deserializeValue(serializeValue(many(300, () => new Date(NaN)))) as Date[];
   assertEquals(date?.getTime(), NaN);
 });
 
@@ -106,22 +108,24 @@ Deno.test("serializeValue keeps lists at the edges of blocks, and texts at those
     assertArrives({ rows: rows(count), floats: many(count, (i) => i / 3) });
     assertArrives(many(count, (i) => i % 1000 < 3 ? "" : "é😀x".repeat(i % 40)));
   }
-  assertArrives([...many(64, () => ""), "a".repeat(8192), "", "b".repeat(8193), "c", ""]);
-  const halves = [...many(64, String), "\ud83d", "\ude00"]; // together they are well-formed
-  assert(goesByColumns(halves));
+  assertArrives([...many(256, line), "", "a".repeat(8192), "", "b".repeat(8193), "c", ""]);
+  const halves = [...many(256, line), "\ud83d", "\ude00"]; // together they are well-formed
   assertArrives(halves);
 });
 
-Deno.test("serializeValue uses columns for long lists of records, dates and texts, wherever they are", () => {
+Deno.test("serializeValue uses columns for long lists of records, dates and lines, wherever they are", () => {
   const tables: unknown[] = [
-    rows(64),
+    rows(256),
     { deep: [{ rows: rows() }] },
-    many(64, String),
-    many(64, (i) => new Date(i)),
+    many(256, line),
+    many(256, (i) => new Date(i)),
   ];
   tables.push({ at: new Date(0), none: undefined, rows: rows() });
   assertEquals(tables.map(goesByColumns), tables.map(() => true));
-  const others = [rows(63), many(64, (i) => i), many(64, (i) => [i]), many(64, (i) => `${i}`.padEnd(1024))];
+  const others = [
+    rows(255),
+    ...[Number, String, Array.of<number>, () => "".padEnd(1024)].map((make) => many<unknown>(256, make)),
+  ];
   assertEquals(
     others.map((value) => serializeValue(value).header["serializer"]),
     others.map(() => "msgpack"),
@@ -177,16 +181,19 @@ Deno.test("serializeValue refuses in a table what it refuses elsewhere, with the
     Object.assign(new Date(), { zone: 1 }),
   ];
   for (const id of refused) {
-    assertThrows(() => serializeValue([...rows(), { id }]), SerializationError, '"value[100].id');
+    assertThrows(() => serializeValue([...rows(), { id }]), SerializationError, '"value[256].id');
   }
 });
 
 Deno.test("serializeValue leaves data plain whose records are irregular, and writes a repeated text once", () => {
-  const counts = many(100, (i) => ({ [`word${i}`]: 1 }));
-  const trees = many(64, (i) => Object.fromEntries(many(100, (j) => [`branch${j}of${i % 32}`, { leaf: j }])));
+  const counts = many(300, (i) => ({ [`word${i}`]: 1 }));
+  const trees = many(
+    256,
+    (i) => Object.fromEntries(many(100, (j) => [`branch${j}of${i % 32}`, { [`leaf${i >> 5}`]: j }])),
+  );
   for (const value of [counts, trees]) assertEquals(serializeValue(value).header["serializer"], "msgpack");
   const text = "text".repeat(100_000);
-  assert(serializeValue(many(100, (id) => ({ id, text }))).nbytes < 2 * text.length);
+  assert(serializeValue(many(256, (id) => ({ id, text }))).nbytes < 2 * text.length);
 });
 
 Deno.test("encodeColumns is not disturbed by a getter that encodes, or changes its list", () => {
@@ -206,7 +213,7 @@ Deno.test("encodeColumns is not disturbed by a getter that encodes, or changes i
 });
 
 Deno.test("payloadForPython gives the same for a table with and without columns", () => {
-  for (const value of [rows(), many(100, String), many(100, (i) => ({ at: new Date(i) }))]) {
+  for (const value of [rows(), many(256, line), many(256, (i) => ({ at: new Date(i) }))]) {
     assert(goesByColumns(value));
     assertEquals(payloadForPython(serializeValue(value)), payloadForPython(serializeWithoutColumns(value)));
   }
@@ -275,7 +282,7 @@ Deno.test("serializeValue encodes no table in vain before a typed array, and no 
   });
   serializeValue({ rows: [...rows(), counted()], model: { weights: new Float64Array(3) } });
   assertEquals(reads, 1);
-  const value = { matrix: many(100, () => many(50, (i) => i + 0.5)), labels: many(64, String) };
+  const value = { matrix: many(100, () => many(50, (i) => i + 0.5)), labels: many(256, line) };
   assertEquals(serializeValue(value).header["serializer"], "msgpack");
 });
 

@@ -1,28 +1,40 @@
 /**
  * Tells which values try to go by columns (`columns_format.ts`): those with a *table*, which is a long list
- * that begins with a record, a date or a short text.
+ * of records, dates or lines.
  *
  * @module
  */
 
 import { LONG_TEXT_LENGTH } from "./long_texts.ts";
 
-/** Minimum length of a table. */
-const TABLE_LENGTH = 64;
+/** Minimum length of a table. A shorter list gains less than its frame costs: plain data needs none. */
+const TABLE_LENGTH = 256;
+/** Texts of a list that are looked at, and their least mean length. Plain data is as quick for words. */
+const SAMPLE_TEXTS = 8;
+const LINE_LENGTH_MIN = 24;
 /** Objects of a value that are looked at before it is tried. */
 const SAMPLE_OBJECTS = 64;
 
 /** Thrown by an encoder of plain data at the first table. A constant, as it needs no stack. */
 export const HAS_TABLE: Error = new Error("Has a table");
 
-/** Whether a list is a table. */
+/** Whether a list seems to be a table. */
 export function isTable(list: readonly unknown[]): boolean { // hot: per array
   if (list.length < TABLE_LENGTH) return false;
-  const first = firstOf(list);
-  if (typeof first === "string") return first.length < LONG_TEXT_LENGTH;
+  const first = elementOf(list, 0);
+  if (typeof first === "string") return hasLines(list);
   if (typeof first !== "object" || first === null) return false;
   const prototype: unknown = Object.getPrototypeOf(first);
   return prototype === Object.prototype || prototype === Date.prototype;
+}
+
+function hasLines(list: readonly unknown[]): boolean {
+  let mean = 0;
+  for (let i = 0; i < SAMPLE_TEXTS; i++) {
+    const text = elementOf(list, Math.floor(i * list.length / SAMPLE_TEXTS));
+    if (typeof text === "string") mean += text.length / SAMPLE_TEXTS;
+  }
+  return mean >= LINE_LENGTH_MIN && mean < LONG_TEXT_LENGTH;
 }
 
 /**
@@ -40,7 +52,7 @@ export function sampleOf(value: unknown): "has table" | "has none" | "unsuited" 
     const prototype: unknown = Object.getPrototypeOf(object);
     if (Array.isArray(object) && object.length >= TABLE_LENGTH) {
       hasTable ||= isTable(object);
-      add(firstOf(object));
+      add(elementOf(object, 0));
     } else if (Array.isArray(object) || prototype === Object.prototype) {
       Object.values(object as object).forEach(add);
     } else if (prototype !== Date.prototype) return "unsuited";
@@ -48,7 +60,7 @@ export function sampleOf(value: unknown): "has table" | "has none" | "unsuited" 
   return hasTable ? "has table" : "has none";
 }
 
-/** Not `list[0]`: see `internal/float_lists.ts`. */
-function firstOf(list: readonly unknown[]): unknown {
-  return Reflect.get(list, 0);
+/** Not `list[index]`: see `internal/float_lists.ts`. */
+function elementOf(list: readonly unknown[], index: number): unknown {
+  return Reflect.get(list, index);
 }

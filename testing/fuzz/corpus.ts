@@ -387,5 +387,5 @@ function table(): unknown[] {
     "text",
     undefined,
   ];
-  return [...Array.from({ length: 64 }, (_, i) => ({ id: i, name: i % 2 === 0 ? "even" : "odd" })), ...odd];
+  return [...Array.from({ length: 256 }, (_, i) => ({ id: i, name: i % 2 === 0 ? "even" : "odd" })), ...odd];
 }

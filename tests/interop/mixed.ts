@@ -55,7 +55,7 @@ Deno.test("Client.python runs functions of Python, with results of both language
     nested: client.python("lambda d: d['a'][0] + d['b']")({ a: [range, 1], b: list }),
     plain: client.python("builtins:repr")(client.submit(() => ({ a: [1, "b"], c: null }))),
     table: client.python("lambda rows: repr(rows[99])")(
-      client.submit(() => Array.from({ length: 100 }, (_, i) => ({ i, half: i / 2, tags: [`t${i}`] }))),
+      client.submit(() => Array.from({ length: 5000 }, (_, i) => ({ i, half: i / 2, tags: [`t${i}`] }))),
     ),
     converted: client.python('lambda v: f\'{v["when"]:%Y} {v["all"].sum()}\'')(values),
     awaited: client.python("async def later(x):\n    return x\n")(5),

@@ -10,13 +10,13 @@ Deno.test("A table that a task returns goes by columns, unless a program of Pyth
   await using harness = await Harness.start();
   const functionHash = "f".repeat(64) as FunctionHash;
   harness.executor.addFunction(functionHash, bodyOfSource(String(makeRows)));
-  const requests = [harness.request(makeRows, [100]), { ...harness.request(makeRows, [100]), functionHash }];
+  const requests = [harness.request(makeRows, [256]), { ...harness.request(makeRows, [256]), functionHash }];
   harness.executor.execute(requests);
   const results = await Promise.all(
     requests.map(async ({ key }) => success(await harness.outcome(key)).result),
   );
   assertEquals(results.map(({ header }) => header["serializer"]), ["javascript", "msgpack"]);
-  for (const result of results) assertEquals(deserializeValue(result), makeRows(100));
+  for (const result of results) assertEquals(deserializeValue(result), makeRows(256));
 });
 
 Deno.test("Tasks of one batch each get their own table or list of texts, which they may change", async () => {
@@ -27,7 +27,13 @@ Deno.test("Tasks of one batch each get their own table or list of texts, which t
     list.length = 0;
     return seen;
   };
-  for (const x of [makeRows(100), makeRows(50_000), Array.from({ length: 100 }, (_, i) => String(i))]) {
+  for (
+    const x of [
+      makeRows(256),
+      makeRows(50_000),
+      Array.from({ length: 256 }, (_, i) => String(i).padEnd(30)),
+    ]
+  ) {
     const request = () => harness.request(spoil, [null], { references: [["x", 0]], results: { x } });
     const first = request();
     const requests = [
