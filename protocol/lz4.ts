@@ -64,6 +64,25 @@ export function lz4CompressToScratch(plain: Uint8Array): Uint8Array<ArrayBuffer>
   return out.subarray(0, at);
 }
 
+/** Returns the number of sequences (literals and a match) that {@linkcode lz4CompressToScratch} wrote. */
+export function lz4Sequences(packed: Uint8Array): number {
+  let at = 4;
+  /** Reads the rest of a length that begins with this half of a token. */
+  const lengthFrom = (half: number): number => {
+    let length = half;
+    for (let byte = half === 15 ? 255 : 0; byte === 255; length += byte) byte = packed[at++] ?? 0;
+    return length;
+  };
+  let count = 0;
+  for (; at < packed.length; count++) {
+    const token = packed[at++] as number;
+    const literals = lengthFrom(token >> 4);
+    at += literals + 2; // with the offset
+    lengthFrom(token & 15);
+  }
+  return count;
+}
+
 function copy(source: Uint8Array, from: number, target: Uint8Array, to: number, count: number): void {
   if (count >= FEW_BYTES) target.set(source.subarray(from, from + count), to);
   else for (let i = 0; i < count; i++) target[to + i] = source[from + i] as number;

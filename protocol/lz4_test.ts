@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
-import { lz4CompressToScratch, lz4Decompress, lz4DecompressInto } from "./lz4.ts";
+import { lz4CompressToScratch, lz4Decompress, lz4DecompressInto, lz4Sequences } from "./lz4.ts";
 import { maybeCompress } from "./compression.ts";
 import { SerializationError } from "./serialized.ts";
 
@@ -162,4 +162,11 @@ Deno.test("lz4DecompressInto restores repetitions of any period and length, and 
   }
   const packed = lz4Compress(new Uint8Array(50));
   assertThrows(() => lz4DecompressInto(packed, new Uint8Array(49)), SerializationError, "50 bytes, not 49");
+});
+
+Deno.test("lz4Sequences counts the matches, and the literals at the end, however long they are", () => {
+  const noise = (length: number) => Array.from({ length }, (_, i) => i % 2 === 0 ? i >> 1 : 255 - (i >> 9));
+  const [short, long] = [Array.from({ length: 20 }, (_, i) => i + 1), noise(700)];
+  const cases = [[], long, [...short, ...short, ...noise(30)], [...short, ...new Uint8Array(900), ...long]];
+  assertEquals(cases.map((bytes) => lz4Sequences(lz4Compress(Uint8Array.from(bytes)))), [1, 1, 2, 2]);
 });

@@ -297,6 +297,8 @@ function memorySettings({ memoryLimit, localDirectory }: WorkerOptions, config: 
   const off = (name: string): boolean => config.get(`${WORKER}.memory.${name}`) === false;
   const part = (name: string): number =>
     off(name) ? Infinity : config.number(`${WORKER}.memory.${name}`, 0) ?? Infinity;
+  const maxSpill = off("max-spill") ? Infinity : config.bytes(`${WORKER}.memory.max-spill`) ?? Infinity;
+  const compression = `${WORKER}.memory.spill-compression`;
   return {
     limit: memoryLimit ?? "auto",
     directory: localDirectory,
@@ -306,8 +308,11 @@ function memorySettings({ memoryLimit, localDirectory }: WorkerOptions, config: 
     pause: part("pause"),
     terminate: part("terminate"),
     transfer: part("transfer"),
-    maxSpill: off("max-spill") ? Infinity : config.bytes(`${WORKER}.memory.max-spill`) ?? Infinity,
-    spillCompression: compressionFrom(config, `${WORKER}.memory.spill-compression`),
+    maxSpill,
+    // With a maximum, room on disk matters more than time.
+    spillCompression: config.get(compression) === "auto" && maxSpill === Infinity
+      ? "auto"
+      : compressionFrom(config, compression),
     intervalMs: config.milliseconds(`${WORKER}.memory.monitor-interval`) ?? 100,
   };
 }

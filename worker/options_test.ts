@@ -28,7 +28,7 @@ Deno.test("workerSettings takes Dask's numbers, and those of configuration", () 
       terminate: 0.95,
       transfer: 0.1,
       maxSpill: Infinity,
-      spillCompression: "lz4",
+      spillCompression: "auto",
       intervalMs: 100,
     },
     state: {
@@ -110,4 +110,11 @@ Deno.test("workerSettings refuses a heap in which no thread can start, as the fl
 Deno.test("workerSettings refuses a worker that gives nothing to anybody", () => {
   const config = new Config().with({ "distributed.worker.connections.incoming": 0 });
   assertThrows(() => workerSettings({}, config), ConfigError, "of at least 1");
+});
+
+Deno.test("workerSettings has all results that shrink compressed if room on disk is limited", () => {
+  const compressionWith = (memory: object) =>
+    workerSettings({}, new Config().with({ distributed: { worker: { memory } } })).memory.spillCompression;
+  assertEquals([{ "max-spill": "1GB" }, { "spill-compression": "lz4" }].map(compressionWith), ["lz4", "lz4"]);
+  assertEquals(compressionWith({ "max-spill": "1GB", "spill-compression": null }), null);
 });

@@ -255,6 +255,16 @@ async def spill(client, count, start):
     return all(value == 7 for value in await client.gather(client.map(lambda data: data[0], firsts)))
 
 
+async def passes(client, count, start):
+    made = client.map(lambda first: first + numpy.arange(1_000_000) / 7, distinct(count))
+    await wait(made)
+    before = await client.gather(client.map(numpy.sum, made))
+    following = client.map(lambda array: array + 1, made)
+    await wait(following)
+    after = await client.gather(client.map(numpy.sum, following))
+    return all(abs(new - old - 1_000_000) < 1 for old, new in zip(before, after))
+
+
 async def main():
     address, ca, cert, key, name, count = sys.argv[1:]
     security = Security(tls_ca_file=ca, tls_client_cert=cert, tls_client_key=key, require_encryption=True)

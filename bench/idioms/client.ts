@@ -228,6 +228,18 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     for (const future of firsts) future.release();
     return values.every((value) => value === 7);
   },
+  async passes(client, count) {
+    const starts = distinct(count);
+    const make = (start: number) => new Float64Array(1_000_000).map((_, i) => start + i / 7);
+    const made = client.map(make, starts);
+    await wait(made);
+    const before = await client.gather(client.map(sumOf, made));
+    const next = client.map(increased, made);
+    await wait(next);
+    const after = await client.gather(client.map(sumOf, next));
+    for (const future of [...made, ...next]) future.release();
+    return after.every((sum, i) => Math.abs(sum - (before[i] ?? NaN) - 1_000_000) < 1);
+  },
 };
 
 function increased(array: Float64Array): Float64Array {

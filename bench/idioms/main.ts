@@ -46,6 +46,7 @@ const IDIOMS: readonly Idiom[] = [
   ["texts", 100, "texts of 8 MB, each made, put in capitals and measured", "4GiB"],
   ["lines", 20, "such texts, each split into 100,000 lines, which are trimmed and counted", "4GiB"],
   ["spill", 1200, "results of 1 MiB, most of them written to disk and read again"],
+  ["passes", 100, "arrays of 8 MB, too many for memory, all made, added up, increased and added up again"],
 ];
 
 const { text, on } = toolFlags(Deno.args, {

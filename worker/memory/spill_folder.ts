@@ -9,10 +9,11 @@ import { getLogger } from "../../config/logging.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { sharedMemory } from "../../internal/shared_memory.ts";
 import { pauseIfBusy } from "../../internal/turns.ts";
-import { COMPRESS_MIN_BYTES, type Compression, maybeCompress } from "../../protocol/compression.ts";
+import { COMPRESS_MIN_BYTES } from "../../protocol/compression.ts";
 import { BIG_FRAME_BYTES } from "../../protocol/frames.ts";
 import { lz4DecompressInto } from "../../protocol/lz4.ts";
 import { Serialized, type SerializedHeader } from "../../protocol/serialized.ts";
+import { compressForDisk, type SpillCompression } from "./spill_compression.ts";
 import { makeWorkFolder, type WorkFolder } from "./work_space.ts";
 
 const logger = getLogger("distributed.worker.memory");
@@ -63,12 +64,12 @@ export class SpillFolder implements AsyncDisposable {
   /** Its path. */
   readonly path: string;
   readonly #folder: WorkFolder;
-  readonly #compression: Compression;
+  #compression: SpillCompression;
   readonly #removals = new Set<Promise<void>>();
   #files = 0;
   #nbytes = 0;
 
-  private constructor(folder: WorkFolder, compression: Compression) {
+  private constructor(folder: WorkFolder, compression: SpillCompression) {
     this.#compression = compression;
     this.path = folder.path;
     this.#folder = folder;
@@ -77,10 +78,10 @@ export class SpillFolder implements AsyncDisposable {
   /**
    * Creates a folder within `parent`.
    *
-   * @param compression What larger results are compressed with, if that makes them smaller.
+   * @param compression Which results are compressed.
    * @throws {Deno.errors.NotCapable} Without permission to write there.
    */
-  static async create(parent: string, compression: Compression = null): Promise<SpillFolder> {
+  static async create(parent: string, compression: SpillCompression = null): Promise<SpillFolder> {
     return new SpillFolder(await makeWorkFolder(parent), compression);
   }
 
@@ -104,7 +105,7 @@ export class SpillFolder implements AsyncDisposable {
         let sum = 0;
         for (const slice of slicesOf(frames, compression === null ? SLICE : COMPRESSED_SLICE)) {
           sum = crc32(slice, sum);
-          const bytes = maybeCompress(slice, compression) ?? slice;
+          const bytes = compressForDisk(slice, compression) ?? slice;
           sizes.push(bytes.length);
           end += bytes.length;
           if (!buffer.add(bytes)) await buffer.write(bytes);
@@ -115,6 +116,7 @@ export class SpillFolder implements AsyncDisposable {
       }
       await buffer.write();
     } catch (error) {
+      if (this.#compression === "auto") this.#compression = "lz4"; // the disk may be full
       await Deno.remove(path).catch(() => {}); // what matters is why it could not be written
       throw error;
     }

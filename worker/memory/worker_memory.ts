@@ -11,12 +11,12 @@ import { Scope } from "../../internal/scope.ts";
 import { droppedBytes, freeAtEnd, makeRoom } from "../../internal/shared_memory.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { Key } from "../../messages/common.ts";
-import type { Compression } from "../../protocol/compression.ts";
 import { MemoryGuard, type MemoryGuardParts } from "./memory_guard.ts";
 import { machineMemory, parseMemoryLimit } from "./memory_limit.ts";
 import { type MemoryThresholds, TRANSFER_SHARE } from "./memory_pressure.ts";
 import { MemoryStore } from "./memory_store.ts";
 import { Recycler } from "./recycler.ts";
+import type { SpillCompression } from "./spill_compression.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import type { Store } from "./store.ts";
@@ -41,8 +41,8 @@ export interface MemorySettings extends MemoryThresholds {
   readonly transfer: number;
   /** Maximum number of bytes on disk. */
   readonly maxSpill: number;
-  /** What results on disk are compressed with. */
-  readonly spillCompression: Compression;
+  /** Which results are compressed on disk. */
+  readonly spillCompression: SpillCompression;
   /** Milliseconds between two looks at the process. */
   readonly intervalMs: number;
 }
