@@ -1,6 +1,6 @@
 /**
- * The format of the family `javascript` (`docs/decisions/0137-clones-are-streams.md`). `structured_clone.ts`
- * writes it, and `structured_clone_decode.ts` reads it.
+ * The format of clones (`docs/decisions/0137-clones-are-streams.md`). `structured_clone.ts` writes it, and
+ * `structured_clone_decode.ts` reads it. The family `javascript` has one more: `columns_format.ts`.
  *
  * A body is a series of MessagePack values:
  *

@@ -7,7 +7,14 @@
 
 import { sum } from "../internal/sum.ts";
 import { damaged } from "./clone_format.ts";
-import { areColumnNames, BLOCK_ITEMS, COLUMNS_DEPTH_MAX, ItemKind, KINDS } from "./columns_format.ts";
+import {
+  areColumnNames,
+  BLOCK_ITEMS,
+  COLUMNS_DEPTH_MAX,
+  ItemKind,
+  KINDS,
+  lengthOf,
+} from "./columns_format.ts";
 import { decodeSeries, type SeriesReader } from "./msgpack_decode.ts";
 import { type FieldColumn, joinRecords } from "./record_columns.ts";
 import { readTexts } from "./text_columns.ts";
@@ -38,10 +45,13 @@ export function decodeColumns(body: Uint8Array): unknown {
   });
 }
 
-/** @param kinds Its first value. */
-function readColumn(input: SeriesReader, count: number, depth: number, kinds = input.next()): unknown[] {
+/** @param first Its first value, if that was read. */
+function readColumn(input: SeriesReader, count: number, depth: number, first = input.next()): unknown[] {
   if (depth > COLUMNS_DEPTH_MAX) throw damaged("columns that are nested too deeply");
-  if (!(kinds instanceof Uint8Array)) return numbersOf(kinds, count);
+  return first instanceof Uint8Array ? readParts(input, first, count, depth) : numbersOf(first, count);
+}
+
+function readParts(input: SeriesReader, kinds: Uint8Array, count: number, depth: number): unknown[] {
   if (kinds.length !== count) throw damaged("a column of another length");
   const counts = countsOf(kinds);
   const parts: unknown[][] = [];
@@ -84,7 +94,7 @@ function readPart(input: SeriesReader, kind: number, count: number, depth: numbe
       return readTexts(input, count);
     case ItemKind.Date:
       return numbersOf(input.next(), count).map((time) => new Date(time));
-    case ItemKind.Numbers:
+    case ItemKind.NumberList:
       return Array.from({ length: count }, () => numbersOf(input.next()));
     case ItemKind.List:
       return readLists(input, count, depth);
@@ -121,7 +131,7 @@ function joined(pieces: readonly unknown[][]): unknown[] {
 
 function readRecords(input: SeriesReader, count: number, depth: number): object[] {
   const names = input.next();
-  if (!Array.isArray(names) || !areColumnNames(names)) throw damaged("a shape that is none");
+  if (!Array.isArray(names) || !areColumnNames(names)) throw damaged("invalid names of fields");
   const columns = names.map(() => readField(input, count, depth + 1));
   return joinRecords(columns, names, count);
 }
@@ -144,9 +154,4 @@ function numbersOf(value: unknown, count?: number): number[] {
 /** For `every`: a loop would change how V8 keeps a short list of floats (`internal/float_lists.ts`). */
 function isNumber(value: unknown): boolean {
   return typeof value === "number";
-}
-
-function lengthOf(value: unknown): number {
-  if (typeof value === "number" && value >>> 0 === value) return value;
-  throw damaged("a length that is none");
 }

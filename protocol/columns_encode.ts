@@ -23,8 +23,8 @@ import { splitRecords } from "./record_columns.ts";
 import { writeTexts } from "./text_columns.ts";
 
 /**
- * A column takes as long as some items do, so an irregular tree is better written as it is. Each item earns a
- * credit, and each column costs so many.
+ * A column takes as long as so many items. Each item earns a credit, and each column costs these. So a tree
+ * whose columns have fewer items on average is left to other formats.
  */
 const COLUMN_CREDITS = 8;
 /** Enough for what stands around a table. */
@@ -95,10 +95,10 @@ class ColumnWriter {
     if (this.#objects.add(item).size === size) throw UNSUITED;
     if (Array.isArray(item)) {
       if (!isBareArray(item)) throw UNSUITED;
-      return item.length > 0 && isNumberList(item) ? ItemKind.Numbers : ItemKind.List;
+      return item.length > 0 && isNumberList(item) ? ItemKind.NumberList : ItemKind.List;
     }
     const prototype: unknown = Object.getPrototypeOf(item);
-    if (prototype === Object.prototype) return kindOfRecord(item, shapes);
+    if (prototype === Object.prototype) return itemKindOfRecord(item, shapes);
     if (prototype === Date.prototype && isBareDate(item)) return ItemKind.Date;
     throw UNSUITED;
   }
@@ -110,7 +110,7 @@ class ColumnWriter {
     else if (kind === ItemKind.Number) this.#out.value(items);
     else if (kind === ItemKind.Text) writeTexts(this.#out, items as readonly string[], this.#longTexts);
     else if (kind === ItemKind.Date) this.#out.value(timesOf(items as readonly Date[]));
-    else if (kind === ItemKind.Numbers) this.#numberLists(items as readonly number[][]);
+    else if (kind === ItemKind.NumberList) this.#numberLists(items as readonly number[][]);
     else if (kind === ItemKind.List) this.#lists(items as readonly unknown[][], depth);
   }
 
@@ -156,7 +156,7 @@ class ColumnWriter {
 
 keepSpecimen(new ColumnWriter(spare));
 
-function kindOfRecord(record: object, shapes: Shapes): number { // hot: per record
+function itemKindOfRecord(record: object, shapes: Shapes): number { // hot: per record
   if (Object.getOwnPropertySymbols(record).length > 0) throw UNSUITED;
   const names = Object.keys(record);
   let at = 0;

@@ -8,14 +8,15 @@
  * - An array of numbers: its items.
  * - A bin with an {@linkcode ItemKind} for each item. Then a *part* for each kind that occurs, from the least
  *   kind on. A part has all items of its kind, in their order.
- * - Only for a field of records: 1, 4 or 8, and a bin with a `Uint8Array`, `Int32Array` or `Float64Array`.
+ * - Only for a field of records: the bytes of each number (1, 4 or 8), then a bin with a `Uint8Array`,
+ *   `Int32Array` or `Float64Array`.
  *
  * So each item takes at least one byte.
  *
  * @module
  */
 
-import { isShape } from "./clone_format.ts";
+import { damaged, isShape } from "./clone_format.ts";
 import { isIndex } from "./plain_data.ts";
 
 /** The first byte of a body. That of a clone is none of them. */
@@ -38,10 +39,10 @@ export const ItemKind = {
   /** An array of their milliseconds. */
   Date: 6,
   /** Arrays that have only numbers. Each as it is, so that V8 gives it the form for such. */
-  Numbers: 7,
+  NumberList: 7,
   /** Other arrays. An array of their lengths; then a column for each {@linkcode BLOCK_ITEMS} elements. */
   List: 8,
-  /** From here on, each kind is of records with the same names. An array of these, then a column for each. */
+  /** From here on: records with the same names. An array of the names, then a column for each name. */
   Record: 9,
 } as const;
 
@@ -57,6 +58,12 @@ export const COLUMNS_DEPTH_MAX = 16;
 /** Whether records with these names can have a part. */
 export function areColumnNames(names: readonly unknown[]): names is readonly string[] {
   return isShape(names) && !names.some(isIndex);
+}
+
+/** Returns a length that was read. Throws `SerializationError` if it is none. */
+export function lengthOf(value: unknown): number { // hot: per text
+  if (typeof value === "number" && value >>> 0 === value) return value;
+  throw damaged("an invalid length");
 }
 
 /** Whether a body of the family `javascript` has this format. */

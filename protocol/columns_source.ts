@@ -23,7 +23,8 @@ def read_columns(body):
             return first
         if isinstance(first, int):
             numbers = array({1: "B", 4: "i", 8: "d"}[first], take()).tolist()
-            return [whole(x) if x.is_integer() else x for x in numbers] if first == 8 else numbers
+            has_whole = first == 8 and any(map(float.is_integer, numbers))
+            return [whole(x) if x.is_integer() else x for x in numbers] if has_whole else numbers
         parts = {kind: iter(part(kind, first.count(kind))) for kind in sorted(set(first))}
         return list(parts[first[0]]) if len(parts) == 1 else [next(parts[kind]) for kind in first]
 
@@ -38,7 +39,7 @@ def read_columns(body):
         if kind == ${ItemKind.Text}:
             codes, distinct = take(), texts(take())
             return distinct if codes is None else [distinct[code] for code in codes]
-        if kind == ${ItemKind.Numbers}:
+        if kind == ${ItemKind.NumberList}:
             return [take() for _ in range(count)]
         if kind == ${ItemKind.List}:
             lengths = take()
@@ -47,7 +48,7 @@ def read_columns(body):
             return [list(islice(elements, length)) for length in lengths]
         names = take()
         rows = zip(*[column(count) for _ in names]) if names else repeat((), count)
-        return [dict(zip(names, row)) for row in rows]
+        return map(dict, map(zip, repeat(names), rows))
 
     def texts(lengths):
         found, run, at, end = [], "", 0, 0
@@ -62,6 +63,9 @@ def read_columns(body):
             at += length
         return found
 
-    take()
-    return column(1)[0]
+    try:
+        take()
+        return column(1)[0]
+    finally:
+        take = None  # the functions above are a cycle, which would keep the body
 `;

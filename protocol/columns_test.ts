@@ -225,7 +225,7 @@ function bodyOf(...values: readonly unknown[]): Serialized {
 }
 
 const kinds = (...all: number[]) => Uint8Array.from(all);
-const [RECORD, TEXT, NUMBERS, LIST] = (["Record", "Text", "Numbers", "List"] as const)
+const [RECORD, TEXT, NUMBERS, LIST] = (["Record", "Text", "NumberList", "List"] as const)
   .map((kind) => kinds(ItemKind[kind]));
 
 Deno.test("decodeColumns refuses what is damaged, or announces more than it has", () => {
@@ -235,16 +235,16 @@ Deno.test("decodeColumns refuses what is damaged, or announces more than it has"
     [[kinds(0, 0)], "a column of another length"],
     [[kinds(KINDS)], "an item of kind"],
     [[NUMBERS, [1, "2"]], "numbers are missing"],
-    [[LIST, [-1]], "a length that is none"],
+    [[LIST, [-1]], "an invalid length"],
     [[LIST, [2 ** 32 - 1], kinds(0)], "a column of another length"],
-    [[LIST, [0.5], []], "a length that is none"],
+    [[LIST, [0.5], []], "an invalid length"],
     [many(1000, () => [LIST, [1]]).flat(), "nested too deeply"],
-    [[RECORD, ["1000"], [1]], "a shape that is none"],
-    [[RECORD, "a", [1]], "a shape that is none"],
+    [[RECORD, ["1000"], [1]], "invalid names of fields"],
+    [[RECORD, "a", [1]], "invalid names of fields"],
     [[RECORD, ["a"], 2, kinds(0, 0)], "numbers are missing"],
     [[RECORD, ["a"], 4, kinds(0, 0)], "numbers are missing"],
     [[TEXT, null, 1], "texts without lengths"],
-    [[TEXT, null, ["1"], "a"], "a length that is none"],
+    [[TEXT, null, ["1"], "a"], "an invalid length"],
     [[TEXT, null, [1], 1], "a run that is no text"],
     [[TEXT, null, [2], "a"], "a text beyond its run"],
     [[TEXT, null, [1], "ab"], "a run that is longer"],

@@ -33,13 +33,6 @@ export function isBareArray(array: readonly unknown[]): boolean { // hot: per ar
   return isSurelyNameless(array) || Object.values(array).length === length;
 }
 
-/** Whether an array lacks an element. */
-export function hasHole(array: readonly unknown[]): boolean {
-  if (!array.includes(undefined)) return false;
-  for (let i = 0; i < array.length; i++) if (!(i in array)) return true;
-  return false;
-}
-
 /** To copy a property into it throws. That is found out sooner than the keys of a date are listed. */
 const REJECTS_WRITES: object = Object.freeze(Object.create(null));
 

@@ -7,7 +7,10 @@
 import { Slab } from "../internal/slab.ts";
 import { Encoder } from "./msgpack_encode.ts";
 import { NOT_PLAIN } from "./plain_data.ts";
-import { HAS_TABLE } from "./tables.ts";
+import { HAS_TABLE, hasTableAtTop } from "./tables.ts";
+
+/** A table may follow what is not plain, such as a date. It is looked for among so many values. */
+const LOOKED_VALUES_MAX = 256;
 
 const plain = new Encoder(true);
 /** Its blocks are small, as arguments and results may be kept for long. */
@@ -37,10 +40,10 @@ function encode(value: unknown, isOwn: boolean, stopsAtTables: boolean): Encoded
     if (isOwn) plain.items(value as readonly unknown[]);
     else plain.value(value);
   } catch (error) {
+    const mayLook = stopsAtTables && plain.values <= LOOKED_VALUES_MAX;
     plain.abandon();
-    if (error === NOT_PLAIN) return undefined;
-    if (error === HAS_TABLE) return "has table";
-    throw error;
+    if (error !== NOT_PLAIN && error !== HAS_TABLE) throw error;
+    return error === HAS_TABLE || (mayLook && hasTableAtTop(value)) ? "has table" : undefined;
   }
   return plain.end(slab);
 }

@@ -102,7 +102,7 @@ export class RecordKinds {
   #interval = MISSES_FIRST;
   #misses = 0;
 
-  /** Returns the kind of so many `records` with these names. After many misses it learns one. */
+  /** Returns the kind with these names. Else it counts `records` misses, and after many it learns one. */
   named(names: readonly string[], records = 1): RecordKind | undefined { // hot: per record
     for (const kind of this.#kinds) if (areSameNames(kind.names, names)) return kind;
     return (this.#misses += records) >= this.#interval ? this.#learn(names) : undefined;

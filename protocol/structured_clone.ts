@@ -23,7 +23,7 @@ import {
 import { isLent, memoryOf } from "./lent_arrays.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { Encoder } from "./msgpack_encode.ts";
-import { areSameNames, hasHole, isBareArray, isBareDate, isIndex, isPlainPrototype } from "./plain_data.ts";
+import { areSameNames, isBareArray, isBareDate, isIndex, isPlainPrototype } from "./plain_data.ts";
 import { kindsWith, type RecordKind } from "./record_kinds.ts";
 import { SerializationError, shownPath, Written } from "./serialized.ts";
 import { adviceFor } from "./unsendable.ts";
@@ -449,6 +449,12 @@ function copyAdvice(object: object): string {
     ? "new Map(x)"
     : object instanceof Set && "new Set(x)";
   return copy === false ? "" : ` (${copy} makes a copy without it)`;
+}
+
+function hasHole(array: readonly unknown[]): boolean {
+  if (!array.includes(undefined)) return false;
+  for (let i = 0; i < array.length; i++) if (!(i in array)) return true;
+  return false;
 }
 
 function stepText(parent: object, step: Step): string {

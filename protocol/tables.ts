@@ -7,7 +7,7 @@
 
 import { LONG_TEXT_LENGTH } from "./long_texts.ts";
 
-/** Minimum length of a table. A shorter list gains less than its frame costs: plain data needs none. */
+/** Minimum length of a table. Shorter lists gain less than a payload costs; plain data goes inline. */
 const TABLE_LENGTH = 256;
 /** Texts of a list that are looked at, and their least mean length. Plain data is as quick for words. */
 const SAMPLE_TEXTS = 8;
@@ -37,27 +37,34 @@ function hasLines(list: readonly unknown[]): boolean {
   return mean >= LINE_LENGTH_MIN && mean < LONG_TEXT_LENGTH;
 }
 
+/** Whether a table is among the values of a record or a short array. It lists them all. */
+export function hasTableAtTop(value: unknown): boolean { // hot: per task
+  return partsOf(value)?.some((part) => Array.isArray(part) && isTable(part)) === true;
+}
+
 /**
- * Looks at the objects near the root of a value, and at the first element of each long list. So a table is
- * found behind a date, and is not encoded in vain before a typed array.
+ * Whether columns can have the objects near the root of a value, and the first element of each long list. So
+ * a table is not encoded in vain before a typed array.
  */
-export function sampleOf(value: unknown): "has table" | "has none" | "unsuited" { // hot: per task
-  const objects: unknown[] = [];
-  const add = (part: unknown) => {
-    if (typeof part === "object" && part !== null && objects.length < SAMPLE_OBJECTS) objects.push(part);
-  };
-  let hasTable = false;
-  add(value);
+export function seemsToSuitColumns(value: unknown): boolean {
+  const objects = [value];
   for (const object of objects) { // also walks what is added
-    const prototype: unknown = Object.getPrototypeOf(object);
-    if (Array.isArray(object) && object.length >= TABLE_LENGTH) {
-      hasTable ||= isTable(object);
-      add(elementOf(object, 0));
-    } else if (Array.isArray(object) || prototype === Object.prototype) {
-      Object.values(object as object).forEach(add);
-    } else if (prototype !== Date.prototype) return "unsuited";
+    const parts = partsOf(object) ?? (Array.isArray(object) ? [elementOf(object, 0)] : undefined);
+    if (parts === undefined && Object.getPrototypeOf(object) !== Date.prototype) return false;
+    for (const part of parts ?? []) {
+      if (typeof part === "object" && part !== null && objects.length < SAMPLE_OBJECTS) objects.push(part);
+    }
   }
-  return hasTable ? "has table" : "has none";
+  return true;
+}
+
+/** Returns the values of a record or a short array; undefined for all else. */
+function partsOf(value: unknown): unknown[] | undefined {
+  if (typeof value !== "object" || value === null) return undefined;
+  const isListed = Array.isArray(value)
+    ? value.length < TABLE_LENGTH
+    : Object.getPrototypeOf(value) === Object.prototype;
+  return isListed ? Object.values(value) : undefined;
 }
 
 /** Not `list[index]`: see `internal/float_lists.ts`. */

@@ -2,8 +2,8 @@
  * The texts of a column (`columns_format.ts`). A call of `TextEncoder` or `TextDecoder` takes longer than to
  * convert a line, so texts are joined to *runs*. Their part has:
  *
- * 1. Nil. Or, if they are short and few differ, the position of each among the distinct ones. Then the rest
- *    is about these.
+ * 1. Nil. Or, if they are short and few differ, the index of each among the distinct ones. Then 2 and 3
+ *    describe only those.
  * 2. An array of their lengths, in units of UTF-16.
  * 3. The runs. None is empty, and no text lies in two.
  *
@@ -12,7 +12,7 @@
 
 import { isNumberList } from "../internal/float_lists.ts";
 import { damaged } from "./clone_format.ts";
-import { UNSUITED } from "./columns_format.ts";
+import { lengthOf, UNSUITED } from "./columns_format.ts";
 import { LONG_TEXT_LENGTH, type LongTexts } from "./long_texts.ts";
 import type { SeriesReader } from "./msgpack_decode.ts";
 import { type Encoder, REPEATED_MAX } from "./msgpack_encode.ts";
@@ -130,8 +130,7 @@ function cutRuns(input: SeriesReader, lengths: unknown): string[] {
   let run = "";
   let at = 0;
   for (let i = 0; i < lengths.length; i++) { // hot: per text
-    const length: unknown = lengths[i];
-    if (typeof length !== "number" || length >>> 0 !== length) throw damaged("a length that is none");
+    const length = lengthOf(lengths[i]);
     if (at === run.length && length > 0) [run, at] = [runOf(input.next()), 0];
     if (length > run.length - at) throw damaged("a text beyond its run");
     const text = run.slice(at, at += length);
@@ -146,7 +145,7 @@ function runOf(value: unknown): string {
   return value;
 }
 
-/** Returns an equal text that does not keep what `slice` was cut from. A sum would, but `join` copies. */
+/** Returns an equal text that does not keep what `slice` was cut from. `a + b` would; `join` copies. */
 function copyOf(slice: string): string {
   return [slice[0], slice.slice(1)].join("");
 }

@@ -25,7 +25,7 @@ import { type KnownObjects, plainFromPython, valueForPython } from "./python_val
 import { SerializationError, Serialized, type SerializedHeader } from "./serialized.ts";
 import { encodeClone, isBuiltinView, viewName } from "./structured_clone.ts";
 import { decodeClone, decodeLentClone } from "./structured_clone_decode.ts";
-import { sampleOf } from "./tables.ts";
+import { seemsToSuitColumns } from "./tables.ts";
 
 export { SerializationError };
 
@@ -60,10 +60,10 @@ function otherPayload(value: unknown, path: string): Serialized {
 /** Returns a frame of plain data, or a payload with columns; undefined if the value is neither. */
 function encodeData(value: unknown, isOwn: boolean): Uint8Array | Serialized | undefined { // hot: per task
   const frame = encodeUnlessTable(value, isOwn);
-  if (frame instanceof Uint8Array) return frame;
-  const sample = sampleOf(value);
-  if (sample === "unsuited" || (sample === "has none" && frame === undefined)) return undefined;
+  if (frame !== "has table") return frame;
+  if (!seemsToSuitColumns(value)) return undefined;
   const body = encodeColumns(value);
+  // Records that are too irregular for columns may still be plain.
   return body === undefined ? encodePlain(value, isOwn) : payloadOfKind(PayloadKind.clone, body);
 }
 
@@ -113,7 +113,7 @@ export function deserializeLent(payload: Serialized): unknown {
 
 function lentFromFrames(header: SerializedHeader, frames: readonly Uint8Array[], depth: number): unknown {
   if (header["is-collection"] === true) return collectionOf(header, frames, depth, lentFromFrames);
-  if (header["serializer"] === "javascript") return ownValue(frames, decodeLentClone);
+  if (header["serializer"] === "javascript") return fromJavascript(frames, decodeLentClone);
   if (header["serializer"] !== "dask") return fromFrames(header, frames.map(ownBytes), undefined, depth);
   const array = daskValue(header, frames, sharedBytes);
   return array.buffer instanceof ArrayBuffer ? array : lend(array);
@@ -198,7 +198,7 @@ const UNPACK = new PyObject(
 );
 
 const UNPACK_COLUMNS = definedBy("read_columns", READ_COLUMNS);
-/** Smaller columns are converted in less time than Python takes to compile its reader. */
+/** Up to this size, to convert columns here is quicker than to compile their reader in Python. */
 const CONVERTED_BYTES_MAX = 16 * 1024;
 
 const NESTED_MAX = 64;
@@ -218,7 +218,7 @@ function fromFrames(
     case "dask":
       return daskValue(header, frames);
     case "javascript":
-      return ownValue(frames, decodeClone);
+      return fromJavascript(frames, decodeClone);
     case "pickle":
       return fromPickle(frames[0] ?? missing(), frames.slice(1), known);
     case "error":
@@ -236,7 +236,7 @@ function fromFrames(
 }
 
 /** Deserializes a value of the family `javascript`: columns, or else a clone. */
-function ownValue(frames: readonly Uint8Array[], fromClone: typeof decodeLentClone): unknown {
+function fromJavascript(frames: readonly Uint8Array[], fromClone: typeof decodeLentClone): unknown {
   const body = frames[0] ?? missing();
   return isColumns(body) ? decodeColumns(body) : fromClone(body, frames.slice(1));
 }
@@ -354,7 +354,7 @@ export function deserializeArguments(args: Uint8Array | Serialized, actorAt?: Ac
 
 function deserializeWithActors(payload: Serialized, actorAt: ActorAt | undefined): unknown {
   if (payload.header["serializer"] !== "javascript") return deserializeValue(payload);
-  return ownValue(joinFrames(payload), (body, buffers) => decodeClone(body, buffers, actorAt));
+  return fromJavascript(joinFrames(payload), (body, buffers) => decodeClone(body, buffers, actorAt));
 }
 
 /**

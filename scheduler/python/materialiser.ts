@@ -21,14 +21,15 @@ import { decodeMsgpack } from "../../protocol/msgpack_decode.ts";
 import { encodeMsgpack } from "../../protocol/msgpack_encode.ts";
 import { joinFrames, ownBytes } from "../../protocol/payload.ts";
 import { Serialized } from "../../protocol/serialized.ts";
-import { PyGlobal, PyObject } from "../../protocol/pickle.ts";
+import { PyObject } from "../../protocol/pickle.ts";
+import { EVAL } from "../../protocol/python_source.ts";
 import { encodePickle, pickleBytesTuple } from "../../protocol/pickle_encode.ts";
 import { rawKey } from "../../protocol/keys.ts";
 import type { ConnectionPool } from "../../rpc/pool.ts";
 import { APART_BYTES, MATERIALISE } from "./materialise_source.ts";
 
 /** The function, as the operation `run` wants it. */
-const FUNCTION = encodePickle(new PyObject(new PyGlobal("builtins", "eval"), MATERIALISE));
+const FUNCTION = encodePickle(new PyObject(EVAL, MATERIALISE));
 
 /** The pickle of nothing but an out-of-band buffer: PROTO 5, NEXT_BUFFER, STOP. */
 const ONE_BUFFER = Uint8Array.of(0x80, 5, 0x97, 0x2e);

@@ -7,10 +7,10 @@
 import { COMPRESS_MIN_BYTES, type Compression, maybeCompress } from "../../protocol/compression.ts";
 import { lz4CompressToScratch, lz4Sequences } from "../../protocol/lz4.ts";
 
-/** `"lz4"` is for all that shrinks enough, as in Dask. `"auto"` leaves out what shrinks slowly. */
+/** `"lz4"` is for all that shrinks enough, as in Dask. `"auto"` leaves out what takes long. */
 export type SpillCompression = Compression | "auto";
 
-/** Bytes in the middle of a slice by which it is judged. */
+/** Bytes in the middle of a slice by which it is judged. Fewer than `COMPRESS_MIN_BYTES`. */
 const PROBE_BYTES = 8192;
 /** LZ4 takes its time for each sequence. With fewer bytes saved by each, even a slow disk is quicker. */
 const SAVED_BYTES_MIN = 8;

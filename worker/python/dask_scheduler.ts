@@ -14,7 +14,8 @@ import type { FieldsOf } from "../../messages/operations.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { RESTART, WORKER_COMMANDS } from "../../messages/scheduler_worker.ts";
 import type { WorkerStreamMessage } from "../../messages/worker_scheduler.ts";
-import { PyGlobal, PyObject } from "../../protocol/pickle.ts";
+import { PyObject } from "../../protocol/pickle.ts";
+import { EVAL } from "../../protocol/python_source.ts";
 import { encodePickle } from "../../protocol/pickle_encode.ts";
 import type { ConnectionPool } from "../../rpc/pool.ts";
 import { PLUGIN } from "./plugin_source.ts";
@@ -39,7 +40,7 @@ export async function registrationForDask(
   scheduler: Address,
   signal: AbortSignal | undefined,
 ): Promise<FieldsOf<RegisterWorker>> {
-  const plugin = encodePickle(new PyObject(new PyGlobal("builtins", "eval"), [PLUGIN]));
+  const plugin = encodePickle(new PyObject(EVAL, [PLUGIN]));
   const request = { plugin, name: PLUGIN_NAME, idempotent: true };
   await pool.call(scheduler, REGISTER_DASK_PLUGIN, request, signal);
   const { nthreads, resources } = registration;

@@ -29,10 +29,10 @@ import type { Batch, Job } from "./job.ts";
 import { largeAsciiIn } from "./large_texts.ts";
 import { borrowsTypedArrays, FunctionLoadError, onlyReads, type TaskFunction } from "./load_function.ts";
 import {
-  CLONE,
   Copied,
   frameView,
   isShared,
+  JAVASCRIPT,
   largeFramesOf,
   type PackedReference,
   type PackedValue,
@@ -133,15 +133,15 @@ function decodeLarge(
 
 /** Returns a value that no other task has. */
 function decodeOwn(batch: Batch, row: PackedValue, index: number): unknown { // hot: per input
-  if (!hasNoBuffers(batch, row)) return deserializeValue(unpackValue(batch, index));
+  if (!isPlainOrColumns(batch, row)) return deserializeValue(unpackValue(batch, index));
   const frame = firstFrame(batch, row);
   if (row[0] !== PLAIN) return batch.lists.decode(row, frame, decodeColumns);
   return largeAsciiIn(frame) ?? batch.lists.decode(row, frame, deserializeFrame);
 }
 
-/** Whether it is plain data or columns. Decoding copies all of these, so their frame is read where it is. */
-function hasNoBuffers(batch: Batch, row: PackedValue): boolean { // hot: per input
-  return row[0] === PLAIN || (row[0] === CLONE && isColumns(firstFrame(batch, row)));
+/** Decoding copies all of such a value, so its frame is read where it is. */
+function isPlainOrColumns(batch: Batch, row: PackedValue): boolean { // hot: per input
+  return row[0] === PLAIN || (row[0] === JAVASCRIPT && isColumns(firstFrame(batch, row)));
 }
 
 function firstFrame({ bytes }: Batch, row: PackedValue): Uint8Array { // hot: per input
@@ -154,7 +154,7 @@ function noValue(index: number): RangeError {
 
 /** Returns whether the task can be lent the large typed arrays of an operand, and notes that it is. */
 function borrow(job: Job, position: number, row: PackedValue, validate: boolean): boolean {
-  if (hasNoBuffers(job.batch, row)) return false;
+  if (isPlainOrColumns(job.batch, row)) return false;
   const buffers = largeFramesOf(job.batch.bytes, row);
   // Two operands in one memory would be one array in a result that has both.
   if (buffers.length === 0 || buffers.some((one) => !isShared(one) || job.lent?.has(one))) return false;
