@@ -12,10 +12,10 @@ import { joinBytes } from "./payload.ts";
 import { MISSES_FIRST } from "./record_kinds.ts";
 import { SerializationError, Serialized } from "./serialized.ts";
 import { withTextWindows } from "./text_window.ts";
+import { payloadForPython } from "./python_payloads.ts";
 import {
   deserializeArguments,
   deserializeValue,
-  payloadForPython,
   serializeArguments,
   serializeValue,
   serializeWithoutColumns,

@@ -12,7 +12,8 @@ import { decodeError, type RemoteErrorInfo } from "./remote_error.ts";
 import { SerializationError, Serialized } from "./serialized.ts";
 import { encodeClone } from "./structured_clone.ts";
 import { decodeClone } from "./structured_clone_decode.ts";
-import { deserializeValue, payloadForPython, pickledPayload, serializeValue } from "./values.ts";
+import { payloadForPython, pickleValue } from "./python_payloads.ts";
+import { deserializeValue, serializeValue } from "./values.ts";
 
 const MIB = 2 ** 20;
 
@@ -252,14 +253,14 @@ Deno.test("payloadForPython does not write out what a clone says in few bytes", 
   );
 });
 
-Deno.test("pickledPayload refuses a cycle where it closes, and keys that Python would hash for ever", () => {
+Deno.test("pickleValue refuses a cycle where it closes, and keys that Python would hash for ever", () => {
   const loop: unknown[] = [];
   loop.push(loop);
-  const refusal = (value: unknown) => assertThrows(() => pickledPayload(value), SerializationError);
+  const refusal = (value: unknown) => assertThrows(() => pickleValue(value), SerializationError);
   assertEquals([refusal(loop).path, refusal(new Set([loop])).path], ["value[0]", "value[0][0]"]);
   let key: unknown = 1;
   for (let i = 0; i < 40; i++) key = [key, key];
   assert(refusal(new Set([key])).message.includes("too often"));
   const bytes = new Uint8Array(10_000);
-  assert(pickledPayload(Array.from({ length: 100 }, () => new Set([bytes]))).nbytes < 20_000);
+  assert(pickleValue(Array.from({ length: 100 }, () => new Set([bytes]))).nbytes < 20_000);
 });

@@ -1,6 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { LONG_TEXT_LENGTH, signatureOf } from "./long_texts.ts";
-import { deserializeValue, payloadForPython, serializeValue } from "./values.ts";
+import { payloadForPython } from "./python_payloads.ts";
+import { deserializeValue, serializeValue } from "./values.ts";
 
 const TEXT = "some words ".repeat(1000);
 

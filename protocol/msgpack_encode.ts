@@ -78,8 +78,7 @@ export class Encoder implements ValueWriter {
   readonly #plain: boolean;
   /** Whether canonical forms of keys are written as the keys. */
   readonly #keys: boolean;
-  /** Whether a list that is better written by columns throws {@linkcode HAS_TABLE}. */
-  stopsAtTables = false;
+  #stopsAtTables = false;
   #bytes = new Uint8Array(INITIAL_BYTES);
   #view = new DataView(this.#bytes.buffer);
   #length = 0;
@@ -133,11 +132,18 @@ export class Encoder implements ValueWriter {
     this.#length = 0;
     this.#room(bytes);
     this.#values = 0;
+    this.#stopsAtTables = false;
     this.#prepare = prepare;
     this.#nextFrame = 1;
     if (this.#open.length > 0) this.#open = [];
     this.#forget();
     if (this.#payloads.length > 0) this.#payloads = [];
+  }
+
+  /** Starts over. A list that is better written by columns then throws {@linkcode HAS_TABLE}. */
+  beginUnlessTable(): void {
+    this.begin();
+    this.#stopsAtTables = true;
   }
 
   /**
@@ -271,7 +277,7 @@ export class Encoder implements ValueWriter {
 
   #array(value: readonly unknown[]): void {
     if (this.#plain && !isBareArray(value)) throw NOT_PLAIN; // a hole is refused as `undefined`
-    if (this.stopsAtTables && this.#length < BEFORE_TABLE_BYTES && isTable(value)) throw HAS_TABLE;
+    if (this.#stopsAtTables && this.#length < BEFORE_TABLE_BYTES && isTable(value)) throw HAS_TABLE;
     this.#enter(value);
     const length = value.length;
     this.#head(length, 0x90, 0xdc);

@@ -13,8 +13,8 @@ import { Serialized, type SerializedHeader } from "./serialized.ts";
 export const PayloadKind = {
   /** Plain data. */
   plain: 0,
-  /** Any other value that has no large buffers. */
-  clone: 1,
+  /** Columns, or the clone of a value that has no large buffers. */
+  javascript: 1,
   /** A `Uint8Array`. */
   bytes: 2,
 } as const;

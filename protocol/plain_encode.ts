@@ -34,8 +34,8 @@ export function encodeUnlessTable(value: unknown, isOwn = false): Encoded { // h
 type Encoded = Uint8Array<ArrayBuffer> | "has table" | undefined;
 
 function encode(value: unknown, isOwn: boolean, stopsAtTables: boolean): Encoded { // hot: per task
-  plain.begin();
-  plain.stopsAtTables = stopsAtTables;
+  if (stopsAtTables) plain.beginUnlessTable();
+  else plain.begin();
   try {
     if (isOwn) plain.items(value as readonly unknown[]);
     else plain.value(value);

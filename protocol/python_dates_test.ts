@@ -3,7 +3,8 @@ import { decodePickle } from "./pickle.ts";
 import { dateValue } from "./python_dates.ts";
 import { plainFromPython } from "./python_values.ts";
 import { SerializationError } from "./serialized.ts";
-import { deserializeValue, payloadForPython, serializeValue } from "./values.ts";
+import { payloadForPython } from "./python_payloads.ts";
+import { deserializeValue, serializeValue } from "./values.ts";
 
 /** `pickle.dumps(datetime(…), 4)`, with `zone` in place of the last argument. */
 function datetimePickle(

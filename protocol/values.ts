@@ -1,27 +1,25 @@
 /**
- * Serializes values as payloads, and deserializes them: the families of `docs/wire.md`.
+ * Serializes values as payloads, and deserializes them: the families of `docs/wire.md`. Those for Python are
+ * made in `python_payloads.ts`.
  *
  * @module
  */
 
-import { messageOf } from "../internal/errors.ts";
 import { nameOn } from "../internal/named_properties.ts";
 import { classNameOf } from "../internal/short_names.ts";
 import type { ActorAt, AddressOf } from "./clone_format.ts";
 import { decodeColumns } from "./columns_decode.ts";
 import { encodeColumns } from "./columns_encode.ts";
-import { ColumnsMark, isColumns } from "./columns_format.ts";
-import { READ_COLUMNS } from "./columns_source.ts";
+import { isColumns } from "./columns_format.ts";
 import { isLent, lend, memoryOf } from "./lent_arrays.ts";
 import { decodeMsgpack } from "./msgpack_decode.ts";
 import { typedArrayOf } from "./numpy.ts";
+import { unpackerOf } from "./packed_data.ts";
 import { joinBytes, joinFrames, ownBytes, sharedBytes } from "./payload.ts";
 import { fromInline, isMarked, kindOfArray, PayloadKind, payloadOfKind } from "./payload_kinds.ts";
-import { decodePickle, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
-import { encodePickle } from "./pickle_encode.ts";
+import { decodePickle } from "./pickle.ts";
 import { encodePlain, encodeUnlessTable } from "./plain_encode.ts";
-import { definedBy } from "./python_source.ts";
-import { type KnownObjects, plainFromPython, valueForPython } from "./python_values.ts";
+import { type KnownObjects, plainFromPython } from "./python_values.ts";
 import { SerializationError, Serialized, type SerializedHeader } from "./serialized.ts";
 import { encodeClone, isBuiltinView, viewName } from "./structured_clone.ts";
 import { decodeClone, decodeLentClone } from "./structured_clone_decode.ts";
@@ -64,7 +62,7 @@ function encodeData(value: unknown, isOwn: boolean): Uint8Array | Serialized | u
   if (!seemsToSuitColumns(value)) return undefined;
   const body = encodeColumns(value);
   // Records that are too irregular for columns may still be plain.
-  return body === undefined ? encodePlain(value, isOwn) : payloadOfKind(PayloadKind.clone, body);
+  return body === undefined ? encodePlain(value, isOwn) : payloadOfKind(PayloadKind.javascript, body);
 }
 
 function viewPayload(view: ArrayBufferView): Serialized | undefined {
@@ -82,7 +80,7 @@ function bufferIfUsual(view: ArrayBufferView): ArrayBuffer | undefined {
 
 function clonePayload(value: unknown, path: string, addressOf?: AddressOf): Serialized {
   const { body, buffers } = encodeClone(value, path, addressOf);
-  if (buffers.length === 0) return payloadOfKind(PayloadKind.clone, body);
+  if (buffers.length === 0) return payloadOfKind(PayloadKind.javascript, body);
   return new Serialized({ "serializer": "javascript", "num-sub-frames": 1 + buffers.length }, [
     body,
     ...buffers,
@@ -134,73 +132,6 @@ export function deserializeFrame(frame: Uint8Array): unknown { // hot: per task
   return decodeMsgpack(frame);
 }
 
-/**
- * Returns a payload that Python can read: the same one, or one that was converted. If Python has no
- * equivalent of the value, reading it fails there, with the reason.
- */
-export function payloadForPython(payload: Serialized): Serialized {
-  const { serializer } = payload.header;
-  if (serializer !== "javascript" && serializer !== "msgpack") return payload;
-  try {
-    if (serializer === "javascript") return convertedPayload(payload);
-    const frame = joinBytes(joinFrames(payload));
-    return isContainer(frame[0] ?? 0) ? packedPayload(frame) : payload;
-  } catch (error) {
-    const frame = new TextEncoder().encode(messageOf(error));
-    return new Serialized({ "serializer": "error", "num-sub-frames": 1 }, [frame]);
-  }
-}
-
-/**
- * Converts a payload of the family `javascript` for Python. Plain data arrives as if it had no columns.
- *
- * @throws {SerializationError} If Python has no equivalent of a part; the error has its path.
- */
-export function convertedPayload(payload: Serialized): Serialized {
-  const body = joinFrames(payload)[0] ?? missing();
-  if (body[0] !== ColumnsMark.Plain) return pickledPayload(deserializeValue(payload));
-  if (body.length > CONVERTED_BYTES_MAX) return picklePayload(new PyObject(UNPACK_COLUMNS, [body]));
-  const value = decodeColumns(body);
-  const frame = encodePlain(value);
-  return frame === undefined ? pickledPayload(value) : packedPayload(frame);
-}
-
-function packedPayload(frame: Uint8Array): Serialized {
-  return picklePayload(new PyObject(UNPACK, [frame]));
-}
-
-/**
- * Serializes a value for Python. Descriptions of Python objects can be in it.
- *
- * @throws {SerializationError} If Python has no equivalent of a part; the error has its path.
- */
-export function pickledPayload(value: unknown): Serialized {
-  return picklePayload(valueForPython(value, "value"));
-}
-
-function picklePayload(value: unknown): Serialized {
-  return new Serialized({ "serializer": "pickle", "writeable": [], "num-sub-frames": 1 }, [
-    encodePickle(value),
-  ]);
-}
-
-/** Whether a MessagePack value is an array or a map, by its first byte. */
-function isContainer(byte: number): boolean {
-  return (byte >= 0x80 && byte < 0xa0) || (byte >= 0xdc && byte < 0xe0);
-}
-
-/** Reads MessagePack with lists. Left to itself, Dask makes tuples of all arrays. */
-const UNPACKB = new PyGlobal("msgpack", "unpackb");
-const UNPACK = new PyObject(
-  new PyGlobal("functools", "partial"),
-  [UNPACKB],
-  new PyTuple([UNPACKB, new PyTuple([]), { use_list: true, strict_map_key: false }, null]),
-);
-
-const UNPACK_COLUMNS = definedBy("read_columns", READ_COLUMNS);
-/** Up to this size, to convert columns here is quicker than to compile their reader in Python. */
-const CONVERTED_BYTES_MAX = 16 * 1024;
-
 const NESTED_MAX = 64;
 
 function fromFrames(
@@ -247,20 +178,9 @@ function fromPickle(
   known: KnownObjects | undefined,
 ): unknown {
   const value = decodePickle(pickle, buffers);
-  const packed = packedIn(value);
-  if (packed !== undefined) return packed.read(packed.bytes);
+  const unpack = unpackerOf(value);
+  if (unpack !== undefined) return unpack();
   return plainFromPython(value, buffers.reduce((sum, { length }) => sum + length, pickle.length), known);
-}
-
-/** Returns what {@linkcode payloadForPython} wrapped, and its reader; undefined if it is something else. */
-function packedIn(value: unknown): { bytes: Uint8Array; read: (bytes: Uint8Array) => unknown } | undefined {
-  if (!(value instanceof PyObject && value.callable instanceof PyObject)) return undefined;
-  const [[bytes], [unpack]] = [value.args, value.callable.args];
-  if (!(bytes instanceof Uint8Array)) return undefined;
-  if (unpack === READ_COLUMNS) return { bytes, read: decodeColumns };
-  return unpack instanceof PyGlobal && unpack.path === UNPACKB.path
-    ? { bytes, read: decodeMsgpack }
-    : undefined;
 }
 
 function daskValue(

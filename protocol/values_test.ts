@@ -8,13 +8,13 @@ import { joinFrames, splitPayload } from "./payload.ts";
 import { decodePickle, PyGlobal, PyObject, PyTuple } from "./pickle.ts";
 import { SerializationError, Serialized } from "./serialized.ts";
 import { decodeClone } from "./structured_clone_decode.ts";
+import { payloadForPython } from "./python_payloads.ts";
 import {
   deserializeArguments,
   deserializeFrame,
   deserializeLent,
   deserializeValue,
   isTypedArray,
-  payloadForPython,
   serializeArguments,
   serializeValue,
   typenameOf,

@@ -14,12 +14,13 @@ function isCopied(records: WideRecords, prefix: string): boolean {
 
 Deno.test("deserializeValue makes no dictionary of any wide row, in any family", async () => {
   const program = `
+    import { pickleValue } from "${import.meta.resolve("./python_payloads.ts")}";
     import * as values from "${import.meta.resolve("./values.ts")}";
     const isFast = new Function("row", "return %HasFastProperties(row)");
     const families = {
       plain: (rows) => values.serializeValue([rows]),
       clone: (rows) => values.serializeValue([rows, undefined]),
-      pickle: (rows) => values.pickledPayload([rows.map((row) => new Map(Object.entries(row)))]),
+      pickle: (rows) => pickleValue([rows.map((row) => new Map(Object.entries(row)))]),
     };
     for (const [family, encode] of Object.entries(families)) {
       for (const length of [19, 20, 128]) {

@@ -22,7 +22,7 @@ import { tooLarge } from "../protocol/message_limits.ts";
 import { errorReply } from "../protocol/remote_error.ts";
 import type { Serialized } from "../protocol/serialized.ts";
 import { toInline } from "../protocol/payload_kinds.ts";
-import { payloadForPython } from "../protocol/values.ts";
+import { payloadForPython } from "../protocol/python_payloads.ts";
 import { DONT_REPLY, type Handlers, ReadAhead } from "../rpc/handlers.ts";
 import type { Diagnostics } from "./diagnostics.ts";
 import { TRANSFER_SHARE } from "./memory/memory_pressure.ts";

@@ -19,6 +19,7 @@ import type { Scatter, UpdateWorkerDataReply } from "../../messages/results.ts";
 import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
 import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
 import { isBorrowed } from "../../protocol/payload_copies.ts";
+import { convertForPython, pickleValue } from "../../protocol/python_payloads.ts";
 import {
   COPIES_SENT,
   copiesOf,
@@ -33,14 +34,7 @@ import type { ConnectionPool } from "../../rpc/pool.ts";
 import type { KeyState } from "../state/key_state.ts";
 import type { Announce } from "../state/stimulus.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
-import {
-  convertedPayload,
-  payloadForPython,
-  pickledPayload,
-  serializeValue,
-  serializeWithoutColumns,
-  typenameOf,
-} from "../../protocol/values.ts";
+import { serializeValue, typenameOf } from "../../protocol/values.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { keyOf, valueToken, valueTokenInTurns } from "../submit/token.ts";
@@ -184,7 +178,7 @@ export class Scatterer {
     options.signal?.throwIfAborted(); // for a value that the cluster has, nothing below waits
     const { isPython, sharesMemory, platform } = this.#host;
     const { hash = true, copy = true } = options;
-    const given = isPython ? payloadOfPython(value) : serializeValue(value);
+    const given = isPython ? serializeForBoth(value) : serializeValue(value);
     // Workers of this program would keep the very memory.
     const sent = (copy && isBorrowed(given)) || sharesMemory ? this.#memory.copy(given) : given;
     // A simulated cluster does not wait for turns of the real event loop.
@@ -365,7 +359,7 @@ export class Scatterer {
     const all = await host.runningWorkers(1, names, { signal });
     const later = await this.#ofTypescript(names, signal);
     // Python's workers may be about to free the same key: the scheduler knows, and waits for that.
-    return later === null ? [all, convertedForPython(payload), false] : [later, payload, true];
+    return later === null ? [all, convertForPython(payload), false] : [later, payload, true];
   }
 
   /** Returns the workers of TypeScript that run now, of those with `names`; null if there are none. */
@@ -572,13 +566,7 @@ export class Scatterer {
  *
  * @throws {SerializationError} If Python has no equivalent of a part.
  */
-function payloadOfPython(value: unknown): Serialized {
-  const payload = serializeWithoutColumns(value);
-  return payload.header["serializer"] === "dask" ? payload : pickledPayload(value);
-}
-
-/** The same for a value that was serialized for this package. */
-function convertedForPython(payload: Serialized): Serialized {
-  const isOwn = payload.header["serializer"] === "javascript";
-  return isOwn ? convertedPayload(payload) : payloadForPython(payload);
+function serializeForBoth(value: unknown): Serialized {
+  const payload = ArrayBuffer.isView(value) ? serializeValue(value) : undefined;
+  return payload?.header["serializer"] === "dask" ? payload : pickleValue(value);
 }

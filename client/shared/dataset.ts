@@ -17,7 +17,8 @@ import { MessageTooLarge } from "../../protocol/message_limits.ts";
 import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
 import { pythonKey } from "../../protocol/python_values.ts";
 import { Serialized } from "../../protocol/serialized.ts";
-import { deserializeValue, pickledPayload } from "../../protocol/values.ts";
+import { pickleValue } from "../../protocol/python_payloads.ts";
+import { deserializeValue } from "../../protocol/values.ts";
 import { type Future, ownerOf } from "../futures/future.ts";
 import { replaceFutures, WITHOUT_PATHS } from "../submit/structure.ts";
 import { said, type SharedHost, sharedKey } from "./host.ts";
@@ -78,7 +79,7 @@ export class Dataset<T> {
       futures.set(key, future);
       return new PyObject(FUTURE, [pythonKey(key)]);
     }, WITHOUT_PATHS);
-    const payload = pickledPayload(described);
+    const payload = pickleValue(described);
     // The request waits for what this client has said. Tasks of others may be on their way, too.
     for (const owner of new Set(futures.values().map(ownerOf))) {
       if (owner !== this.#host as object) await owner.answered(options);

@@ -49,7 +49,7 @@ export function readByPython(message: unknown): unknown {
   return { ...message, data: Object.fromEntries(data) };
 }
 
-/** A list that comes as a pickle of the call that reads it (`protocol/values.ts`, `payloadForPython`). */
+/** A list that comes as a pickle of the call that reads it (`protocol/packed_data.ts`). */
 function plainValue(value: unknown): unknown {
   if (!(value instanceof Serialized) || value.header["serializer"] !== "pickle") return value;
   const call = decodePickle(joinBytes(joinFrames(value)));

@@ -7,7 +7,8 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
 import { encodeMsgpack, encodePlain } from "../../protocol/msgpack.ts";
-import { payloadForPython, serializeValue } from "../../protocol/values.ts";
+import { payloadForPython } from "../../protocol/python_payloads.ts";
+import { serializeValue } from "../../protocol/values.ts";
 import { runToEnd } from "../../testing/processes.ts";
 import { pythonProgram } from "../../testing/python.ts";
 

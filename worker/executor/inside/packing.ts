@@ -35,7 +35,7 @@ export const REUSED_BYTES_MIN = 4096;
 /** Header index of plain data. A negative index is `-1 - kind`, and the batch has no header for it. */
 export const PLAIN: number = -1 - PayloadKind.plain;
 /** That of a value of the family `javascript` in one frame. */
-export const JAVASCRIPT: number = -1 - PayloadKind.clone;
+export const JAVASCRIPT: number = -1 - PayloadKind.javascript;
 
 /**
  * Where a frame is: an offset in the arena, or `-1 - i` for buffer `i`; and its bytes. Two numbers per frame.
