@@ -116,6 +116,7 @@ export {
   Delayed,
   delayed,
   type DelayedFunction,
+  type GraphOptions,
   type Later,
 } from "./client/submit/delayed.ts";
 export type { MapStreamOptions, ResultStream } from "./client/submit/result_stream.ts";

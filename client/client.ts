@@ -41,7 +41,7 @@ import "./own_errors.ts";
 import { Session } from "./session.ts";
 import type { KeyState } from "./state/key_state.ts";
 import { currentClient, noteCurrent, runAsCurrent } from "./submit/current.ts";
-import type { Computed, Delayed } from "./submit/delayed.ts";
+import type { Computed, Delayed, GraphOptions } from "./submit/delayed.ts";
 import type { MapStreamOptions, ResultStream } from "./submit/result_stream.ts";
 import type { TaskOptions } from "./submit/task_options.ts";
 import type {
@@ -317,6 +317,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   /**
    * Submits the delayed tasks in `value`, with all that they need, and returns `value` with Futures in their
    * place. The scheduler gets the graph as a whole, and frees each result when it was used for the last time.
+   * With {@linkcode GraphOptions.fuse}, each linear chain runs as one task.
    *
    * ```ts
    * import { Client, delayed } from "jsr:@dask/distributed";
@@ -331,8 +332,8 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    *
    * @throws {TypeError} If a task can't be sent. Then none is kept.
    */
-  compute<const T>(value: T): Computed<T> {
-    return this.#submitter.compute(value);
+  compute<const T>(value: T, options?: GraphOptions): Computed<T> {
+    return this.#submitter.compute(value, options);
   }
 
   /**
@@ -341,8 +342,11 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    *
    * @throws {TypeError} If a task can't be sent. Then none is kept.
    */
-  graph<const Tasks extends Readonly<Record<string, Delayed<unknown>>>>(tasks: Tasks): Computed<Tasks> {
-    return this.#submitter.graph(tasks);
+  graph<const Tasks extends Readonly<Record<string, Delayed<unknown>>>>(
+    tasks: Tasks,
+    options?: GraphOptions,
+  ): Computed<Tasks> {
+    return this.#submitter.graph(tasks, options);
   }
 
   /**
@@ -352,8 +356,8 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    *
    * @throws {TypeError} If a task can't be sent. Then none is kept.
    */
-  persist<const T>(value: T): T {
-    return this.#submitter.persist(value);
+  persist<const T>(value: T, options?: GraphOptions): T {
+    return this.#submitter.persist(value, options);
   }
 
   /**

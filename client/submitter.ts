@@ -16,7 +16,14 @@ import { pythonFunction } from "./functions/python_function.ts";
 import type { Future } from "./futures/future.ts";
 import { runOnWorkers } from "./run.ts";
 import type { Session } from "./session.ts";
-import { type Computed, type Delayed, isDelayed, persisted } from "./submit/delayed.ts";
+import {
+  type Computed,
+  type Delayed,
+  GRAPH_OPTIONS,
+  type GraphOptions,
+  isDelayed,
+  persisted,
+} from "./submit/delayed.ts";
 import { delayedIn, GraphSubmission } from "./submit/graph.ts";
 import type { MapStreamOptions, ResultStream } from "./submit/result_stream.ts";
 import { pathText, replaceFutures, replaceHandles, WITHOUT_PATHS } from "./submit/structure.ts";
@@ -83,11 +90,14 @@ export interface Submitter {
     options?: MapStreamOptions,
   ): ResultStream<Awaited<R>>;
   /** Submits delayed tasks; see {@linkcode Client.compute}. */
-  compute<const T>(value: T): Computed<T>;
+  compute<const T>(value: T, options?: GraphOptions): Computed<T>;
   /** Submits a graph of named tasks; see {@linkcode Client.graph}. */
-  graph<const Tasks extends Readonly<Record<string, Delayed<unknown>>>>(tasks: Tasks): Computed<Tasks>;
+  graph<const Tasks extends Readonly<Record<string, Delayed<unknown>>>>(
+    tasks: Tasks,
+    options?: GraphOptions,
+  ): Computed<Tasks>;
   /** Submits delayed tasks, and keeps their results on the cluster; see {@linkcode Client.persist}. */
-  persist<const T>(value: T): T;
+  persist<const T>(value: T, options?: GraphOptions): T;
   /** Calls a function once on each worker; see {@linkcode Client.run}. */
   run<P extends readonly unknown[], R>(
     fn: (...args: P) => R,
@@ -186,12 +196,15 @@ export class SessionSubmitter implements Submitter {
     return this.#tasks.mapStream(fn, source, options);
   }
 
-  compute<const T>(value: T): Computed<T> {
-    const futures = this.#submitGraph("Client.compute", delayedIn(value));
+  compute<const T>(value: T, options?: GraphOptions): Computed<T> {
+    const futures = this.#submitGraph("Client.compute", options, delayedIn(value));
     return replaceHandles(value, isDelayed, (task) => futures.get(task), WITHOUT_PATHS) as Computed<T>;
   }
 
-  graph<const Tasks extends Readonly<Record<string, Delayed<unknown>>>>(tasks: Tasks): Computed<Tasks> {
+  graph<const Tasks extends Readonly<Record<string, Delayed<unknown>>>>(
+    tasks: Tasks,
+    options?: GraphOptions,
+  ): Computed<Tasks> {
     checkArgument("Client.graph", "tasks", tasks, RECORD);
     const names = new Map<Delayed<unknown>, string>();
     for (const [name, task] of Object.entries(tasks)) {
@@ -199,14 +212,14 @@ export class SessionSubmitter implements Submitter {
       checkArgument("Client.graph", name, task, DELAYED);
       if (!names.has(task)) names.set(task, name);
     }
-    const futures = this.#submitGraph("Client.graph", names.keys(), names);
+    const futures = this.#submitGraph("Client.graph", options, names.keys(), names);
     return Object.fromEntries(
       Object.entries(tasks).map(([name, task]) => [name, futures.get(task)]),
     ) as Computed<Tasks>;
   }
 
-  persist<const T>(value: T): T {
-    const futures = this.#submitGraph("Client.persist", delayedIn(value));
+  persist<const T>(value: T, options?: GraphOptions): T {
+    const futures = this.#submitGraph("Client.persist", options, delayedIn(value));
     return replaceHandles(value, isDelayed, (task) => {
       return persisted(task, futures.get(task) as Future<unknown>);
     }, WITHOUT_PATHS) as T;
@@ -215,9 +228,11 @@ export class SessionSubmitter implements Submitter {
   /** Submits delayed tasks. Returns their Futures. */
   #submitGraph(
     what: string,
+    given: GraphOptions = {},
     tasks: Iterable<Delayed<unknown>>,
     names?: ReadonlyMap<Delayed<unknown>, string>,
   ): ReadonlyMap<Delayed<unknown>, Future<unknown>> {
+    checkOptions(what, given, GRAPH_OPTIONS);
     const { key, ...options } = this.#options;
     if (key !== undefined) {
       throw wrongArgument(
@@ -225,7 +240,8 @@ export class SessionSubmitter implements Submitter {
       );
     }
     this.#session.checkOpen();
-    return new GraphSubmission(this.#session, options, names).submit(tasks);
+    const fuse = given.fuse ?? this.#session.config.boolean("optimization.fuse.delayed");
+    return new GraphSubmission(this.#session, options, names).submit(tasks, fuse);
   }
 
   async run<P extends readonly unknown[], R>(

@@ -171,6 +171,7 @@ export const DEFAULTS: ConfigSection = {
       "low-level-log-length": 1000,
     },
   },
+  "optimization": { fuse: { delayed: false } },
   "scheduler-address": null,
   "temporary-directory": null,
 };

@@ -13,6 +13,7 @@ import {
   CancelledError,
   type Client,
   currentTask,
+  delayed,
   DistributedError,
   KilledWorker,
   progressOf,
@@ -288,4 +289,17 @@ Deno.test("TestCluster blames a task that its workers die of", async () => {
     cluster.killWorker(cluster.running.get(task.key) ?? "");
   }
   await assertRejects(() => task.result(), KilledWorker);
+});
+
+Deno.test("TestCluster runs fused chains, and no further step of one that was cancelled", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const sleep = delayed((x: number) => new Promise<number>((done) => setTimeout(done, 500, x)));
+  const note = delayed((x: number) => (globalThis as { noted?: number }).noted = x);
+  assertEquals(await cluster.client.compute(note(sleep(1)), { fuse: true }).result(), 1);
+  const future = cluster.client.compute(note(sleep(2)), { fuse: true });
+  await cluster.advance("200ms");
+  await future.cancel();
+  await cluster.advance("1m");
+  assertEquals(Reflect.get(globalThis, "noted"), 1);
+  Reflect.deleteProperty(globalThis, "noted");
 });

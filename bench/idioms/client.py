@@ -9,7 +9,7 @@ import time
 from datetime import datetime
 
 import numpy
-from dask import delayed
+from dask import config, delayed
 from distributed import Client, Lock, Queue, wait, worker_client
 from distributed.security import Security
 
@@ -122,8 +122,9 @@ async def rows(client, count, start):
         fields = {f"field{i}": x + i for i in range(24)}
         return [{**fields, "at": datetime.fromtimestamp(i)} for i in range(5000)]
 
-    extended = client.map(lambda table: [{**row, "weight": 2} for row in table], client.map(make, distinct(count)))
-    totals = await client.gather(client.map(lambda table: sum(row["weight"] for row in table), extended))
+    extend = delayed(lambda table: [{**row, "weight": 2} for row in table])
+    add_up = delayed(lambda table: sum(row["weight"] for row in table))
+    totals = await client.gather(client.compute([add_up(extend(delayed(make)(x))) for x in distinct(count)]))
     return all(total == 10_000 for total in totals)
 
 
@@ -266,7 +267,9 @@ async def passes(client, count, start):
 
 
 async def main():
-    address, ca, cert, key, name, count = sys.argv[1:]
+    address, ca, cert, key, given, count = sys.argv[1:]
+    name, _, variant = given.partition("-")
+    config.set({"optimization.fuse.delayed": variant == "fused"})
     security = Security(tls_ca_file=ca, tls_client_cert=cert, tls_client_key=key, require_encryption=True)
     async with Client(address, security=security, asynchronous=True) as client:
         for times in (math.ceil(int(count) / 10), int(count)):

@@ -5,7 +5,15 @@
  * @module
  */
 
-import { type Actor, type Client, delayed, type Future, wait, workerClient } from "../../mod.ts";
+import {
+  type Actor,
+  type Client,
+  type Delayed,
+  delayed,
+  type Future,
+  wait,
+  workerClient,
+} from "../../mod.ts";
 import { connectByArguments } from "../connect.ts";
 
 /** Does something `count` times. What it does before it calls `start` is not timed. */
@@ -25,6 +33,10 @@ function noise(_: number, length: number): Uint8Array {
 
 function bytesOf(client: Client, count: number, nbytes: number): Future<Uint8Array>[] {
   return client.with({ pure: true }).map(noise, distinct(count), indices(count).fill(nbytes));
+}
+
+function compute(client: Client, tasks: Delayed<number>[]): Promise<number[]> {
+  return client.gather(client.compute(tasks, { fuse: variant === "fused" }));
 }
 
 const IDIOMS: Readonly<Record<string, Idiom>> = {
@@ -112,15 +124,13 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
   },
   async rows(client, count) {
     type Row = Readonly<Record<string, number | Date>>;
-    const make = (x: number): Row[] => {
+    const make = delayed((x: number): Row[] => {
       const fields = Object.fromEntries(Array.from({ length: 24 }, (_, i) => [`field${i}`, x + i]));
       return Array.from({ length: 5000 }, (_, i) => ({ ...fields, at: new Date(1000 * i) }));
-    };
-    const extend = (rows: readonly Row[]) => rows.map((row) => ({ ...row, weight: 2 }));
-    const total = (rows: readonly { weight: number }[]) => rows.reduce((sum, row) => sum + row.weight, 0);
-    const totals = await client.gather(
-      client.map(total, client.map(extend, client.map(make, distinct(count)))),
-    );
+    });
+    const extend = delayed((rows: Row[]) => rows.map((row) => ({ ...row, weight: 2 })));
+    const total = delayed((rows: { weight: number }[]) => rows.reduce((sum, row) => sum + row.weight, 0));
+    const totals = await compute(client, distinct(count).map((x) => total(extend(make(x)))));
     return totals.every((sum) => sum === 10_000);
   },
   async nested(client, count) {
@@ -208,7 +218,7 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     const make = delayed((i: number) => "a line of text.\n".repeat(500_000 + i), { pure: false });
     const upper = delayed((text: string) => text.toUpperCase());
     const measure = delayed((text: string) => text.length);
-    const lengths = await client.gather(client.compute(indices(count).map((i) => measure(upper(make(i))))));
+    const lengths = await compute(client, indices(count).map((i) => measure(upper(make(i)))));
     return lengths.every((length, i) => length === 16 * (500_000 + i));
   },
   async lines(client, count) {
@@ -218,8 +228,8 @@ const IDIOMS: Readonly<Record<string, Idiom>> = {
     const split = delayed((text: string) => text.split("\n"));
     const trim = delayed((lines: string[]) => lines.map((line) => line.trim()));
     const measure = delayed((lines: string[]) => lines.length);
-    const lengths = client.compute(indices(count).map((i) => measure(trim(split(make(i))))));
-    return (await client.gather(lengths)).every((length, i) => length === 100_001 + i);
+    const lengths = await compute(client, indices(count).map((i) => measure(trim(split(make(i))))));
+    return lengths.every((length, i) => length === 100_001 + i);
   },
   async spill(client, count) {
     const firsts = bytesOf(client, count, 2 ** 20);
@@ -260,12 +270,13 @@ function pipelines(addOne: typeof increased, addUp: typeof sumOf, lengthOf = (_i
   const make = (i: number) => full(lengthOf(i), i);
   const [increase, total] = [delayed(addOne), delayed(addUp)];
   return async (client: Client, count: number) => {
-    const sums = client.compute(indices(count).map((i) => total(increase(increase(increase(make(i)))))));
-    return (await client.gather(sums)).every((sum, i) => sum === (i + 3) * lengthOf(i));
+    const sums = indices(count).map((i) => total(increase(increase(increase(make(i))))));
+    return (await compute(client, sums)).every((sum, i) => sum === (i + 3) * lengthOf(i));
   };
 }
 
-const [name = "", count = ""] = Deno.args.slice(4);
+const [given = "", count = ""] = Deno.args.slice(4);
+const [name = "", variant] = given.split("-");
 await using client = await connectByArguments(2);
 let seconds = NaN;
 for (const times of [Math.ceil(Number(count) / 10), Number(count)]) {

@@ -14,7 +14,7 @@ import { say } from "../../tools/run.ts";
 import { type Cluster, makeCertificates, printedBy, startCluster } from "../clusters.ts";
 import { machine, PAGE, quantile, replaceSection, today } from "../report.ts";
 
-/** Its name in `client.ts` and `client.py`, how often it is done, and what it is. */
+/** Its name in `client.ts` and `client.py`, perhaps with `-fused`; how often it is done; and what it is. */
 type Idiom = readonly [name: string, count: number, what: string, memoryLimit?: string];
 
 /** One with a memory limit gets clusters of its own. */
@@ -45,6 +45,11 @@ const IDIOMS: readonly Idiom[] = [
   ["callbacks", 100, "such arrays of one length, here by `map` and `reduce` in place of loops", "4GiB"],
   ["texts", 100, "texts of 8 MB, each made, put in capitals and measured", "4GiB"],
   ["lines", 20, "such texts, each split into 100,000 lines, which are trimmed and counted", "4GiB"],
+  ["rows-fused", 20, "tables of rows as above, with chains fused on both sides"],
+  ["arrays-fused", 100, "arrays as above, fused", "4GiB"],
+  ["callbacks-fused", 100, "arrays by `map` and `reduce`, fused", "4GiB"],
+  ["texts-fused", 100, "texts as above, fused", "4GiB"],
+  ["lines-fused", 20, "texts that are split into lines, fused", "4GiB"],
   ["spill", 1200, "results of 1 MiB, most of them written to disk and read again"],
   ["passes", 100, "arrays of 8 MB, too many for memory, all made, added up, increased and added up again"],
 ];

@@ -11,7 +11,7 @@ import { findPlace } from "../../internal/task_place.ts";
 /** What a client does where the program did not name one. */
 export interface CurrentClient {
   /** Submits delayed tasks. */
-  compute(value: unknown): unknown;
+  compute(value: unknown, options?: { fuse?: boolean }): unknown;
 }
 
 /** Open clients, the latest last. */

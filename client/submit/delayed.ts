@@ -6,9 +6,9 @@
  */
 
 import { showAs } from "../../internal/inspect.ts";
-import { FUNCTION } from "../../internal/kinds.ts";
-import { checkArgument } from "../../internal/options.ts";
-import type { WaitOptions } from "../../internal/wait_options.ts";
+import { BOOLEAN, FUNCTION } from "../../internal/kinds.ts";
+import { checkArgument, checkOptions, type Kinds } from "../../internal/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { keepSpecimen } from "../../internal/specimens.ts";
 import { adviseAgainstSending } from "../../protocol/unsendable.ts";
 import { functionBody, refuseAsTask } from "../functions/function_source.ts";
@@ -48,6 +48,36 @@ export type Computed<T> = T extends Delayed<infer R> ? Future<R>
   : T extends Set<infer V> ? Set<Computed<V>>
   : T extends object ? { -readonly [P in keyof T]: Computed<T[P]> }
   : T;
+
+/**
+ * Options of {@linkcode Client.compute}, {@linkcode Client.graph} and {@linkcode Client.persist}.
+ *
+ * ```ts
+ * import { Client, delayed } from "jsr:@dask/distributed";
+ *
+ * await using client = await Client.connect();
+ * const split = delayed((text: string) => text.split(" "));
+ * const count = delayed((words: string[]) => words.length);
+ * console.log(await client.compute(count(split("one task only")), { fuse: true }).result()); // 3
+ * ```
+ */
+export interface GraphOptions {
+  /**
+   * Whether each linear chain runs as one task. Its steps then hand their results on in the memory of one
+   * thread, which saves encoding them. A task joins the one before it if it takes no other result, if nobody
+   * else takes that one, and if both have the same options, without `key` or `timeout`.
+   *
+   * The steps have no keys of their own: a chain fails, is retried and is shown as a whole, and another graph
+   * can't use what is in between. Default: the setting `optimization.fuse.delayed`, which is false. Source:
+   * https://docs.dask.org/en/stable/optimize.html
+   */
+  fuse?: boolean;
+}
+
+/** What {@linkcode GraphOptions} must be. */
+export const GRAPH_OPTIONS: Kinds<GraphOptions> = { fuse: BOOLEAN };
+
+const COMPUTE_OPTIONS: Kinds<WaitOptions & GraphOptions> = { ...WAIT_OPTIONS, ...GRAPH_OPTIONS };
 
 /** What a delayed task will do. */
 export interface DelayedCall {
@@ -113,10 +143,12 @@ export class Delayed<out T> implements Disposable {
    * @throws {TaskError} If a task failed.
    * @throws {DistributedError} With code `"NO_CLIENT"`, if no client is open.
    */
-  async compute(options?: WaitOptions): Promise<T> {
+  async compute(options: WaitOptions & GraphOptions = {}): Promise<T> {
+    checkOptions("Delayed.compute", options, COMPUTE_OPTIONS);
+    const { fuse, ...wait } = options;
     const client = currentClient("Delayed.compute");
-    using future = client.compute(this) as Future<T>;
-    return await future.result(options);
+    using future = client.compute(this, fuse === undefined ? {} : { fuse }) as Future<T>;
+    return await future.result(wait);
   }
 
   /**

@@ -10,21 +10,18 @@ import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Reference } from "../../messages/run_spec.ts";
 import { type Future, isFuture, isReleased, noteRun, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
-import { IN_ARGUMENTS, isFlat, referenceAt, referenceTo } from "./arguments.ts";
+import { isFlat, referenceAt, referenceTo } from "./arguments.ts";
 import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
+import { fuseChains } from "./fusion.ts";
+import { type Handle, type HandlesAt, handlesIn } from "./handles.ts";
 import { type PathStep, replaceHandles, WITHOUT_PATHS } from "./structure.ts";
 import { type LinkedArguments, ownStates, refusalBy, type SubmitHost, TaskSubmitter } from "./submit.ts";
 import { type TaskOptions, withSignal } from "./task_options.ts";
 
-/** Stands for a result in the arguments of a delayed task. */
-type Handle = Delayed<unknown> | Future<unknown>;
-
 /** A task whose inputs are being submitted. */
-interface OpenTask extends LinkedArguments {
+interface OpenTask extends LinkedArguments, HandlesAt {
   readonly task: Delayed<unknown>;
   readonly call: DelayedCall;
-  /** What stands for results in its arguments, and where. */
-  readonly handles: readonly (readonly [Handle, path: readonly PathStep[]])[];
   /** One for each of the first handles. Their number tells which is next. */
   readonly references: Reference[];
   readonly inputs: KeyState[];
@@ -56,6 +53,8 @@ export class GraphSubmission {
   readonly #named = new Map<string, readonly unknown[]>();
   /** Tasks with a signal of their own. */
   readonly #signalled = new Set<KeyState>();
+  /** Calls that stand for whole chains, by the last task of each. */
+  #fused: ReadonlyMap<Delayed<unknown>, DelayedCall> | undefined = undefined;
 
   /**
    * @param options Options of all tasks that don't say something else.
@@ -75,10 +74,12 @@ export class GraphSubmission {
    * Submits tasks, each of which is given once, and those that they need. Returns Futures of the former
    * alone: the results of the others are freed when they have been used.
    *
+   * @param fuse Whether each linear chain becomes one task.
    * @throws {TypeError} If a task can't be sent, or needs itself. Then none is kept.
    */
-  submit(wanted: Iterable<Delayed<unknown>>): ReadonlyMap<Delayed<unknown>, Future<unknown>> {
+  submit(wanted: Iterable<Delayed<unknown>>, fuse = false): ReadonlyMap<Delayed<unknown>, Future<unknown>> {
     const tasks = [...wanted];
+    if (fuse) this.#fused = fuseChains(this.#host, tasks, this.#options);
     const found = new Map<Delayed<unknown>, Future<unknown>>();
     try {
       for (const task of tasks) this.#submitWithInputs(task);
@@ -147,15 +148,12 @@ export class GraphSubmission {
 
   /** Submits a task with plain arguments, and adds any other to `stack`. Returns the state of the former. */
   // hot: per task
-  #begin(task: Delayed<unknown>, call: DelayedCall, stack: OpenTask[]): KeyState | undefined {
+  #begin(task: Delayed<unknown>, own: DelayedCall, stack: OpenTask[]): KeyState | undefined {
+    const call = this.#fused?.get(task) ?? own;
     if (isFlat(call.args)) {
       return this.#submitCall(task, call, { args: call.args, references: NONE, inputs: NONE });
     }
-    const handles: [Handle, readonly PathStep[]][] = [];
-    const args = replaceHandles(call.args, isHandle, (handle, path) => {
-      handles.push([handle, path]);
-      return null;
-    }, IN_ARGUMENTS) as readonly unknown[];
+    const { args, handles } = handlesIn(call.args);
     this.#states.set(task, null);
     stack.push({ task, call, args, handles, references: [], inputs: [] });
     return undefined;
@@ -225,7 +223,3 @@ export class GraphSubmission {
 }
 
 keepSpecimen(new GraphSubmission({} as SubmitHost, {}));
-
-function isHandle(value: unknown): value is Handle {
-  return isDelayed(value) || isFuture(value);
-}

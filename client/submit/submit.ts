@@ -47,9 +47,10 @@ const NO_STATES: readonly KeyState[] = [];
 
 const warnedOfImpurity = new WeakSet<NamedFunctionBody>();
 
-/** Warns once per function. */
-function warnOfImpurity(fn: NamedFunctionBody, call: string): void {
-  if (warnedOfImpurity.has(fn)) return;
+/** Warns once if a function that is pure only by default does not look so. */
+export function warnOfImpurity(fn: NamedFunctionBody): void { // hot: per task
+  const call = fn.impurity;
+  if (call === undefined || warnedOfImpurity.has(fn)) return;
   warnedOfImpurity.add(fn);
   logger.warning(
     `"${fn.name}" calls ${call}, but the same function with the same arguments runs once, and all its Futures ` +
@@ -284,7 +285,7 @@ export class TaskSubmitter {
     const nbytes = packed instanceof Uint8Array ? packed.byteLength : packed.nbytes;
     this.#host.largeArguments.note(fn, nbytes);
     const isPureByDefault = isPure && this.#isPure === undefined && this.#key === undefined;
-    if (fn.impurity !== undefined && isPureByDefault) warnOfImpurity(fn, fn.impurity);
+    if (isPureByDefault) warnOfImpurity(fn);
     const name = this.#key ?? fn.name;
     const key = this.#key !== undefined && !isMapped ? keyOf(this.#key) : keyOf(
       name,

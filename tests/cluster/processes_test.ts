@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
-import { type Client, LocalCluster, type Submitter, workerClient } from "../../mod.ts";
+import { type Client, delayed, LocalCluster, type Submitter, workerClient } from "../../mod.ts";
 import { waitForFile } from "../../testing/executor_harness.ts";
 import { untilEnded } from "../../testing/processes.ts";
 
@@ -143,4 +143,15 @@ Deno.test("Client.actor keeps its state in a process, with its permissions", asy
   assertEquals([await counter.add(2), await counter.add(3)], [2, 5]);
   assertMatch((await assertRejects(() => counter.read(), Error)).message, /Requires read access/);
   assertEquals(await counter.add(1), 6);
+});
+
+Deno.test("Steps of a graph that is fused keep their own permissions", async () => {
+  await using cluster = await LocalCluster.start({ nWorkers: 1, executor: "processes", protocol: "inproc" });
+  await using client = await cluster.connectClient();
+  const ask = (
+    before: boolean[],
+  ) => [...before, Deno.permissions.querySync({ name: "read" }).state === "granted"];
+  const [usual, confined] = [delayed(ask), delayed(ask, { permissions: "none" })];
+  const answers = client.compute(confined(confined(usual(usual([])))), { fuse: true });
+  assertEquals(await answers.result(), [true, true, false, false]);
 });

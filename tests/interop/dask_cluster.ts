@@ -517,3 +517,15 @@ Deno.test("programs watch what they do on Dask's own scheduler, too", async () =
     "knows plugins in Python alone",
   );
 });
+
+Deno.test("fused chains run under Dask's own scheduler, and Python reads the table that one makes", async () => {
+  const [cluster, address] = await DaskCluster.start();
+  await using _ = cluster;
+  await using client = await Client.connect(address);
+  const make = delayed((length: number) => Array.from({ length }, (_, id) => ({ id, name: `n${id}` })));
+  const weigh = delayed((rows: { id: number }[], weight: number) => rows.map((row) => ({ ...row, weight })));
+  const table = client.compute(weigh(make(client.python<number>("lambda: 5000")()), 2), { fuse: true });
+  const total = client.python<number>("lambda rows: sum(row['id'] * row['weight'] for row in rows)")(table);
+  assertEquals(await total.result(LONG), 5000 * 4999);
+  assertEquals<unknown>((await table.result(LONG)).at(-1), { id: 4999, name: "n4999", weight: 2 });
+});

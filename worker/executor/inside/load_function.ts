@@ -15,6 +15,7 @@ import { currentTask } from "../current_task.ts";
 import { Reschedule } from "../reschedule.ts";
 import { optimizedEarly, suitsEarlyOptimizing } from "./early_optimizing.ts";
 import { fetchModule } from "./fetch_module.ts";
+import { fusedFunction } from "./fused_function.ts";
 import { findLockedName } from "./locked_ranges.ts";
 import { nameCure } from "./missing_import.ts";
 import { nameFolder } from "./missing_permission.ts";
@@ -114,6 +115,7 @@ export function loadFunction(
   const fields = decodeBody(body);
   const { kind, name, source, stops, reads, id } = fields as Readonly<Record<string, unknown>>;
   if (kind === "module") return moduleFunction(fields);
+  if (kind === "fused") return loadFused(fields["bodies"], checks);
   if (kind === "actor" && fields["body"] instanceof Uint8Array) {
     return place.makerOf(String(id), loadFunction(fields["body"], checks));
   }
@@ -123,7 +125,7 @@ export function loadFunction(
     throw new FunctionLoadError(
       `Cannot load a function of kind "${
         String(kind)
-      }": this version knows "source" and "module"; client and worker should be of one version`,
+      }": this version knows "source", "module" and "fused"; client and worker should be of one version`,
     );
   }
   if (typeof name !== "string" || typeof source !== "string") {
@@ -154,6 +156,27 @@ export function loadFunction(
   if (fields["harmless"] === true) harmless.add(fn);
   if (fields["immediate"] === true) immediate.add(fn);
   if (fields["for_python"] === true) forPython.add(fn);
+  return fn;
+}
+
+/** What is known of all steps is known of their task. */
+function loadFused(bodies: unknown, checks: CheckTexts | undefined): TaskFunction {
+  if (!Array.isArray(bodies) || bodies.length === 0 || !bodies.every((body) => body instanceof Uint8Array)) {
+    throw new FunctionLoadError(
+      `Cannot load a fused function: "bodies" of its body must be a list of bodies`,
+    );
+  }
+  const steps = bodies.map((body) => loadFunction(body, checks));
+  const fn = fusedFunction(
+    steps.map((call) => ({ call, keepsNothing: unchanging.has(call) && immediate.has(call) })),
+  );
+  for (const known of [unchanging, borrowers, harmless, immediate]) {
+    if (steps.every((step) => known.has(step))) known.add(fn);
+  }
+  const changeNothing = steps.every((step) => readOnly.has(step) || unchanging.has(step));
+  if (changeNothing && steps.some(isReadOnly)) readOnly.add(fn);
+  const reads = readers.get(steps[0] as TaskFunction); // it hands these arguments to no other step
+  if (reads !== undefined) readers.set(fn, reads);
   return fn;
 }
 

@@ -20,6 +20,7 @@ const SAMPLE_BYTES = 256;
 
 /** Buffers that were made here. Others in a result may belong to an operand that tasks share. */
 const made = new WeakSet<ArrayBufferLike>();
+let madeCount = 0;
 /**
  * Unused buffers, by result, the newest first. A full collection of garbage frees them. The target of a
  * `WeakRef` stays until the end of the turn, so there is only one.
@@ -57,8 +58,14 @@ export function makerOf(Builtin: ArrayClass, { clears } = { clears: true }): unk
     const buffer = bufferFor(count * size, clears);
     const array = buffer === undefined ? new Builtin(source) : new Builtin(buffer, 0, count);
     made.add(array.buffer);
+    madeCount++;
     return array;
   };
+}
+
+/** Returns the number of large arrays that stand-ins have made in this thread. */
+export function arraysMade(): number {
+  return madeCount;
 }
 
 /** Returns an unused buffer that fits, or a new one with room to spare; undefined if a usual one will do. */

@@ -119,6 +119,11 @@ export class Slots {
     Atomics.or(this.stops, FIRST_ORDER + slot, PATIENT);
   }
 
+  /** Whether the task in a slot was told to end, or may be cut short with its thread. */
+  isToEnd(slot: number): boolean { // hot: per task
+    return this.hasOrders && (this.isClosing || this.orderFor(slot) !== StopOrder.none);
+  }
+
   /** Whether the task in a slot is to end, and has no grace, or no use for it. */
   isDue(slot: number): boolean {
     const value = Atomics.load(this.stops, FIRST_ORDER + slot);

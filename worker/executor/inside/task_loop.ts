@@ -501,7 +501,7 @@ export class TaskLoop<Large> {
   }
 
   #succeed(job: Job, value: unknown): void {
-    if (this.#slots.hasOrders && this.#isStopped(job)) return this.#stop(job, undefined);
+    if (this.#slots.isToEnd(job.slot)) return this.#stop(job, undefined);
     if (this.#rules.validate) checkLent(job);
     this.#isInspected = false;
     const isDoubtful = job.fn?.isHarmless !== true;
@@ -524,7 +524,7 @@ export class TaskLoop<Large> {
   }
 
   #fail(job: Job, error: unknown): void {
-    if (this.#slots.hasOrders && this.#isStopped(job)) return this.#stop(job, error);
+    if (this.#slots.isToEnd(job.slot)) return this.#stop(job, error);
     if (this.#inspect(job)?.isRepaired === false) return;
     const stop = now();
     job.fn?.ran(stop - job.start);
@@ -535,11 +535,6 @@ export class TaskLoop<Large> {
       this.#outcomes.failure(job.slot, job.start, stop, error);
     }
     this.#end(job, error);
-  }
-
-  /** Whether a task was told to end, or may have been cut short with its thread. */
-  #isStopped(job: Job): boolean {
-    return this.#slots.isClosing || this.#slots.orderFor(job.slot) !== StopOrder.none;
   }
 
   /**

@@ -1,0 +1,92 @@
+import { assert, assertEquals, assertThrows } from "@std/assert";
+import { systemPlatform } from "../../comm/platform.ts";
+import { decodeSteps } from "../../messages/fused_steps.ts";
+import { SerializationError } from "../../protocol/serialized.ts";
+import { LogWatch } from "../../testing/logs.ts";
+import { readOnly } from "../functions/read_only.ts";
+import { type Delayed, delayed } from "./delayed.ts";
+import { fuseChains } from "./fusion.ts";
+import type { TaskOptions } from "./task_options.ts";
+
+const HOST = { platform: systemPlatform, later: (act: () => void) => act() };
+
+const pass = (...args: unknown[]): unknown => args;
+const step = delayed(pass);
+
+/** Returns the number of steps of each fused task. */
+function lengthsOf(wanted: Delayed<unknown>[], options: TaskOptions = {}): number[] {
+  const calls = fuseChains(HOST, wanted, options).values();
+  return Array.from(calls, ({ args }) => 1 + decodeSteps(args.at(-1)).length);
+}
+
+Deno.test("fuseChains joins a task with its only input, if it is the only one that takes it", () => {
+  const [left, right] = [step(step(1)), step(step(step(2)))];
+  const joined = step(left, right);
+  assertEquals(lengthsOf([step([joined, { again: joined }])]), [2, 3, 2]);
+  assertEquals(lengthsOf([step(left, 1), step(left, 2)]), [2]);
+  assertEquals(lengthsOf([step(step(left)), left]), [2, 2], "what is wanted ends a chain");
+  assertEquals(lengthsOf([step(1), step(step(2), step(3))]), []);
+});
+
+Deno.test("fuseChains counts equal pure tasks as one, as their key does", () => {
+  const chains = (load: (x: number) => Delayed<unknown>) => [0, 1].map((i) => step(step(load(7)), i));
+  assertEquals(lengthsOf(chains(step)), []);
+  assertEquals(lengthsOf(chains(delayed(pass, { pure: false }))), [3, 3]);
+  assertEquals(lengthsOf(chains(step), { pure: false }), [3, 3]);
+  assertEquals(lengthsOf([step(step(7)), step(7)]), []);
+});
+
+Deno.test("fuseChains keeps tasks apart that have other options, a key or a time-out", () => {
+  const { signal } = new AbortController();
+  const isFused = (one: TaskOptions, other: TaskOptions, common: TaskOptions = {}) =>
+    lengthsOf([delayed(pass, other)(delayed(pass, one)())], common).length === 1;
+  const shared: TaskOptions[] = [{ permissions: "none" }, { workers: ["a"] }, { retries: 1 }, { signal }];
+  for (const options of shared) {
+    assertEquals([isFused(options, { ...options }), isFused(options, {}), isFused({}, options)], [
+      true,
+      false,
+      false,
+    ]);
+  }
+  assert(isFused({ pure: false, priority: 1 }, {}, { priority: 1 }));
+  assert(!isFused({ signal }, { signal: new AbortController().signal }));
+  assert(!isFused({ key: "k" }, { key: "k" }));
+  assert(!isFused({}, {}, { timeout: "1s" }));
+});
+
+Deno.test("fuseChains ends a chain at 100 steps, and before large arguments", () => {
+  let last = step();
+  for (let i = 1; i < 20_050; i++) last = step(last);
+  assertEquals(new Set(lengthsOf([last])), new Set([100, 50]));
+  const text = "x".repeat(100_000);
+  assertEquals(lengthsOf([step(step(step(step(step(), text), text), text))]), [3, 2]);
+  assertEquals(lengthsOf([step(step(step(), new Float64Array(1000)))]), [2]);
+});
+
+Deno.test("fuseChains leaves a task alone whose shared input a later step would make it copy", () => {
+  const change = (list: unknown) => (list as unknown[]).pop();
+  const lengthsWith = (next: typeof change, readers: number) => {
+    const table = delayed(() => [1], { pure: false })();
+    return lengthsOf(Array.from({ length: readers }, (_, i) => delayed(next)(step(table, i))));
+  };
+  assertEquals(lengthsWith(change, 2), []);
+  assertEquals(lengthsWith(change, 1), [3]);
+  assertEquals(lengthsWith(readOnly(change), 2), [2, 2]);
+});
+
+Deno.test("fuseChains warns of a step that only seems pure, and refuses what can't be sent", () => {
+  using log = new LogWatch();
+  lengthsOf([step(
+    delayed(function dice() {
+      return Math.random();
+    })(),
+  )]);
+  assertEquals(log.lines.filter((line) => line.includes('"dice" calls Math.random')).length, 1);
+  assertThrows(() => lengthsOf([step(step(), () => 1)]), SerializationError, "args[1]");
+});
+
+Deno.test("fuseChains leaves a graph as it is in which a task needs itself", () => {
+  const circle: unknown[] = [];
+  circle.push(step(step(circle)));
+  assertEquals(lengthsOf([step(step(1)), step(circle)]), []);
+});

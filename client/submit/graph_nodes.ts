@@ -1,0 +1,157 @@
+/**
+ * Looks at a graph of delayed tasks before it is submitted: which results are used, and how often.
+ *
+ * @module
+ */
+
+import type { Platform } from "../../comm/platform.ts";
+import { sendActor } from "../../messages/actor_handles.ts";
+import type { Key } from "../../messages/common.ts";
+import { toInline } from "../../protocol/payload_kinds.ts";
+import { serializeArguments } from "../../protocol/values.ts";
+import type { Later } from "../functions/call_sites.ts";
+import { functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
+import { isFuture, keyOfFuture } from "../futures/future.ts";
+import { referenceAt } from "./arguments.ts";
+import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
+import { type Handle, type HandlesAt, handlesIn } from "./handles.ts";
+import type { PathStep } from "./structure.ts";
+import type { TaskOptions } from "./task_options.ts";
+import { taskToken } from "./token.ts";
+
+/** What {@linkcode graphNodes} needs from a client. */
+export interface NodeHost {
+  /** The source of random keys. */
+  readonly platform: Pick<Platform, "ids">;
+  /** See `functionBody`. */
+  readonly later: Later;
+}
+
+/** A task that is not submitted yet. */
+export interface GraphNode {
+  readonly task: Delayed<unknown>;
+  readonly call: DelayedCall;
+  readonly body: NamedFunctionBody;
+  /** Its own options, and those of the graph. */
+  readonly options: TaskOptions;
+  readonly isPure: boolean;
+  /** The same for tasks that would share their key. */
+  readonly id: string;
+  /** Number of tasks that take its result, or that of one with the same `id`; infinite if it is wanted. */
+  readonly uses: { count: number };
+  /** The task whose result it takes, if it takes no other, and no Future. */
+  readonly onlyInput: GraphNode | undefined;
+  /** Paths to the results in its arguments. */
+  readonly places: readonly (readonly PathStep[])[];
+  /** Its other arguments, unless they have actors, or need frames of their own. */
+  readonly inlineArgs: Uint8Array | undefined;
+  /** Whether it takes a result that other tasks may take, too. */
+  hasSharedInput(): boolean;
+}
+
+/** A task whose inputs are being looked at. */
+interface OpenTask extends HandlesAt {
+  readonly task: Delayed<unknown>;
+  readonly call: DelayedCall;
+  /** Number of handles that were looked at. */
+  done: number;
+}
+
+/**
+ * Returns the tasks that `wanted` need, each after its inputs; none if one needs itself.
+ *
+ * @throws {TypeError} If a task can't be sent.
+ */
+export function graphNodes(
+  host: NodeHost,
+  wanted: readonly Delayed<unknown>[],
+  options: TaskOptions,
+): Iterable<GraphNode> {
+  const graph = new Graph(host, options);
+  return wanted.every((task) => graph.addWanted(task)) ? graph.nodes.values() : [];
+}
+
+class Graph {
+  readonly nodes = new Map<Handle, GraphNode>();
+  readonly #host: NodeHost;
+  readonly #common: TaskOptions;
+  /** By the options of the tasks themselves. */
+  readonly #options = new Map<TaskOptions, TaskOptions>();
+  readonly #uses = new Map<string, GraphNode["uses"]>();
+  readonly #entered = new Set<Handle>();
+
+  constructor(host: NodeHost, options: TaskOptions) {
+    this.#host = host;
+    this.#common = options;
+  }
+
+  /** Returns false at a cycle. Chains are too long to recurse. */
+  addWanted(task: Delayed<unknown>): boolean {
+    const stack: OpenTask[] = [];
+    this.#enter(task, stack);
+    for (let open = stack.at(-1); open !== undefined; open = stack.at(-1)) {
+      const next = open.handles[open.done++];
+      if (next === undefined) this.#add(stack.pop() as OpenTask);
+      else if (!this.#enter(next[0], stack)) return false;
+    }
+    const node = this.nodes.get(task);
+    if (node !== undefined) node.uses.count = Infinity;
+    return true;
+  }
+
+  /** Adds a task to `stack` if it is new. Returns false if it is there already. */
+  #enter(task: Handle, stack: OpenTask[]): boolean {
+    if (!isDelayed(task) || this.nodes.has(task)) return true;
+    if (this.#entered.has(task)) return false;
+    const call = planOf(task);
+    if (isFuture(call)) return true;
+    this.#entered.add(task);
+    stack.push({ task, call, ...handlesIn(call.args), done: 0 });
+    return true;
+  }
+
+  #add({ task, call, args, handles }: OpenTask): void { // hot: per task
+    const body = functionBody(call.fn, this.#host.later);
+    const options = this.#optionsOf(call.options);
+    let hasActor = false;
+    const serialized = serializeArguments(args, (object) => {
+      const address = sendActor(object);
+      hasActor ||= address !== undefined;
+      return address;
+    });
+    const inline = serialized instanceof Uint8Array ? serialized : toInline(serialized);
+    const isPure = options.pure ?? !hasActor;
+    const references = handles.map(([handle, path]) => referenceAt(this.#idOf(handle), path));
+    const id = isPure
+      ? taskToken(body.hash, inline ?? serialized, references)
+      : call.token ??= this.#host.platform.ids.token();
+    const uses = this.#uses.get(id) ?? { count: 0 };
+    this.#uses.set(id, uses);
+    const inputs = [...new Set(handles.map(([handle]) => this.nodes.get(handle)))]; // undefined for Futures
+    for (const input of inputs) if (input !== undefined) input.uses.count++;
+    this.nodes.set(task, {
+      task,
+      call,
+      body,
+      options,
+      isPure,
+      id,
+      uses,
+      onlyInput: inputs.length === 1 ? inputs[0] : undefined,
+      places: handles.map(([, path]) => path),
+      inlineArgs: hasActor ? undefined : inline,
+      hasSharedInput: () => inputs.some((input) => input === undefined || input.uses.count > 1),
+    });
+  }
+
+  #idOf(handle: Handle): Key {
+    const plan = isDelayed(handle) ? planOf(handle) : handle;
+    return isFuture(plan) ? keyOfFuture(plan) : this.nodes.get(handle)?.id as Key;
+  }
+
+  #optionsOf(own: TaskOptions): TaskOptions {
+    let options = this.#options.get(own);
+    if (options === undefined) this.#options.set(own, options = { ...this.#common, ...own });
+    return options;
+  }
+}

@@ -1,0 +1,36 @@
+/**
+ * The steps of a fused task (`docs/wire.md`). Its last argument has those after the first; the other
+ * arguments are those of the first step.
+ *
+ * @module
+ */
+
+import { decodeMsgpack, encodeMsgpack } from "../protocol/msgpack.ts";
+
+/** A step that takes the result of the one before it. */
+export type FusedStep = readonly [
+  /** Index among the `bodies` of the task's function. */
+  fn: number,
+  /** Its arguments, as an inline value or as plain data. */
+  args: Uint8Array,
+  /** Paths to the places of that result in them. */
+  places: readonly (readonly (string | number)[])[],
+];
+
+/** @param token Tells impure chains apart: it only counts for the key. */
+export function encodeSteps(steps: readonly FusedStep[], token: string): Uint8Array {
+  return encodeMsgpack([steps, token]);
+}
+
+/** @throws {TypeError} If the argument is something else. */
+export function decodeSteps(argument: unknown): readonly FusedStep[] {
+  const fields = argument instanceof Uint8Array ? decodeMsgpack(argument) : undefined;
+  const steps: unknown = Array.isArray(fields) ? fields[0] : undefined;
+  if (Array.isArray(steps) && steps.every(isStep)) return steps;
+  throw new TypeError("Cannot run a fused task: its last argument is no list of steps");
+}
+
+function isStep(step: unknown): step is FusedStep {
+  return Array.isArray(step) && typeof step[0] === "number" && step[1] instanceof Uint8Array &&
+    Array.isArray(step[2]) && step[2].every(Array.isArray);
+}
