@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertFalse } from "@std/assert";
-import { globExpression, publishedFiles, readManifest } from "./package.ts";
+import { checkoutFiles, globExpression, publishedFiles, readManifest, root } from "./package.ts";
 import { warnings } from "./stage.ts";
 
 Deno.test("globExpression knows files, folders, one star and two", () => {
@@ -36,4 +36,10 @@ Deno.test("warnings finds each warning and error, and nothing in a clean dry run
   assertEquals(warnings("error: Aborting due to uncommitted changes\n"), [
     "error: Aborting due to uncommitted changes",
   ]);
+});
+
+Deno.test("checkoutFiles has none of more than 2 MB, as a scratch file would be", async () => {
+  const isLarge = (path: string) => Deno.statSync(new URL(path, root)).size > 2e6;
+  const made = /^(?:cov|coverage|dist)\/|\.(?:cpuprofile|heapsnapshot)$/; // git ignores these
+  assertEquals((await checkoutFiles()).filter((path) => !made.test(path) && isLarge(path)), []);
 });
