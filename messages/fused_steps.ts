@@ -1,6 +1,6 @@
 /**
- * The steps of a fused task (`docs/wire.md`). Its last argument has those after the first; the other
- * arguments are those of the first step.
+ * The steps of a fused task (`docs/wire.md`). It has two arguments: the list of those of its first step, and
+ * the bytes of all further steps.
  *
  * @module
  */
@@ -11,7 +11,7 @@ import { decodeMsgpack, encodeMsgpack } from "../protocol/msgpack.ts";
 export type FusedStep = readonly [
   /** Index among the `bodies` of the task's function. */
   fn: number,
-  /** Its arguments, as an inline value or as plain data. */
+  /** Its arguments, as an inline value of any size. */
   args: Uint8Array,
   /** Paths to the places of that result in them. */
   places: readonly (readonly (string | number)[])[],
@@ -27,7 +27,7 @@ export function decodeSteps(argument: unknown): readonly FusedStep[] {
   const fields = argument instanceof Uint8Array ? decodeMsgpack(argument) : undefined;
   const steps: unknown = Array.isArray(fields) ? fields[0] : undefined;
   if (Array.isArray(steps) && steps.every(isStep)) return steps;
-  throw new TypeError("Cannot run a fused task: its last argument is no list of steps");
+  throw new TypeError("Cannot run a fused task: its second argument is no list of steps");
 }
 
 function isStep(step: unknown): step is FusedStep {

@@ -109,9 +109,9 @@ const INLINE_BYTES = 1024;
 const MARK = 0xc1;
 const HEAD_BYTES = 2;
 
-/** Returns a small payload as bytes for the body of a message; undefined for others. */
-export function toInline(payload: Serialized): Uint8Array | undefined { // hot: per task
-  const kind = payload.nbytes > INLINE_BYTES ? undefined : kindOf(payload);
+/** Returns a payload of one frame and at `most` so many bytes as an inline value; undefined for others. */
+export function toInline(payload: Serialized, most = INLINE_BYTES): Uint8Array | undefined { // hot: per task
+  const kind = payload.nbytes > most ? undefined : kindOf(payload);
   if (kind === undefined) return undefined;
   const frame = payload.frames[0] as Uint8Array;
   if (kind === PayloadKind.plain) return isMarked(frame) ? undefined : frame;

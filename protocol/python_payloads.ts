@@ -24,7 +24,7 @@ const CONVERTED_BYTES_MAX = 16 * 1024;
  * @throws {SerializationError} If Python has no equivalent of a part; the error has its path.
  */
 export function pickleValue(value: unknown): Serialized {
-  return payloadOf(valueForPython(value, "value"));
+  return picklePayload(valueForPython(value, "value"));
 }
 
 /**
@@ -38,7 +38,7 @@ export function convertForPython(payload: Serialized): Serialized {
   if (serializer === "javascript") return convertJavascript(payload);
   if (serializer !== "msgpack") return payload;
   const frame = joinBytes(joinFrames(payload));
-  return isContainer(frame[0] ?? 0) ? payloadOf(packMsgpack(frame)) : payload;
+  return isContainer(frame[0] ?? 0) ? picklePayload(packMsgpack(frame)) : payload;
 }
 
 /** As {@linkcode convertForPython}, but it fails in Python, when the payload is read. */
@@ -54,14 +54,14 @@ export function payloadForPython(payload: Serialized): Serialized {
 function convertJavascript(payload: Serialized): Serialized {
   const [body] = joinFrames(payload);
   if (body?.[0] !== ColumnsMark.Plain) return pickleValue(deserializeValue(payload));
-  if (body.length > CONVERTED_BYTES_MAX) return payloadOf(packColumns(body));
+  if (body.length > CONVERTED_BYTES_MAX) return picklePayload(packColumns(body));
   const value = decodeColumns(body);
   const frame = encodePlain(value);
-  return frame === undefined ? pickleValue(value) : payloadOf(packMsgpack(frame));
+  return frame === undefined ? pickleValue(value) : picklePayload(packMsgpack(frame));
 }
 
 /** @param described Has only what `pickle.ts` knows. */
-function payloadOf(described: unknown): Serialized {
+function picklePayload(described: unknown): Serialized {
   const header = { "serializer": "pickle", "writeable": [], "num-sub-frames": 1 };
   return new Serialized(header, [encodePickle(described)]);
 }

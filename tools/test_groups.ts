@@ -5,8 +5,8 @@
  * @module
  */
 
-/** Modules with an isolate of their own: they measure its heap, or have hooks, which all its tests get. */
-const APART = /\/(?:hostile_values|message|allocations|thread_executor|guides)_test\.ts$/;
+/** Modules with an isolate of their own: they measure its heap, or set hooks that all its tests would get. */
+const APART = /\/(?:hostile_values|message|allocations|thread_executor|fused_function|guides)_test\.ts$/;
 
 /**
  * Kinds of modules, and how many share an isolate. Long groups come first: at the end, one would run while

@@ -7,6 +7,7 @@
 import { getLogger } from "../config/logging.ts";
 import { sum } from "../internal/sum.ts";
 import { isRecord } from "../messages/common.ts";
+import { decodeSteps } from "../messages/fused_steps.ts";
 import { isNative, type NativeSpec, type RunSpec } from "../messages/run_spec.ts";
 import { decodeMsgpack } from "../protocol/msgpack.ts";
 import type { Serialized } from "../protocol/serialized.ts";
@@ -41,13 +42,13 @@ export function logFailure(
   showsArguments: boolean,
 ): void {
   if (!isNative(runSpec)) return;
-  const [hash] = runSpec;
+  const body = executor.functionBody(runSpec[0]);
   const lines = [
     "Compute Failed",
     `Key:       ${key}`,
     `Attempt:   ${attempt}`,
-    `Function:  ${describeFunction(executor.functionBody(hash))}`,
-    ...showsArguments ? [`Arguments: ${argumentsText(runSpec)}`] : [],
+    `Function:  ${describeFunction(body)}`,
+    ...showsArguments ? [`Arguments: ${argumentsText(runSpec, isFused(body))}`] : [],
     `Exception: ${exceptionText}`,
     tracebackText,
     ...tracebackText.includes("task:")
@@ -72,6 +73,11 @@ export function describeFunction(body: Uint8Array | undefined): string {
   return name;
 }
 
+function isFused(body: Uint8Array | undefined): boolean {
+  const fields = body && readable(body);
+  return isRecord(fields) && fields["kind"] === "fused";
+}
+
 /** Returns undefined for what can't be decoded. */
 function readable(bytes: Uint8Array): unknown {
   try {
@@ -81,8 +87,8 @@ function readable(bytes: Uint8Array): unknown {
   }
 }
 
-function argumentsText([, args, references, carried]: NativeSpec): string {
-  const text = describeArguments(args);
+function argumentsText([, args, references, carried]: NativeSpec, hasSteps: boolean): string {
+  const text = describeArguments(args, hasSteps);
   const parts = [text.length > ARGUMENTS_MAX ? `${text.slice(0, ARGUMENTS_MAX)}…` : text];
   if (references.length > 0) {
     parts.push(`with the results of ${references.slice(0, 10).map(([name]) => name).join(", ")}`);
@@ -93,13 +99,16 @@ function argumentsText([, args, references, carried]: NativeSpec): string {
   return parts.join(", ");
 }
 
-function describeArguments(args: Uint8Array | Serialized): string {
+function describeArguments(args: Uint8Array | Serialized, hasSteps: boolean): string {
   const [body, all] = args instanceof Uint8Array ? [args, args.length] : [args.frames[0], args.nbytes];
   if ((body?.length ?? 0) > BYTES_MAX || all > BUFFER_BYTES_MAX) return `(${all} bytes)`;
   try {
     const seen = new Set<unknown>();
     const values = deserializeArguments(args, ({ key }) => ({ actor: key }));
-    return JSON.stringify(values, (_, value) => forJson(value, seen));
+    const lists = hasSteps
+      ? [values[0], ...decodeSteps(values[1]).map(([, encoded]) => deserializeArguments(encoded))]
+      : [values];
+    return lists.map((list) => JSON.stringify(list, (_, value) => forJson(value, seen))).join(", then ");
   } catch {
     return "(unreadable)"; // that may be why the task failed
   }

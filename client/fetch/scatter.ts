@@ -34,7 +34,7 @@ import type { ConnectionPool } from "../../rpc/pool.ts";
 import type { KeyState } from "../state/key_state.ts";
 import type { Announce } from "../state/stimulus.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
-import { serializeValue, typenameOf } from "../../protocol/values.ts";
+import { serializeValue, serializeWithoutColumns, typenameOf } from "../../protocol/values.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { keyOf, valueToken, valueTokenInTurns } from "../submit/token.ts";
@@ -567,6 +567,6 @@ export class Scatterer {
  * @throws {SerializationError} If Python has no equivalent of a part.
  */
 function serializeForBoth(value: unknown): Serialized {
-  const payload = ArrayBuffer.isView(value) ? serializeValue(value) : undefined;
-  return payload?.header["serializer"] === "dask" ? payload : pickleValue(value);
+  const payload = serializeWithoutColumns(value); // it refuses more than a pickle does, such as shared memory
+  return payload.header["serializer"] === "dask" ? payload : pickleValue(value);
 }

@@ -6,18 +6,21 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
+import { getLogger } from "../../config/logging.ts";
 import { encodeSteps, type FusedStep } from "../../messages/fused_steps.ts";
+import { mayBorrowArrays, mayShareOperands } from "../../messages/operand_use.ts";
+import { decodeMsgpack } from "../../protocol/msgpack.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
-import { fusedFunction, needsMoreCopies } from "../functions/fused_body.ts";
+import { fusedStandIn } from "../functions/fused_body.ts";
 import type { Delayed, DelayedCall } from "./delayed.ts";
-import { type GraphNode, graphNodes, type NodeHost } from "./graph_nodes.ts";
+import { ARGUMENT_BYTES_MAX, type GraphNode, graphNodes, type NodeHost } from "./graph_nodes.ts";
 import { warnOfImpurity } from "./submit.ts";
 import type { TaskOptions } from "./task_options.ts";
 
-/** Steps of one task. What is lost with its worker has to be done again. */
+const logger = getLogger("distributed.client");
+
+/** Most steps in a chain: one that is lost runs again from its start. */
 const STEPS_MAX = 100;
-/** Bytes of the arguments of all steps after the first. */
-const ARGUMENT_BYTES_MAX = 256 * 1024;
 
 /** Tasks that each take the result of the one before. */
 interface Chain {
@@ -39,32 +42,62 @@ export function fuseChains(
   options: TaskOptions,
 ): ReadonlyMap<Delayed<unknown>, DelayedCall> {
   const chains = new Map<GraphNode, Chain>();
+  const cuts = new Set<string>();
   for (const node of graphNodes(host, wanted, options)) {
     const input = node.onlyInput;
-    if (input === undefined || input.uses.count > 1) continue;
+    if (input === undefined) continue;
     const chain = chains.get(input) ?? { first: input, later: [], nbytes: 0 };
-    const nbytes = chain.nbytes + (node.inlineArgs?.length ?? Infinity);
-    if (nbytes > ARGUMENT_BYTES_MAX || !canFollow(chain, node)) continue;
+    const reason = whyApart(chain, input, node);
+    if (reason !== undefined) {
+      cuts.add(`"${node.body.name}" is not fused with "${input.body.name}": ${reason}`);
+      continue;
+    }
     chain.later.push(node);
-    chain.nbytes = nbytes;
+    chain.nbytes += node.inlineArgs?.length ?? 0;
     chains.delete(input);
     chains.set(node, chain);
   }
+  for (const cut of cuts) logger.debug(cut);
   const calls = new FusedCalls();
   return new Map(Array.from(chains, ([{ task }, chain]) => [task, calls.of(chain)]));
 }
 
-function canFollow({ first, later }: Chain, next: GraphNode): boolean {
-  if (1 + later.length === STEPS_MAX || !canRunAsOne(first.options, next.options)) return false;
-  // A large input that many tasks read would be copied for each.
-  return !(needsMoreCopies(first.body, next.body) && first.hasSharedInput());
+/** Returns why `next` can't join the chain that ends with `last`; undefined if it can. */
+function whyApart({ first, later, nbytes }: Chain, last: GraphNode, next: GraphNode): string | undefined {
+  if (last.uses.count > 1) return "that result is wanted, or other tasks take it, too";
+  if (!haveSameOptions(first.options, next.options)) return "their options differ";
+  if (next.options.key !== undefined) return "they have a key";
+  if ((next.options.timeout ?? Infinity) !== Infinity) return "a time-out counts for each of them";
+  if (1 + later.length === STEPS_MAX) return `the chain has ${STEPS_MAX} steps`;
+  if (nbytes + (next.inlineArgs?.length ?? Infinity) > ARGUMENT_BYTES_MAX) {
+    return "its arguments are too large, or contain an actor";
+  }
+  const costsCopies = needsMoreCopies(first.body, next.body) && first.hasSharedInput();
+  return costsCopies
+    ? "it may change its arguments, so the chain would need a copy of a shared result"
+    : undefined;
 }
 
-/** A key names one task, and a time-out counts for one run. */
-function canRunAsOne(one: TaskOptions, other: TaskOptions): boolean {
-  if (one.key !== undefined || (one.timeout ?? Infinity) !== Infinity) return false;
+function haveSameOptions(one: TaskOptions, other: TaskOptions): boolean {
   const rest = (options: TaskOptions) => ({ ...options, pure: undefined, signal: undefined });
   return one === other || (one.signal === other.signal && isDeepStrictEqual(rest(one), rest(other)));
+}
+
+/** Whether a worker would copy more of the operands of `first` if `next` were a later step of its task. */
+function needsMoreCopies(first: NamedFunctionBody, next: NamedFunctionBody): boolean {
+  const [had, has] = [operandUseOf(first), operandUseOf(next)];
+  return had.shares ? !has.shares : had.borrows && !has.borrows;
+}
+
+const operandUses = new WeakMap<NamedFunctionBody, { shares: boolean; borrows: boolean }>();
+
+function operandUseOf(fn: NamedFunctionBody): { shares: boolean; borrows: boolean } {
+  let use = operandUses.get(fn);
+  if (use === undefined) {
+    const fields = decodeMsgpack(fn.body) as Readonly<Record<string, unknown>>;
+    operandUses.set(fn, use = { shares: mayShareOperands(fields), borrows: mayBorrowArrays(fields) });
+  }
+  return use;
 }
 
 /** Makes the calls of one graph. Those that are alike share functions and options, and so a message. */
@@ -84,7 +117,7 @@ class FusedCalls {
     const token = nodes.map(({ isPure, id }) => isPure ? "" : id).join("");
     return {
       fn: this.#functionOf(bodies),
-      args: [...first.call.args, encodeSteps(steps, token)],
+      args: [first.call.args, encodeSteps(steps, token)],
       options: this.#asPure(first.call.options),
       token: undefined,
     };
@@ -93,7 +126,7 @@ class FusedCalls {
   #functionOf(bodies: readonly NamedFunctionBody[]): DelayedCall["fn"] {
     const hashes = bodies.map(({ hash }) => hash).join("");
     let fn = this.#functions.get(hashes);
-    if (fn === undefined) this.#functions.set(hashes, fn = fusedFunction(bodies));
+    if (fn === undefined) this.#functions.set(hashes, fn = fusedStandIn(bodies));
     return fn;
   }
 

@@ -16,7 +16,7 @@ const step = delayed(pass);
 /** Returns the number of steps of each fused task. */
 function lengthsOf(wanted: Delayed<unknown>[], options: TaskOptions = {}): number[] {
   const calls = fuseChains(HOST, wanted, options).values();
-  return Array.from(calls, ({ args }) => 1 + decodeSteps(args.at(-1)).length);
+  return Array.from(calls, ({ args }) => 1 + decodeSteps(args[1]).length);
 }
 
 Deno.test("fuseChains joins a task with its only input, if it is the only one that takes it", () => {
@@ -60,7 +60,7 @@ Deno.test("fuseChains ends a chain at 100 steps, and before large arguments", ()
   assertEquals(new Set(lengthsOf([last])), new Set([100, 50]));
   const text = "x".repeat(100_000);
   assertEquals(lengthsOf([step(step(step(step(step(), text), text), text))]), [3, 2]);
-  assertEquals(lengthsOf([step(step(step(), new Float64Array(1000)))]), [2]);
+  assertEquals(lengthsOf([step(step(step(), new Float64Array(100_000)))]), [2]);
 });
 
 Deno.test("fuseChains leaves a task alone whose shared input a later step would make it copy", () => {
@@ -72,6 +72,11 @@ Deno.test("fuseChains leaves a task alone whose shared input a later step would 
   assertEquals(lengthsWith(change, 2), []);
   assertEquals(lengthsWith(change, 1), [3]);
   assertEquals(lengthsWith(readOnly(change), 2), [2, 2]);
+  // These two are spared a copy in different ways, and one task can't have both.
+  const borrow = delayed((table: number[], i: number) => table.push(i));
+  const promised = delayed(readOnly((value: number) => structuredClone(value)));
+  const table = delayed(() => [0])();
+  assertEquals(lengthsOf([0, 1].map((i) => promised(borrow(table, i)))), []);
 });
 
 Deno.test("fuseChains warns of a step that only seems pure, and refuses what can't be sent", () => {

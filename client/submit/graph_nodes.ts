@@ -19,6 +19,9 @@ import type { PathStep } from "./structure.ts";
 import type { TaskOptions } from "./task_options.ts";
 import { taskToken } from "./token.ts";
 
+/** Most bytes of the arguments of all steps of a chain after its first. */
+export const ARGUMENT_BYTES_MAX = 256 * 1024;
+
 /** What {@linkcode graphNodes} needs from a client. */
 export interface NodeHost {
   /** The source of random keys. */
@@ -35,7 +38,7 @@ export interface GraphNode {
   /** Its own options, and those of the graph. */
   readonly options: TaskOptions;
   readonly isPure: boolean;
-  /** The same for tasks that would share their key. */
+  /** The same for tasks that would share their key (`#prepare` in `submit.ts`), and for a few others. */
   readonly id: string;
   /** Number of tasks that take its result, or that of one with the same `id`; infinite if it is wanted. */
   readonly uses: { count: number };
@@ -85,7 +88,7 @@ class Graph {
     this.#common = options;
   }
 
-  /** Returns false at a cycle. Chains are too long to recurse. */
+  /** Returns false at a cycle. It uses a stack, as chains can be too long for recursion. */
   addWanted(task: Delayed<unknown>): boolean {
     const stack: OpenTask[] = [];
     this.#enter(task, stack);
@@ -119,7 +122,7 @@ class Graph {
       hasActor ||= address !== undefined;
       return address;
     });
-    const inline = serialized instanceof Uint8Array ? serialized : toInline(serialized);
+    const inline = serialized instanceof Uint8Array ? serialized : toInline(serialized, ARGUMENT_BYTES_MAX);
     const isPure = options.pure ?? !hasActor;
     const references = handles.map(([handle, path]) => referenceAt(this.#idOf(handle), path));
     const id = isPure

@@ -5,6 +5,7 @@ import fc from "fast-check";
 import { Client, Config, currentTask, type Delayed, delayed, readOnly, TaskError } from "../../mod.ts";
 import { remoteModule, workerClient } from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
+import { LogWatch } from "../../testing/logs.ts";
 
 const FUSED = { fuse: true };
 /** Arrays of this length are lent, and their memory is used again. */
@@ -29,7 +30,7 @@ Deno.test("Fused chains", async (t) => {
       return [size, currentTask().key];
     });
     const future = client.compute(keyOf(count(split("a b c", " "))), FUSED);
-    assertMatch(future.key, /^split-count-tell-[0-9a-f]{32}$/);
+    assertMatch(future.key, /^fused-split-count-tell-[0-9a-f]{32}$/);
     assertEquals(await future.result(), [3, future.key]);
   });
 
@@ -39,12 +40,12 @@ Deno.test("Fused chains", async (t) => {
     const twoKeys = delayed((first: string) => first === currentTask().key)(ownKey(0));
     const { named } = client.graph({ named: twoKeys }, FUSED);
     assertEquals([named.key.split("-")[0], await named.result()], ["named", true]);
-    assertMatch(await client.persist(last, FUSED).compute(), /^split-/);
-    assertMatch(await last.compute(FUSED), /^split-/);
+    assertMatch(await client.persist(last, FUSED).compute(), /^fused-/);
+    assertMatch(await last.compute(FUSED), /^fused-/);
     assertMatch(await last.compute(), /^lambda-/);
     const config = new Config().with({ "optimization.fuse.delayed": true });
     await using fusing = await Client.connect(scheduler.address, { config, ...security && { security } });
-    assertMatch(fusing.compute(last).key, /^split-/);
+    assertMatch(fusing.compute(last).key, /^fused-/);
     assertMatch(fusing.compute(last, { fuse: false }).key, /^lambda-/);
   });
 
@@ -70,6 +71,20 @@ Deno.test("Fused chains", async (t) => {
     assertEquals(await twice(later(twice(later(count([0]))))).compute(FUSED), 10);
   });
 
+  await t.step("give a step that may use `buffer` an array that has one of its own", async () => {
+    const rest = delayed((length: number) => Uint8Array.from({ length }, (_, i) => i).subarray(8));
+    const first = delayed((bytes: Uint8Array) => new DataView(bytes.buffer).getUint8(0));
+    assertEquals(await client.gather(client.compute([first(rest(16)), first(rest(1e6))], FUSED)), [8, 8]);
+  });
+
+  await t.step("take a small table as an argument of a later step", async () => {
+    const table = Array.from({ length: 1000 }, (_, id) => ({ id, at: new Date(id) }));
+    const find = delayed((rows: typeof table, index: number) => [rows[index], currentTask().key]);
+    const future = client.compute(find(table, count([0, 0])), FUSED);
+    assertEquals(await future.result(), [table[2], future.key]);
+    assertMatch(future.key, /^fused-/);
+  });
+
   await t.step("have one key for an impure task, and another for the next call", () => {
     const impure = delayed(() => "a b", { pure: false });
     const chainOf = (text: Delayed<string>) => client.compute(count(split(text, " ")), FUSED).key;
@@ -82,12 +97,14 @@ Deno.test("Fused chains", async (t) => {
     const fail = delayed(function refuse(size: number): number[] {
       throw new RangeError(`${size} are too many`);
     });
+    using log = new LogWatch();
     const future = client.compute(count(fail(count([0, 0]))), FUSED);
     const error = await future.exception();
     assertInstanceOf(error, TaskError);
     assertEquals([error.key, error.name, error.message], [future.key, "RangeError", "2 are too many"]);
     assertMatch(error.stack ?? "", /at refuse \(.*fusion_test\.ts:\d+/);
     assert(!error.stack?.includes("fused_function.ts"), error.stack);
+    assertMatch(log.lines.join("\n"), /Arguments: \[\[0,0\]\], then \[null\], then \[null\]\n/);
   });
 
   await t.step("begin no further step when they are cancelled", async () => {
@@ -120,6 +137,34 @@ Deno.test("Fused chains", async (t) => {
     }
     assertEquals((await table.result()).column[0], 0);
   });
+});
+
+Deno.test("A fused chain goes on after the call of an actor, whatever task ran before it", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  await using actor = await client.actor(() => ({ one: () => 1 }));
+  const fail = () => new Promise(() => setTimeout(() => Promise.reject(new Error("stray")), 200));
+  const failing = client.submit(fail);
+  const call = delayed((given: typeof actor) => given.one());
+  assertEquals(await delayed((x: number) => x + 1)(call(actor)).compute(FUSED), 2);
+  await failing.exception();
+});
+
+Deno.test("A fused chain frees what its earlier steps took and returned", async () => {
+  await using cluster = await startCluster({ nWorkers: 0 });
+  await cluster.addWorker({ threadHeap: "200MB" });
+  const { client } = cluster;
+  const make = (length: number) => new Array<number>(length).fill(1); // 88 MB
+  const measure = delayed((list: number[]) => list.fill(0, 0, 1).length);
+  const work = delayed((length: number) => {
+    const parts = [];
+    while (parts.length < 1.5 * length / 1e5) parts.push(new Array(1e5).fill(1));
+    return parts.length;
+  });
+  const later = delayed(async (length: number) => new Array<number>(await length).fill(1));
+  for (const list of [client.submit(make, 11e6), later(11e6)]) {
+    assertEquals(await work(measure(list)).compute(FUSED), 165);
+  }
 });
 
 type Parts = { first: Float64Array; second?: Float64Array };

@@ -18,7 +18,7 @@ import { Builtins } from "./builtins.ts";
 import { noteThrowers } from "./callbacks.ts";
 import { captureConsole } from "./console.ts";
 import { announceTasks } from "../current_task.ts";
-import { watchSteps } from "./fused_function.ts";
+import { hostFusedRuns } from "./fused_function.ts";
 import { CallSender } from "./packed_calls.ts";
 import type { ThreadCommand, ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
@@ -113,7 +113,7 @@ export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTas
   const parts = { ...surroundings, onAwait, pauses, operands, actorAt, builtins };
   const loop: TaskLoop<Large> = new TaskLoop(parts);
   setLentMethods((Builtin) => loopMethods(Builtin, () => loop.caller()));
-  watchSteps(surroundings.slots, rules, () => loop.caller() ?? loop.origin());
+  hostFusedRuns(surroundings.slots, rules, () => loop.caller());
   announceTasks(() => loop.currentTask());
   const links = new TaskLinks((message) => post({ op: "link", message }), pauses);
   announcePlace({

@@ -29,58 +29,68 @@ export interface StepFunction {
   readonly keepsNothing: boolean;
 }
 
-/** What the steps need to know of the task that they belong to. */
-interface StepWatch {
+/** What a run needs from the task that it belongs to. */
+interface RunHost {
   /** Throws if the task is to end. */
   checkStop(): void;
   /** Takes memory that no step refers to any more. */
-  takeBack(frame: Uint8Array): void;
+  reuse(frame: Uint8Array): void;
 }
 
-/** The first one is for test clusters, which have no threads. */
-let watch: StepWatch = { checkStop: () => currentTask().signal.throwIfAborted(), takeBack() {} };
+/** Returns the host of the task that runs. This default is for test clusters; threads replace it. */
+let findHost = (): RunHost => {
+  const task = currentTask();
+  return { checkStop: () => task.signal.throwIfAborted(), reuse() {} };
+};
 
 /**
- * Has the steps in this thread follow its tasks.
+ * Ties the runs in this thread to its tasks.
  *
- * @param findJob Returns the task that the calling code belongs to, also if it has ended.
+ * @param caller Returns the task that runs.
  */
-export function watchSteps(slots: Slots, rules: TaskRules, findJob: () => Job | undefined): void {
-  watch = {
-    checkStop() { // unlike a loop, the next step gets no grace
-      const job = findJob();
-      if (job?.isEnded === true || (job !== undefined && slots.isToEnd(job.slot))) {
-        throw job.stopError(slots.orderFor(job.slot));
-      }
-    },
-    takeBack(frame) {
-      const mayBeAtActor = findJob()?.clientEnd !== undefined;
-      if (!mayBeAtActor) takeBack([frame], rules.garbageBytes || Infinity);
-    },
+export function hostFusedRuns(
+  slots: Slots,
+  rules: Pick<TaskRules, "garbageBytes">,
+  caller: () => Job | undefined,
+): void {
+  findHost = () => {
+    const job = caller() as Job; // now: after an `await`, a function that counts as immediate has no context
+    return {
+      checkStop() { // unlike a loop, the next step gets no grace
+        if (job.isEnded || slots.isToEnd(job.slot)) throw job.stopError(slots.orderFor(job.slot));
+      },
+      reuse(frame) {
+        const mayBeAtActor = job.clientEnd !== undefined;
+        if (!mayBeAtActor) takeBack([frame], rules.garbageBytes || Infinity);
+      },
+    };
   };
 }
 
-/** Returns the function of a fused task. The first of `functions` is that of its first step. */
+/** Returns the function of a fused task. `functions` has each once, beginning with the first step's. */
 export function fusedFunction(functions: readonly StepFunction[]): StepFunction["call"] {
-  return (...args) => new Run(functions, decodeSteps(args.pop())).begin(args);
+  return (args, steps) => new Run(functions, decodeSteps(steps)).begin(args as unknown[]);
 }
 
 /** One run of a chain. It refers only to the last result. */
 class Run {
+  readonly #host = findHost();
   readonly #functions: readonly StepFunction[];
   readonly #steps: readonly FusedStep[];
   #next = 0;
   #result: unknown = undefined;
-  /** Whether an array may be in the result that is lent, or has memory that is used again. */
-  #isUnusual = false;
+  /** Whether the result may have an array that is lent, or whose memory is used again. */
+  #mayHaveManagedArray = false;
 
   constructor(functions: readonly StepFunction[], steps: readonly FusedStep[]) {
     this.#functions = functions;
     this.#steps = steps;
   }
 
+  /** @param args Those of the first step. The caller's frame keeps that list, so it is emptied. */
   begin(args: unknown[]): unknown {
     this.#call(this.#functionAt(0), args);
+    args.length = 0;
     return this.#proceed();
   }
 
@@ -88,44 +98,49 @@ class Run {
   #proceed(): unknown {
     while (this.#next < this.#steps.length) { // hot: per step
       if (isPromiseLike(this.#result)) return this.#proceedLater();
-      watch.checkStop();
+      this.#host.checkStop();
       this.#step(this.#steps[this.#next++] as FusedStep);
     }
     return this.#result;
   }
 
-  async #proceedLater(): Promise<unknown> {
-    this.#result = await this.#result;
-    return this.#proceed();
+  /** In two callbacks, as the one that gets a result keeps it until it returns. */
+  #proceedLater(): Promise<unknown> {
+    const keep = (result: unknown) => void (this.#result = result);
+    return Promise.resolve(this.#result).then(keep).then(() => this.#proceed());
   }
 
   #step([index, encoded, places]: FusedStep): void {
     const fn = this.#functionAt(index);
     const array = fn.keepsNothing && isLargeArray(this.#result) ? this.#result : undefined;
     if (array !== undefined) this.#lend(array);
-    else if (this.#isUnusual && !fn.keepsNothing) this.#copyResult();
+    else if (!fn.keepsNothing && (this.#mayHaveManagedArray || isPartOfBuffer(this.#result))) {
+      this.#copyResult();
+    }
     const args = deserializeArguments(encoded);
     for (const path of places) placeAt(args, path, this.#result);
     this.#call(fn, args);
     if (array === undefined || mayReferTo(this.#result, memoryOf(array))) return;
-    watch.takeBack(new Uint8Array(memoryOf(array), array.byteOffset, array.byteLength));
+    this.#host.reuse(new Uint8Array(memoryOf(array), array.byteOffset, array.byteLength));
   }
 
   #call({ call }: StepFunction, args: unknown[]): void {
     const before = arraysMade();
     this.#result = call(...args);
-    this.#isUnusual = isObject(this.#result) && (this.#isUnusual || arraysMade() > before);
+    this.#mayHaveManagedArray = isObject(this.#result) &&
+      (this.#mayHaveManagedArray || arraysMade() > before);
   }
 
   #lend(array: ArrayBufferView): void {
     if (isLent(array)) return;
     this.#result = lend(array);
-    this.#isUnusual = true;
+    this.#mayHaveManagedArray = true;
   }
 
   #copyResult(): void {
-    this.#result = deserializeValue(isolated(serializeValue(this.#result, "result")));
-    this.#isUnusual = false;
+    const payload = serializeValue(this.#result, `(result of step ${this.#next})`);
+    this.#result = deserializeValue(isolated(payload));
+    this.#mayHaveManagedArray = false;
   }
 
   #functionAt(index: number): StepFunction {
@@ -135,19 +150,25 @@ class Run {
   }
 }
 
+/** A task of its own would get it with a buffer of its size, and may count on that. */
+function isPartOfBuffer(value: unknown): boolean {
+  if (!ArrayBuffer.isView(value)) return false;
+  return value.byteLength < (isLent(value) ? memoryOf(value) : value.buffer).byteLength;
+}
+
 /** Not one in shared memory: that is lent already, or others may change it. */
 function isLargeArray(value: unknown): value is ArrayBufferView {
-  return ArrayBuffer.isView(value) && value.byteLength >= RECYCLED_BYTES_MIN && isBareArray(value) &&
+  return ArrayBuffer.isView(value) && value.byteLength >= RECYCLED_BYTES_MIN && isBareTypedArray(value) &&
     memoryOf(value) instanceof ArrayBuffer;
 }
 
 /** Whether a view is a typed array with nothing but its elements. */
-function isBareArray(view: ArrayBufferView): boolean {
+function isBareTypedArray(view: ArrayBufferView): boolean {
   return (isLent(view) || isBuiltinView(view)) && !(view instanceof DataView) && nameOn(view) === undefined;
 }
 
 function mayReferTo(value: unknown, memory: ArrayBufferLike): boolean {
-  return ArrayBuffer.isView(value) ? !isBareArray(value) || memoryOf(value) === memory : isObject(value);
+  return ArrayBuffer.isView(value) ? !isBareTypedArray(value) || memoryOf(value) === memory : isObject(value);
 }
 
 function isObject(value: unknown): boolean {

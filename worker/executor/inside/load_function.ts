@@ -8,6 +8,7 @@ import { createHash } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { importModule } from "../../../internal/import_module.ts";
 import { isRecord } from "../../../messages/common.ts";
+import { mayBorrowArrays } from "../../../messages/operand_use.ts";
 import { decodeMsgpack } from "../../../protocol/msgpack.ts";
 import { type ActorPlace, THREAD } from "./actor.ts";
 import { isStopPoints, type StopPoints } from "../../../messages/stop_points.ts";
@@ -39,9 +40,18 @@ export type TaskFunction = (...args: unknown[]) => unknown;
 /** Functions that only read some of their arguments, with the indices of these. */
 const readers = new WeakMap<TaskFunction, Pick<readonly unknown[], "includes">>();
 
-/** Whether a loaded function neither changes a typed array in an argument, nor hands it to other code. */
-export function onlyReads(fn: TaskFunction, argument: unknown): boolean {
-  return readers.get(fn)?.includes(argument) === true;
+/** The first step of each fused function. */
+const firstSteps = new WeakMap<TaskFunction, TaskFunction>();
+
+/**
+ * Whether a loaded function neither changes a typed array in its arguments, nor hands it to other code.
+ *
+ * @param path Leads to the array.
+ */
+export function onlyReads(fn: TaskFunction, [argument, ...inside]: readonly unknown[]): boolean {
+  const first = firstSteps.get(fn);
+  if (first !== undefined) return argument === 0 && onlyReads(first, inside);
+  return inside.length === 0 && readers.get(fn)?.includes(argument) === true;
 }
 
 /** Functions whose client found that they change nothing in their arguments. */
@@ -149,9 +159,7 @@ export function loadFunction(
   const fn = optimizesEarly ? optimizedEarly(made as TaskFunction) : made as TaskFunction;
   if (Array.isArray(reads)) readers.set(fn, reads);
   if (fields["changes_nothing"] === true) unchanging.add(fn);
-  const mayBorrow = unchanging.has(fn) || fields["changes_no_typed_array"] === true;
-  // A `TextDecoder` makes a new buffer for each text in shared memory, so lines take seven times as long.
-  if (mayBorrow && !source.includes("TextDecoder")) borrowers.add(fn);
+  if (mayBorrowArrays(fields)) borrowers.add(fn);
   if (fields["read_only"] === true) readOnly.add(fn);
   if (fields["harmless"] === true) harmless.add(fn);
   if (fields["immediate"] === true) immediate.add(fn);
@@ -159,7 +167,7 @@ export function loadFunction(
   return fn;
 }
 
-/** What is known of all steps is known of their task. */
+/** What is known of all steps is known of their task. `client/submit/fusion.ts` counts on that. */
 function loadFused(bodies: unknown, checks: CheckTexts | undefined): TaskFunction {
   if (!Array.isArray(bodies) || bodies.length === 0 || !bodies.every((body) => body instanceof Uint8Array)) {
     throw new FunctionLoadError(
@@ -175,8 +183,7 @@ function loadFused(bodies: unknown, checks: CheckTexts | undefined): TaskFunctio
   }
   const changeNothing = steps.every((step) => readOnly.has(step) || unchanging.has(step));
   if (changeNothing && steps.some(isReadOnly)) readOnly.add(fn);
-  const reads = readers.get(steps[0] as TaskFunction); // it hands these arguments to no other step
-  if (reads !== undefined) readers.set(fn, reads);
+  firstSteps.set(fn, steps[0] as TaskFunction);
   return fn;
 }
 

@@ -170,7 +170,7 @@ function isReadArray(job: Job, position: number, row: PackedValue): boolean {
   if (!(header === undefined ? isArrayKind(-1 - row[0]) : isTypedArray(header))) return false;
   job.places ??= Map.groupBy(job.task[5], (reference) => reference[0]);
   const places = job.places.get(position) ?? [];
-  return places.every(([, argument, ...path]) => path.length === 0 && onlyReads(functionOf(job), argument));
+  return places.every(([, ...path]) => onlyReads(functionOf(job), path));
 }
 
 function sumOf(buffer: ArrayBufferLike): number {
