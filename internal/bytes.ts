@@ -24,6 +24,7 @@ export function fromHex(text: string): Uint8Array<ArrayBuffer> {
 
 /** Standard base64 with padding. */
 export function toBase64(bytes: Uint8Array): string {
+  if (typeof bytes.toBase64 === "function") return bytes.toBase64(); // Node 24 lacks it
   let text = "";
   for (const byte of bytes) text += String.fromCharCode(byte);
   return btoa(text);

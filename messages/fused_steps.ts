@@ -1,10 +1,11 @@
 /**
  * The steps of a fused task (`docs/wire.md`). It has two arguments: the list of those of its first step, and
- * the bytes of all further steps.
+ * all further steps as one text. Bytes would keep these arguments from being plain data, or going by columns.
  *
  * @module
  */
 
+import { fromBase64, toBase64 } from "../internal/bytes.ts";
 import { decodeMsgpack, encodeMsgpack } from "../protocol/msgpack.ts";
 
 /** A step that takes the result of the one before it. */
@@ -18,13 +19,13 @@ export type FusedStep = readonly [
 ];
 
 /** @param token Tells impure chains apart: it only counts for the key. */
-export function encodeSteps(steps: readonly FusedStep[], token: string): Uint8Array {
-  return encodeMsgpack([steps, token]);
+export function encodeSteps(steps: readonly FusedStep[], token: string): string {
+  return toBase64(encodeMsgpack([steps, token]));
 }
 
 /** @throws {TypeError} If the argument is something else. */
 export function decodeSteps(argument: unknown): readonly FusedStep[] {
-  const fields = argument instanceof Uint8Array ? decodeMsgpack(argument) : undefined;
+  const fields = typeof argument === "string" ? decodeMsgpack(fromBase64(argument)) : undefined;
   const steps: unknown = Array.isArray(fields) ? fields[0] : undefined;
   if (Array.isArray(steps) && steps.every(isStep)) return steps;
   throw new TypeError("Cannot run a fused task: its second argument is no list of steps");

@@ -9,6 +9,9 @@ import { encodeMsgpack } from "../../protocol/msgpack.ts";
 import { bodyHash } from "./body_hash.ts";
 import { type NamedFunctionBody, registerBody } from "./function_source.ts";
 
+/** Characters of the name of a step. Two such names fit into a short one. */
+const PART_LENGTH_MAX = 20;
+
 /** Returns a function that can only be submitted. `steps` has each once, beginning with the first step's. */
 export function fusedStandIn(steps: readonly NamedFunctionBody[]): () => never {
   const name = fusedName([...new Set(steps.map(({ name }) => name))]);
@@ -20,9 +23,10 @@ export function fusedStandIn(steps: readonly NamedFunctionBody[]): () => never {
   return fn;
 }
 
-/** If the name is too long, steps in the middle are left out. */
-function fusedName(names: string[]): string {
-  const whole = () => `fused-${names.join("-")}`;
-  while (names.length > 2 && shortName(whole(), "") !== whole()) names.splice(-2, 1);
-  return shortName(whole(), "fused").replace(/-$/, "");
+/** One word, as the group of a key may end at any dash. If it is too long, it loses steps in the middle. */
+function fusedName(names: readonly string[]): string {
+  const parts = names.map((name) => name.slice(0, PART_LENGTH_MAX).toWellFormed());
+  const whole = () => ["fused", ...parts].join("_");
+  while (parts.length > 2 && shortName(whole(), "") !== whole()) parts.splice(-2, 1);
+  return whole();
 }

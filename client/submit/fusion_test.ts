@@ -1,14 +1,23 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { systemPlatform } from "../../comm/platform.ts";
+import type { Address } from "../../messages/common.ts";
 import { decodeSteps } from "../../messages/fused_steps.ts";
-import { SerializationError } from "../../protocol/serialized.ts";
+import { keySplit } from "../../messages/key_split.ts";
+import { isColumns } from "../../protocol/columns_format.ts";
+import { SerializationError, type Serialized } from "../../protocol/serialized.ts";
+import { serializeArguments } from "../../protocol/values.ts";
 import { LogWatch } from "../../testing/logs.ts";
+import { functionBody } from "../functions/function_source.ts";
 import { readOnly } from "../functions/read_only.ts";
 import { type Delayed, delayed } from "./delayed.ts";
 import { fuseChains } from "./fusion.ts";
 import type { TaskOptions } from "./task_options.ts";
 
-const HOST = { platform: systemPlatform, later: (act: () => void) => act() };
+const HOST = {
+  platform: systemPlatform,
+  schedulerAddress: "tcp://127.0.0.1:8786" as Address,
+  later: (act: () => void) => act(),
+};
 
 const pass = (...args: unknown[]): unknown => args;
 const step = delayed(pass);
@@ -94,4 +103,28 @@ Deno.test("fuseChains leaves a graph as it is in which a task needs itself", () 
   const circle: unknown[] = [];
   circle.push(step(step(circle)));
   assertEquals(lengthsOf([step(step(1)), step(circle)]), []);
+});
+
+Deno.test("fuseChains leaves arguments plain, or fit for columns", () => {
+  const encoded = (argument: unknown) => {
+    const [call] = fuseChains(HOST, [step(step(argument))], {}).values();
+    return serializeArguments(call?.args ?? []);
+  };
+  assert(encoded(1) instanceof Uint8Array);
+  const { frames: [body] } = encoded(Array.from({ length: 300 }, (_, id) => ({ id }))) as Serialized;
+  assert(body !== undefined && isColumns(body));
+});
+
+Deno.test("fuseChains names a chain in one word, which has its first and last step", () => {
+  const groupOf = (...names: string[]) => {
+    let last: Delayed<unknown> | undefined;
+    for (const value of names) {
+      last = delayed(Object.defineProperty((x: unknown) => x, "name", { value }))(last);
+    }
+    const [call] = fuseChains(HOST, [last as Delayed<unknown>], {}).values();
+    return keySplit(`${functionBody(call?.fn ?? pass).name}-0123`);
+  };
+  assertEquals(groupOf("load_csv", "step1", "step1", "sum"), "fused_load_csv_step1_sum");
+  const [a, b, c] = ["a", "b", "c"].map((letter) => letter.repeat(50)) as [string, string, string];
+  assertEquals(groupOf(a, b, c), `fused_${a.slice(0, 20)}_${c.slice(0, 20)}`);
 });

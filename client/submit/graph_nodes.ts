@@ -4,18 +4,18 @@
  * @module
  */
 
-import type { Platform } from "../../comm/platform.ts";
 import { sendActor } from "../../messages/actor_handles.ts";
 import type { Key } from "../../messages/common.ts";
+import type { Reference } from "../../messages/run_spec.ts";
 import { toInline } from "../../protocol/payload_kinds.ts";
 import { serializeArguments } from "../../protocol/values.ts";
-import type { Later } from "../functions/call_sites.ts";
 import { functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
-import { isFuture, keyOfFuture } from "../futures/future.ts";
-import { referenceAt } from "./arguments.ts";
+import { isFuture } from "../futures/future.ts";
+import { referenceAt, referenceTo } from "./arguments.ts";
 import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
 import { type Handle, type HandlesAt, handlesIn } from "./handles.ts";
 import type { PathStep } from "./structure.ts";
+import { refusalBy, type SubmitHost } from "./submit.ts";
 import type { TaskOptions } from "./task_options.ts";
 import { taskToken } from "./token.ts";
 
@@ -23,12 +23,7 @@ import { taskToken } from "./token.ts";
 export const ARGUMENT_BYTES_MAX = 256 * 1024;
 
 /** What {@linkcode graphNodes} needs from a client. */
-export interface NodeHost {
-  /** The source of random keys. */
-  readonly platform: Pick<Platform, "ids">;
-  /** See `functionBody`. */
-  readonly later: Later;
-}
+export type NodeHost = Pick<SubmitHost, "platform" | "later" | "schedulerAddress">;
 
 /** A task that is not submitted yet. */
 export interface GraphNode {
@@ -124,7 +119,7 @@ class Graph {
     });
     const inline = serialized instanceof Uint8Array ? serialized : toInline(serialized, ARGUMENT_BYTES_MAX);
     const isPure = options.pure ?? !hasActor;
-    const references = handles.map(([handle, path]) => referenceAt(this.#idOf(handle), path));
+    const references = handles.map(([handle, path]) => this.#referenceTo(handle, path));
     const id = isPure
       ? taskToken(body.hash, inline ?? serialized, references)
       : call.token ??= this.#host.platform.ids.token();
@@ -147,9 +142,11 @@ class Graph {
     });
   }
 
-  #idOf(handle: Handle): Key {
+  /** Refuses a Future here, while its path is still the one that the program wrote. */
+  #referenceTo(handle: Handle, path: readonly PathStep[]): Reference {
     const plan = isDelayed(handle) ? planOf(handle) : handle;
-    return isFuture(plan) ? keyOfFuture(plan) : this.nodes.get(handle)?.id as Key;
+    if (isFuture(plan)) return referenceTo(plan, path, refusalBy(this.#host));
+    return referenceAt(this.nodes.get(handle)?.id as Key, path);
   }
 
   #optionsOf(own: TaskOptions): TaskOptions {

@@ -335,6 +335,6 @@ export function ownStates(host: object, futures: readonly Future<unknown>[]): re
 }
 
 /** Returns a check whether tasks of `host` can take a Future. */
-export function refusalBy(host: SubmitHost): Refusal {
+export function refusalBy(host: Pick<SubmitHost, "schedulerAddress">): Refusal {
   return (future) => whyUnusable(future, host.schedulerAddress);
 }

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { asCompleted, Client, remoteModule, type Security, TaskError } from "../../mod.ts";
+import { asCompleted, Client, delayed, remoteModule, type Security, TaskError } from "../../mod.ts";
 import process from "node:process";
 
 const [address = "", folder = ""] = process.argv.slice(2);
@@ -59,6 +59,12 @@ const security: Security = {
     "scatter",
     await client.submit((bytes: Uint8Array) => bytes.length * Number(bytes.at(-1)), given).result(),
   );
+
+  const rows = Array.from({ length: 1000 }, (_, id) => ({ id, name: `n${id}` })); // they go by columns
+  const reverse = delayed((all: typeof rows) => all.toReversed());
+  const append = delayed((all: typeof rows, more: typeof rows) => [...all, ...more]);
+  const joined = client.compute(append(reverse(rows), rows), { fuse: true });
+  say("fused", joined.key.slice(0, 5), (await joined.result()).slice(999, 1001));
 
   const basename = client.submit(
     remoteModule<typeof import("node:path")>("node:path").basename,

@@ -1,6 +1,13 @@
 /** Chains of delayed tasks that run as one task. Their results must be those of separate tasks. */
 
-import { assert, assertEquals, assertInstanceOf, assertMatch, assertNotEquals } from "@std/assert";
+import {
+  assert,
+  assertEquals,
+  assertInstanceOf,
+  assertMatch,
+  assertNotEquals,
+  assertThrows,
+} from "@std/assert";
 import fc from "fast-check";
 import { Client, Config, currentTask, type Delayed, delayed, readOnly, TaskError } from "../../mod.ts";
 import { remoteModule, workerClient } from "../../mod.ts";
@@ -30,7 +37,7 @@ Deno.test("Fused chains", async (t) => {
       return [size, currentTask().key];
     });
     const future = client.compute(keyOf(count(split("a b c", " "))), FUSED);
-    assertMatch(future.key, /^fused-split-count-tell-[0-9a-f]{32}$/);
+    assertMatch(future.key, /^fused_split_count_tell-[0-9a-f]{32}$/);
     assertEquals(await future.result(), [3, future.key]);
   });
 
@@ -40,12 +47,12 @@ Deno.test("Fused chains", async (t) => {
     const twoKeys = delayed((first: string) => first === currentTask().key)(ownKey(0));
     const { named } = client.graph({ named: twoKeys }, FUSED);
     assertEquals([named.key.split("-")[0], await named.result()], ["named", true]);
-    assertMatch(await client.persist(last, FUSED).compute(), /^fused-/);
-    assertMatch(await last.compute(FUSED), /^fused-/);
+    assertMatch(await client.persist(last, FUSED).compute(), /^fused_/);
+    assertMatch(await last.compute(FUSED), /^fused_/);
     assertMatch(await last.compute(), /^lambda-/);
     const config = new Config().with({ "optimization.fuse.delayed": true });
     await using fusing = await Client.connect(scheduler.address, { config, ...security && { security } });
-    assertMatch(fusing.compute(last).key, /^fused-/);
+    assertMatch(fusing.compute(last).key, /^fused_/);
     assertMatch(fusing.compute(last, { fuse: false }).key, /^lambda-/);
   });
 
@@ -75,6 +82,8 @@ Deno.test("Fused chains", async (t) => {
     const rest = delayed((length: number) => Uint8Array.from({ length }, (_, i) => i).subarray(8));
     const first = delayed((bytes: Uint8Array) => new DataView(bytes.buffer).getUint8(0));
     assertEquals(await client.gather(client.compute([first(rest(16)), first(rest(1e6))], FUSED)), [8, 8]);
+    const offset = delayed((bytes: Uint8Array) => bytes.byteOffset);
+    assertEquals(await client.gather(client.compute([offset(rest(16)), offset(rest(1e6))], FUSED)), [0, 0]);
   });
 
   await t.step("take a small table as an argument of a later step", async () => {
@@ -82,7 +91,7 @@ Deno.test("Fused chains", async (t) => {
     const find = delayed((rows: typeof table, index: number) => [rows[index], currentTask().key]);
     const future = client.compute(find(table, count([0, 0])), FUSED);
     assertEquals(await future.result(), [table[2], future.key]);
-    assertMatch(future.key, /^fused-/);
+    assertMatch(future.key, /^fused_/);
   });
 
   await t.step("have one key for an impure task, and another for the next call", () => {
@@ -121,6 +130,12 @@ Deno.test("Fused chains", async (t) => {
     await client.event("begun").wait();
     await future.cancel();
     assertEquals(await client.submit(tally, "after").result(), before + 1);
+  });
+
+  await t.step("refuse a released Future at its place in the arguments of its step", async () => {
+    const gone = await client.scatter("gone");
+    gone.release();
+    assertThrows(() => client.compute(count(split("a b", gone)), FUSED), TypeError, '"args[1]"');
   });
 
   await t.step("let no step change an input that others have", async () => {

@@ -46,6 +46,7 @@ const PRINTED = [
   '"values" [3,5] "1180591620717411303424" "1970-01-01T00:00:00.000Z" 100000 7',
   '"large" 3000000 true',
   '"scatter" 140000000',
+  '"fused" "fused" [{"id":0,"name":"n0"},{"id":0,"name":"n0"}]',
   '"remoteModule" "log.txt"',
   '"error" true true "no more TEA"',
 ];

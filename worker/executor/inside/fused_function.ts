@@ -112,11 +112,9 @@ class Run {
 
   #step([index, encoded, places]: FusedStep): void {
     const fn = this.#functionAt(index);
+    if (this.#needsCopyFor(fn)) this.#copyResult();
     const array = fn.keepsNothing && isLargeArray(this.#result) ? this.#result : undefined;
     if (array !== undefined) this.#lend(array);
-    else if (!fn.keepsNothing && (this.#mayHaveManagedArray || isPartOfBuffer(this.#result))) {
-      this.#copyResult();
-    }
     const args = deserializeArguments(encoded);
     for (const path of places) placeAt(args, path, this.#result);
     this.#call(fn, args);
@@ -137,6 +135,13 @@ class Run {
     this.#mayHaveManagedArray = true;
   }
 
+  /** Unfused, a typed array fills its buffer. A step that keeps nothing sees only its offset. */
+  #needsCopyFor({ keepsNothing }: StepFunction): boolean {
+    const view = ArrayBuffer.isView(this.#result) ? this.#result : undefined;
+    if (view !== undefined && view.byteOffset > 0) return true;
+    return !keepsNothing && (this.#mayHaveManagedArray || (view !== undefined && !isWholeBuffer(view)));
+  }
+
   #copyResult(): void {
     const payload = serializeValue(this.#result, `(result of step ${this.#next})`);
     this.#result = deserializeValue(isolated(payload));
@@ -150,10 +155,8 @@ class Run {
   }
 }
 
-/** A task of its own would get it with a buffer of its size, and may count on that. */
-function isPartOfBuffer(value: unknown): boolean {
-  if (!ArrayBuffer.isView(value)) return false;
-  return value.byteLength < (isLent(value) ? memoryOf(value) : value.buffer).byteLength;
+function isWholeBuffer(view: ArrayBufferView): boolean {
+  return view.byteLength === (isLent(view) ? memoryOf(view) : view.buffer).byteLength;
 }
 
 /** Not one in shared memory: that is lent already, or others may change it. */

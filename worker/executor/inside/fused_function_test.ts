@@ -76,7 +76,7 @@ Deno.test("loadFunction knows of a fused function only what it knows of all step
 
 Deno.test("loadFunction refuses a fused function without steps, and that refuses damaged ones", () => {
   assertThrows(() => fusedOf(), loaded.FunctionLoadError, '"bodies"');
-  assertThrows(() => fusedOf({})([1], encodeMsgpack([[[0]], ""])), TypeError, "no list of steps");
+  assertThrows(() => fusedOf({})([1], encodeSteps([[0]] as never, "")), TypeError, "no list of steps");
   const steps = encodeSteps([[7, encodeMsgpack([null]), [[0]]]], "");
   assertThrows(() => fusedOf({})([1], steps), RangeError, "no function 7");
 });
