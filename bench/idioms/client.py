@@ -9,7 +9,7 @@ import time
 from datetime import datetime
 
 import numpy
-from dask import config, delayed
+from dask import config, delayed, optimize
 from distributed import Client, Lock, Queue, wait, worker_client
 from distributed.security import Security
 
@@ -25,6 +25,13 @@ def noise(_, length):
 
 def bytes_of(client, count, nbytes):
     return client.map(noise, distinct(count), [nbytes] * count)
+
+
+def compute(client, tasks):
+    if config.get("optimization.fuse.delayed"):
+        # Here, and one by one: the scheduler has settings of its own, and fails to fuse a list of tasks.
+        tasks = [optimize(task)[0] for task in tasks]
+    return client.gather(client.compute(tasks))
 
 
 async def results(client, count, start):
@@ -124,7 +131,7 @@ async def rows(client, count, start):
 
     extend = delayed(lambda table: [{**row, "weight": 2} for row in table])
     add_up = delayed(lambda table: sum(row["weight"] for row in table))
-    totals = await client.gather(client.compute([add_up(extend(delayed(make)(x))) for x in distinct(count)]))
+    totals = await compute(client, [add_up(extend(delayed(make)(x))) for x in distinct(count)])
     return all(total == 10_000 for total in totals)
 
 
@@ -226,7 +233,7 @@ async def arrays(client, count, start, length_of=lambda i: 1_000_000):
             array = delayed(numpy.add)(array, 1)
         return delayed(numpy.sum)(array)
 
-    sums = await client.gather(client.compute([total(i) for i in range(count)]))
+    sums = await compute(client, [total(i) for i in range(count)])
     return sums == [(i + 3) * length_of(i) for i in range(count)]
 
 
@@ -239,15 +246,15 @@ async def uneven(client, count, start):
 
 async def texts(client, count, start):
     make = delayed(lambda i: "a line of text.\n" * (500_000 + i))
-    lengths = await client.gather(client.compute([delayed(len)(make(i).upper()) for i in range(count)]))
+    lengths = await compute(client, [delayed(len)(make(i).upper()) for i in range(count)])
     return lengths == [16 * (500_000 + i) for i in range(count)]
 
 
 async def lines(client, count, start):
     make = delayed(lambda i: (" a line " * 10 + "\n") * (100_000 + i))
     trim = delayed(lambda lines: [line.strip() for line in lines])
-    lengths = client.compute([delayed(len)(trim(make(i).split("\n"))) for i in range(count)])
-    return await client.gather(lengths) == [100_001 + i for i in range(count)]
+    lengths = await compute(client, [delayed(len)(trim(make(i).split("\n"))) for i in range(count)])
+    return lengths == [100_001 + i for i in range(count)]
 
 
 async def spill(client, count, start):
