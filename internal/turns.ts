@@ -6,6 +6,9 @@
  * some more turns than that, in which nothing of ours is done. Sleeping for a millisecond is not enough: V8
  * has things to do then, such as collecting garbage, and the loop goes on with them.
  *
+ * Deno runs timers by the clock, also without a look at its sockets. So only a timer that is punctual shows
+ * that the process has time to spare.
+ *
  * @module
  */
 
@@ -16,6 +19,8 @@ const BUSY_MS = 10;
 const PAUSE_TURNS = 64;
 /** Milliseconds after which a pause ends in any case. V8 can make one long: it works in each turn. */
 const PAUSE_MS = 20;
+/** Milliseconds within which a timer of one millisecond counts as punctual. */
+const PUNCTUAL_MS = 3;
 /** Microtasks in a row within which a small message is answered. */
 const ANSWER_STEPS = 8;
 /** A copy, because programs can replace the global function; that must not stop all links. */
@@ -34,8 +39,8 @@ let served: Intent = "go on";
 let servedSince = -Infinity;
 /** Whether the next of them goes on after a pause that has begun. */
 let isPausing = false;
-/** Whether a timer was set to see whether timers have their turn. */
-let isProbing = false;
+/** Until when the process counts as busy: while a probe timer is set, and for a while after a late one. */
+let busyUntil = -Infinity;
 let since = -Infinity;
 
 /**
@@ -45,13 +50,13 @@ let since = -Infinity;
  * long, or for one part of it, and the other way round. It does not wait for a part of each.
  *
  * @param began When the caller began something that never waits, by `performance.now()`. Without it nothing
- * is known to be busy while timers have their turn.
+ * is known to be busy while timers are punctual.
  */
 export function pauseIfBusy(intent: Intent, began = Infinity): Promise<void> | undefined { // hot: per message
   if (isNobodyWaiting()) {
     const now = performance.now();
     if (now - since < BUSY_MS) return undefined;
-    if (!isPausing && !isProbing && now - began < BUSY_MS) {
+    if (!isPausing && now >= busyUntil && now - began < BUSY_MS) {
       probe(now);
       return undefined;
     }
@@ -64,14 +69,18 @@ export function pauseIfBusy(intent: Intent, began = Infinity): Promise<void> | u
 
 function probe(now: number): void {
   since = now;
-  isProbing = true;
+  busyUntil = Infinity;
   void setProbeTimer();
 }
 
 /** To set a timer takes as long as to answer a small message. So the answer goes first. */
 async function setProbeTimer(): Promise<void> {
   for (let i = 0; i < ANSWER_STEPS; i++) await undefined;
-  later(() => isProbing = false, 1);
+  const setAt = performance.now();
+  later(() => {
+    const now = performance.now();
+    busyUntil = now - setAt > PUNCTUAL_MS ? now + BUSY_MS : now;
+  }, 1);
 }
 
 function rest(): void {

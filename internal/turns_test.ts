@@ -1,4 +1,4 @@
-import { assertEquals, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { setImmediate } from "node:timers";
 import { lookAtSockets, pauseIfBusy } from "./turns.ts";
 
@@ -13,6 +13,20 @@ function busyUntilPause(): Promise<void> {
 Deno.test("pauseIfBusy gives a pause after a while without one", async () => {
   // The machine can keep this process waiting for longer than it may go on.
   do await busyUntilPause(); while (pauseIfBusy("go on") !== undefined);
+});
+
+Deno.test("pauseIfBusy gives pauses to work that fills each turn of the event loop, though timers run between", async () => {
+  const turns = 20;
+  let pauses = 0;
+  for (let i = 0; i < turns; i++) {
+    await new Promise((resolve) => setImmediate(resolve));
+    const pause = pauseIfBusy("begin");
+    if (pause !== undefined) pauses++;
+    await pause;
+    for (let step = 0; step < 20; step++) await undefined; // as from one message to the next
+    for (const until = performance.now() + 11; performance.now() < until;);
+  }
+  assert(pauses > 1); // the first can be left from another test
 });
 
 Deno.test("pauseIfBusy lets those go on who asked first, however much others have to do", async () => {
