@@ -6,6 +6,8 @@ import type { Comm } from "../../comm/comm.ts";
 import { CommClosed } from "../../comm/errors.ts";
 import { handshakeInfo } from "../../comm/handshake.ts";
 import { listen } from "../../comm/listen.ts";
+import { collectAtOnce } from "../../internal/garbage.ts";
+import { lookAtSockets } from "../../internal/turns.ts";
 import { encodeFrames } from "../../protocol/frames.ts";
 import { encodeMessage } from "../../protocol/message.ts";
 import { Client, CommAuthError } from "../../mod.ts";
@@ -18,6 +20,7 @@ import { TestProcess } from "../../testing/processes.ts";
 import { CAN_COUNT, SocketCount } from "../../testing/sockets.ts";
 import { VERSIONS } from "../../testing/pki/strangers.ts";
 import { dialAs, TestListener } from "../../testing/tls_pair.ts";
+import { tlsTransport } from "../../transport/tls/transport.ts";
 
 const MB = 2 ** 20;
 
@@ -291,3 +294,23 @@ Deno.test("Clusters that were used, changed and closed leave no socket open", as
     await sockets.assertSame(`round ${round}`);
   }
 });
+
+for (const how of ["refused", "given up"]) {
+  Deno.test(`A dial that is ${how} before it has a connection leaves nothing in memory`, async () => {
+    const context = await loadTlsContext(await (await TestCa.make()).security(), "client");
+    const dial = async (): Promise<WeakRef<AbortSignal>> => {
+      const end = new AbortController();
+      const dialling = tlsTransport.dial({ hostname: "127.0.0.1", port: 1, context, signal: end.signal });
+      if (how === "given up") end.abort();
+      await assertRejects(() => dialling);
+      return new WeakRef(end.signal); // the listeners of the socket refer to it
+    };
+    const signals = await Promise.all(Array.from({ length: 20 }, dial));
+    const areKept = () => signals.filter((signal) => signal.deref() !== undefined).length > 2;
+    for (let turn = 0; turn < 100 && areKept(); turn++) {
+      await new Promise<void>((resolve) => lookAtSockets(resolve));
+      collectAtOnce();
+    }
+    assert(!areKept());
+  });
+}

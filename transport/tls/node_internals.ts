@@ -87,6 +87,18 @@ export function cancelHandshake(socket: TLSSocket): void {
   if (typeof write === "function") Reflect.apply(write, tcp, [{ oncomplete: () => {} }, CANCELED]);
 }
 
+/**
+ * Lets a dialled socket be collected if it ends without a connection. Deno's handle holds on to itself until
+ * its TLS session ends, and then it never had one. Without this each such dial keeps about 100 kB for ever.
+ */
+export function freeIfNeverConnected(socket: TLSSocket): void {
+  const handle = field(socket, "_handle");
+  const holdInstead = field(handle, "setHandle");
+  if (typeof holdInstead !== "function") return;
+  const free = () => void Reflect.apply(holdInstead, handle, [{}]);
+  socket.once("close", free).once("connect", () => socket.off("close", free));
+}
+
 function isReader(value: unknown): value is { readStart(): unknown; readStop(): unknown } {
   return typeof field(value, "readStart") === "function" && typeof field(value, "readStop") === "function";
 }

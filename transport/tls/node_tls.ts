@@ -20,7 +20,13 @@ import { found, handOut, hostPort, own, shownBy, tlsOptions } from "./hand_out.t
 import { Inbox, type OnRead } from "./inbox.ts";
 import { isLinkLocal, NO_LINK_LOCAL } from "./link_local.ts";
 import { listenTls, listenToStrangers } from "./listener.ts";
-import { bytesFrom, cancelHandshake, guardCertificates, lacksKey } from "./node_internals.ts";
+import {
+  bytesFrom,
+  cancelHandshake,
+  freeIfNeverConnected,
+  guardCertificates,
+  lacksKey,
+} from "./node_internals.ts";
 import type { TlsDialOptions, TlsTransport } from "./tls_transport.ts";
 
 /** The transport of every `tls://` link. */
@@ -68,6 +74,7 @@ async function dialAddress(
   const { promise, resolve, reject } = Promise.withResolvers<ByteStream>();
   const socket = connect(dialOptions(host, options, inbox));
   guardCertificates(socket);
+  freeIfNeverConnected(socket);
   const isKeyWrong = lacksKey(socket);
   let shown: ShownCertificates | undefined;
   // Elsewhere than in Deno the peer's certificates are known before the verdict on them.

@@ -9,7 +9,7 @@
 
 import { connect } from "node:tls";
 import { TlsContext } from "../../security/live/context.ts";
-import { guardCertificates, shownCertificates } from "./node_internals.ts";
+import { freeIfNeverConnected, guardCertificates, shownCertificates } from "./node_internals.ts";
 import { lookPlainly } from "./plain_look.ts";
 import { peerChain } from "../../security/x509/peer_chain.ts";
 import type { Certificate } from "../../security/x509/certificate.ts";
@@ -59,6 +59,7 @@ async function handshake(
     checkServerIdentity: () => undefined,
   });
   guardCertificates(socket);
+  freeIfNeverConnected(socket);
   const failed = (failure: string): void => resolve({ chain: [], failure });
   const onAbort = () => failed("it did not answer in time");
   signal.addEventListener("abort", onAbort, { once: true });
