@@ -21,7 +21,7 @@ export const PICKLE_PROTOCOL = 5;
  * Version of the additions in `docs/wire.md`. It grows whenever a role that has the previous one would
  * misunderstand this one.
  */
-export const WIRE_VERSION = 21;
+export const WIRE_VERSION = 22;
 
 /** The agreed options. They apply to what this side writes. */
 export interface Negotiated {

@@ -72,6 +72,18 @@ Deno.test("Comm.becomeStream raises the limits of both ends", async () => {
   await written;
 });
 
+Deno.test("Comm.read takes repeated texts only on a stream", async () => {
+  await using pair = await LinkPair.make("tcp");
+  const { client, server } = pair;
+  const batch = [{ op: "update-graph", keys: ["k".repeat(40), "k".repeat(40)] }];
+  client.becomeStream();
+  await client.write(batch);
+  await assertRejects(() => server.read(), Error, "repeated texts");
+  server.becomeStream();
+  await client.write(batch);
+  assertEquals(await server.read(), batch);
+});
+
 Deno.test("Comm.peerLimits within a process are none", async () => {
   await using pair = await LinkPair.make("inproc");
   assertEquals(pair.client.peerLimits, UNLIMITED);

@@ -136,6 +136,7 @@ export async function openStreamComm(stream: ByteStream, options: StreamCommOpti
     const decoding = decodeLimits({
       depth: limits.messageDepth,
       mapEntries: options.isAccepted ? MAP_ENTRIES : Infinity,
+      repeatedBytes: 0, // only streams have them
       forms: formsFor(remote),
     });
     return new StreamComm(stream, reader, {
@@ -289,7 +290,8 @@ class StreamComm implements Comm {
     this.#use = "stream";
     this.#reader.limits = this.#ours.stream;
     this.#encoding = { ...this.#encoding, limits: this.#theirs.stream, forms: this.#decoding.forms };
-    this.#decoding = { ...this.#decoding, values: this.#ours.stream.values, mapEntries: Infinity };
+    const { values, bytes } = this.#ours.stream;
+    this.#decoding = { ...this.#decoding, values, repeatedBytes: bytes, mapEntries: Infinity };
   }
 
   becomeCarrier(accept?: (channel: Comm) => void): Channels {

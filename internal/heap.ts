@@ -32,9 +32,10 @@ export class Heap<T extends HeapItem> {
     return this.#items[0];
   }
 
-  /** Whether `item` is in some heap. */
+  /** Whether `item` is in this heap. */
   has(item: T): boolean {
-    return this.#items[item.heapIndex] === item;
+    const index = item.heapIndex;
+    return index >= 0 && this.#items[index] === item; // to V8, -1 is a name, which it is slow to look up
   }
 
   /** Items in no particular order. */
@@ -57,14 +58,13 @@ export class Heap<T extends HeapItem> {
 
   /** Removes an item; says whether it was here. */
   remove(item: T): boolean {
+    if (!this.has(item)) return false;
     const items = this.#items;
     const index = item.heapIndex;
-    if (items[index] !== item) return false;
     item.heapIndex = -1;
     const last = items.pop();
     if (last === undefined || last === item) return true;
-    const parent = items[(index - 1) >> 1];
-    if (index > 0 && parent !== undefined && this.#isBefore(last, parent)) this.#up(last, index);
+    if (index > 0 && this.#isBefore(last, items[(index - 1) >> 1] as T)) this.#up(last, index);
     else this.#down(last, index);
     return true;
   }

@@ -39,7 +39,7 @@ const PLACES_PER_VALUE = 8;
 function hashOf(key: string): number { // hot: per look-up
   const { length } = key;
   let hash = length;
-  const first = length > HASHED ? length - HASHED : 0;
+  const first = Math.max(length - HASHED, 0);
   for (let i = length - 1, word = 0; i >= first && word < WORD; i--) {
     const unit = codeAt(key, i);
     hash = Math.imul(hash ^ unit, 0x2c1b3c6d);

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { type ShortForm, ShortForms } from "../protocol/short_forms.ts";
+import { type ShortForm, ShortForms, type ValueReader } from "../protocol/short_forms.ts";
 import { EMPTY } from "./common.ts";
 import type { KeyInMemory } from "./scheduler_client.ts";
 import type { ComputeTask } from "./scheduler_worker.ts";
@@ -19,20 +19,21 @@ const NONE: readonly never[] = [];
 
 const computeTask: ShortForm<ComputeTask> = { // hot: per task
   op: "compute-task",
-  size: 12,
+  size: 13,
   fits: ({ run_spec: spec, inputs, actor, span_id: span }) =>
     inputs !== undefined && isNative(spec) && spec[1] instanceof Uint8Array &&
-    spec[2].length <= REFERENCES_MAX && spec[3] === undefined && !actor && span === null,
+    spec[2].length <= REFERENCES_MAX && !actor && span === null,
   write(message, to) {
-    const [hash, args, references] = message.run_spec as NativeSpec;
+    const spec = message.run_spec as NativeSpec;
     to.value(message.key);
     to.value(message.run_id);
     to.value(message.priority);
     to.repeated(message.stimulus_id);
     to.repeated(message.inputs?.length === 0 ? null : message.inputs);
-    to.repeated(hash);
-    to.value(args);
-    to.repeated(references.length === 0 ? null : references);
+    to.repeated(spec[0]);
+    to.value(spec[1]);
+    to.repeated(spec[2].length === 0 ? null : spec[2]);
+    to.repeated(spec.at(3));
     to.repeated(message.inline_result === true);
     to.repeated(message.resource_restrictions);
     to.repeated(isEmpty(message.annotations) ? null : message.annotations);
@@ -47,7 +48,7 @@ const computeTask: ShortForm<ComputeTask> = { // hot: per task
     who_has: EMPTY,
     nbytes: EMPTY,
     inputs: from.repeated() ?? NONE,
-    run_spec: [from.repeated(), from.next(), from.repeated() ?? NONE],
+    run_spec: readRunSpec(from),
     inline_result: from.repeated(),
     resource_restrictions: from.repeated(),
     annotations: from.repeated() ?? EMPTY,
@@ -57,13 +58,21 @@ const computeTask: ShortForm<ComputeTask> = { // hot: per task
   }),
 };
 
+function readRunSpec(from: ValueReader): readonly unknown[] { // hot: per task
+  const hash = from.repeated();
+  const args = from.next();
+  const references = from.repeated() ?? NONE;
+  const carried = from.repeated();
+  return carried === null ? [hash, args, references] : [hash, args, references, carried];
+}
+
 const taskFinished: ShortForm<TaskFinished> = { // hot: per task
   op: "task-finished",
-  size: 10,
-  fits: ({ startstops, metadata }) =>
-    startstops.length === 1 && startstops[0]?.action === "compute" && isEmpty(metadata),
+  size: 11,
+  fits: ({ startstops, metadata }) => startstops.at(-1)?.action === "compute" && isEmpty(metadata),
   write(message, to) {
-    const [run] = message.startstops;
+    const { startstops } = message;
+    const run = startstops.at(-1);
     to.value(message.key);
     to.value(message.run_id);
     to.repeated(message.nbytes);
@@ -72,6 +81,7 @@ const taskFinished: ShortForm<TaskFinished> = { // hot: per task
     to.repeated(message.thread);
     to.value(run?.start);
     to.value(run?.stop);
+    to.value(startstops.length === 1 ? null : startstops.slice(0, -1));
     to.repeated(message.stimulus_id);
     to.value(message.result);
   },
@@ -84,12 +94,19 @@ const taskFinished: ShortForm<TaskFinished> = { // hot: per task
     type: from.repeated(),
     typename: from.repeated(),
     thread: from.repeated(),
-    startstops: [{ action: "compute", start: from.next(), stop: from.next() }],
+    startstops: readSteps(from),
     stimulus_id: from.repeated(),
     result: from.next() ?? undefined,
     metadata: EMPTY,
   }),
 };
+
+function readSteps(from: ValueReader): unknown { // hot: per task
+  const run = { action: "compute", start: from.next(), stop: from.next() };
+  const earlier = from.next();
+  if (earlier === null) return [run];
+  return Array.isArray(earlier) ? [...earlier, run] : earlier; // the message's parser refuses others
+}
 
 const keyInMemory: ShortForm<KeyInMemory> = { // hot: per task
   op: "key-in-memory",
@@ -124,12 +141,10 @@ const releaseWorkerData: ShortForm<ReleaseWorkerData> = { // hot: per task
 };
 
 /** All short forms. A change of their order or their values raises `WIRE_VERSION`. */
-export const SHORT_FORMS: ShortForms = new ShortForms([
-  computeTask,
-  taskFinished,
-  keyInMemory,
-  releaseWorkerData,
-]);
+export const SHORT_FORMS: ShortForms = new ShortForms(
+  [computeTask, taskFinished, keyInMemory, releaseWorkerData],
+  { graphs: ["update-graph"] },
+);
 
 function isEmpty(record: object): boolean {
   for (const _ in record) return false;

@@ -24,6 +24,8 @@ export interface DecodeLimits {
   readonly longKeys: number;
   /** Number of entries of one map or set. It grows by copying all of them in one go. */
   readonly mapEntries: number;
+  /** Length of all texts that are repeated by their numbers. They take this much when they are passed on. */
+  readonly repeatedBytes: number;
   /** Short forms that the sender may use. Default: none. */
   readonly forms?: ShortForms | undefined;
 }
@@ -36,4 +38,5 @@ export const NO_LIMITS: DecodeLimits = {
   numericKeys: Infinity,
   longKeys: Infinity,
   mapEntries: Infinity,
+  repeatedBytes: Infinity,
 };

@@ -12,7 +12,8 @@ import type { DecodeLimits } from "./decode_limits.ts";
 import { KnownStrings } from "./known_strings.ts";
 import { Decoder, type PayloadSource } from "./msgpack_decode.ts";
 import { checkMessageSize, type MessageLimits } from "./message_limits.ts";
-import { DEPTH_MAX, Encoder, MsgpackError } from "./msgpack_encode.ts";
+import { DEPTH_MAX, Encoder } from "./msgpack_encode.ts";
+import { MsgpackError } from "./msgpack_error.ts";
 import { needsSplit, SHARD_BYTES, splitPayload } from "./payload.ts";
 import { type Payload, Pickled, Serialized, type SerializedHeader, Written } from "./serialized.ts";
 import type { ShortForms } from "./short_forms.ts";
@@ -51,8 +52,10 @@ export function encodeMessage(message: unknown, options?: EncodeOptions): Uint8A
       ? splitPayload(payload, compression, shardBytes)
       : payload
   );
-  if (options?.forms !== undefined && Array.isArray(message)) bodies.messages(message, options.forms);
-  else bodies.value(message);
+  let repeatedBytes = 0;
+  if (options?.forms !== undefined && Array.isArray(message)) {
+    repeatedBytes = bodies.messages(message, options.forms);
+  } else bodies.value(message);
   const payloads = bodies.takePayloads();
   let { values } = bodies;
   const frames: Uint8Array[] = [bodies.end(slab)];
@@ -63,7 +66,7 @@ export function encodeMessage(message: unknown, options?: EncodeOptions): Uint8A
     frames.push(header.bytes);
     for (let j = 0; j < payload.frames.length; j++) frames.push(payload.frames[j] as Uint8Array);
   }
-  if (options?.limits !== undefined) checkMessageSize(frames, values, options.limits);
+  if (options?.limits !== undefined) checkMessageSize(frames, values, options.limits, repeatedBytes);
   return frames;
 }
 
@@ -115,11 +118,13 @@ const LONG_KEYS = 32;
 
 /** Limits on what a message of a peer decodes to; what is not said has no limit. */
 export function decodeLimits(limits: Partial<DecodeLimits> = {}): DecodeLimits {
-  const { values = Infinity, depth = DEPTH_MAX, mapEntries = Infinity, forms } = limits;
+  const { values = Infinity, depth = DEPTH_MAX, mapEntries = Infinity, repeatedBytes = Infinity, forms } =
+    limits;
   return {
     values,
     depth,
     mapEntries,
+    repeatedBytes,
     textBytes: TEXT_BYTES,
     numericKeys: NUMERIC_KEYS,
     longKeys: LONG_KEYS,

@@ -66,10 +66,15 @@ function adviceOn(what: keyof MessageLimits, most: number): string {
 }
 
 /** Throws {@linkcode MessageTooLarge} if a message exceeds `limits`. */
-export function checkMessageSize(frames: readonly Uint8Array[], values: number, limits: MessageLimits): void {
+export function checkMessageSize(
+  frames: readonly Uint8Array[],
+  values: number,
+  limits: MessageLimits,
+  repeatedBytes = 0,
+): void {
   if (values > limits.values) throw tooLarge("values", values, limits.values);
   if (frames.length > limits.frames) throw tooLarge("frames", frames.length, limits.frames);
-  let bytes = 0;
+  let bytes = repeatedBytes; // see `DecodeLimits.repeatedBytes`
   for (let i = 0; i < frames.length; i++) bytes += (frames[i] as Uint8Array).byteLength; // hot: per frame
   if (bytes > limits.bytes) throw tooLarge("bytes", bytes, limits.bytes);
 }

@@ -2,6 +2,7 @@ import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { heapBytes } from "../testing/heap.ts";
 import { decodeLimits, decodeMessage, decodeMessageInSlices, encodeMessage } from "./message.ts";
+import { STEP_BYTES } from "./msgpack_decode.ts";
 import { checkMessageSize, MessageTooLarge, UNLIMITED } from "./message_limits.ts";
 import { encodeMsgpack, MsgpackError } from "./msgpack.ts";
 import { Pickled, Serialized } from "./serialized.ts";
@@ -142,15 +143,21 @@ Deno.test("decodeMessageInSlices returns what decodeMessage does, or fails as it
     }
   };
   fc.assert(
-    fc.property(values, fc.integer({ min: 0, max: 200 }), (value, most) => {
-      const frames = encodeMessage(value);
-      const limits = decodeLimits({ values: most, depth: 4 });
+    fc.property(values, fc.integer({ min: 0, max: 200 }), fc.nat(100), (value, most, rest) => {
+      const frames = encodeMessage(["x".repeat(STEP_BYTES - rest), value]); // a step ends within the value
+      const limits = decodeLimits({ values: most, depth: 5 });
       for (const given of [LIMITS, limits]) {
         assertEquals(outcome(() => inSlices(frames, given)[0]), outcome(() => decodeMessage(frames, given)));
       }
     }),
     { seed, numRuns: 300 },
   );
+});
+
+Deno.test("decodeMessageInSlices pauses among many payloads, though each header begins at position 0", () => {
+  const payload = new Serialized({ serializer: "x", "num-sub-frames": 0 }, []);
+  const [, slices] = inSlices(encodeMessage(new Array(14_000).fill(payload)));
+  assert(slices >= 4, `${slices} slices`);
 });
 
 Deno.test("decodeMessageInSlices lets others decode in between, and forgets what is not read to the end", () => {

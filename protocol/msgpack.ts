@@ -5,5 +5,6 @@
  */
 
 export { decodeMsgpack, Decoder, type PayloadSource } from "./msgpack_decode.ts";
-export { encodeMsgpack, Encoder, MsgpackError } from "./msgpack_encode.ts";
+export { encodeMsgpack, Encoder } from "./msgpack_encode.ts";
+export { MsgpackError } from "./msgpack_error.ts";
 export { encodePlain } from "./plain_encode.ts";

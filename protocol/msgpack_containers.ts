@@ -6,8 +6,10 @@
 
 import { isLongNumber } from "../internal/text_map.ts";
 import { keepSpecimen } from "../internal/specimens.ts";
-import { MsgpackError } from "./msgpack_encode.ts";
+import type { DecodeLimits } from "./decode_limits.ts";
+import { MsgpackError } from "./msgpack_error.ts";
 import { define, isIndex } from "./plain_data.ts";
+import { EnumMember } from "./serialized.ts";
 
 /** What was rare about the keys of a record so far. */
 export type Rare = number;
@@ -247,4 +249,40 @@ export class HeaderInProgress implements Container {
   leave(): unknown {
     return this.#finish(this.#header);
   }
+}
+
+/**
+ * Decodes sets and members of enumerations (`distributed/protocol/serialize.py`, `msgpack_decode_default`).
+ */
+export function unmark(
+  record: Record<string, unknown>,
+  count: number,
+  limits: DecodeLimits,
+  longKeys: LongKeys,
+): unknown {
+  const items = record["as-list"];
+  if (record["__Set__"] === true && count === 2 && Array.isArray(items)) {
+    checkEntries(items.length, limits);
+    const numbers = new NumericKeys(limits.numericKeys);
+    for (let i = 0; i < items.length; i++) {
+      numbers.add(items[i]);
+      longKeys.add(items[i]);
+    }
+    return new Set<unknown>(items);
+  }
+  if (record["__Enum__"] === true && count === 4) {
+    const { name, __module__: module, __name__: className } = record;
+    if (typeof name === "string" && typeof module === "string" && typeof className === "string") {
+      return new EnumMember(module, className, name);
+    }
+  }
+  return record;
+}
+
+/** Refuses a map or set with too many entries. */
+export function checkEntries(count: number, { mapEntries }: DecodeLimits): void {
+  if (count <= mapEntries) return;
+  throw new MsgpackError(
+    `Cannot decode: a map or set has ${count} entries, and at most ${mapEntries} are allowed`,
+  );
 }

@@ -9,7 +9,7 @@
  * | map with string keys alone | plain object |
  * | other map | `Map` |
  * | Dask's `__Set__`, `__Enum__` | `Set`, {@linkcode EnumMember} |
- * | extension | refused: Dask writes none |
+ * | extension | refused: Dask writes none. `numbered_texts.ts` uses two of their tags |
  *
  * @module
  */
@@ -17,6 +17,7 @@
 import { type DecodeLimits, NO_LIMITS } from "./decode_limits.ts";
 import { KnownStrings, READ_BYTES } from "./known_strings.ts";
 import {
+  checkEntries,
   type Container,
   HeaderInProgress,
   isContainer,
@@ -30,11 +31,12 @@ import {
   placeholderIn,
   putRare,
   type Rare,
+  unmark,
 } from "./msgpack_containers.ts";
-import { MsgpackError } from "./msgpack_encode.ts";
+import { MsgpackError } from "./msgpack_error.ts";
 import { bytesBehind, endOfNumbers, NUMBER_BYTES, readNumber, readNumbers } from "./msgpack_numbers.ts";
+import { NUMBERED_TEXT, NumberedTexts, TEXT_NUMBER } from "./numbered_texts.ts";
 import { kindsWith, type PackedName, type RecordKind, type RecordKinds } from "./record_kinds.ts";
-import { EnumMember } from "./serialized.ts";
 import {
   REPEATED_FIELDS,
   SHORT_FORM,
@@ -71,9 +73,11 @@ const ROWS_BYTES_MIN = 256;
  */
 const SLICE_WORK = 2 ** 20;
 const VALUE_WORK = 64;
-/** Entries of a container that are read in one go, if they are no containers. */
-const DIRECT_ENTRIES = 32;
-/** A container was opened, and its first entry is next. */
+/** Bytes that are read before it checks whether to pause. */
+export const STEP_BYTES = 4096;
+/** Entries for which an array of a large message has room at first. */
+const FIRST_ENTRIES = 32;
+/** The step has ended within a container, whose next entry is not read yet. */
 const OPENED = Symbol("opened");
 
 const NO_BYTES = new Uint8Array(0);
@@ -94,6 +98,9 @@ export class Decoder implements ValueReader {
   #payloads: PayloadSource | undefined = undefined;
   readonly #strings: KnownStrings;
   readonly #longKeys = new LongKeys();
+  readonly #numbered = new NumberedTexts();
+  /** Where {@linkcode Decoder.decodeInSlices} next checks whether to pause. */
+  #stepEnd = 0;
   /** Fields of the last message in each short form, those that can repeat. */
   #lastFields: (unknown[] | undefined)[] = [];
   /** Those of the form that is being read. */
@@ -148,12 +155,17 @@ export class Decoder implements ValueReader {
   ): Generator<undefined, unknown> {
     this.#begin(bytes, payloads, limits);
     const open: Container[] = [];
+    const begun: Container[] = [];
     let work = 0;
     try {
       for (;;) {
-        const [at, values] = [this.#at, this.#values];
-        let value = this.#valueOrContainer(open);
-        work += this.#at - at + VALUE_WORK * (1 + this.#values - values);
+        const at = this.#at;
+        const values = this.#values;
+        this.#stepEnd = at + STEP_BYTES;
+        let value = this.#valueOrContainer(begun);
+        while (begun.length > 0) open.push(begun.pop() as Container);
+        // After a placeholder the position is one in the payload's header.
+        work += Math.max(this.#at - at, 0) + VALUE_WORK * (1 + this.#values - values);
         while (value !== OPENED) {
           const container = open[open.length - 1];
           if (container === undefined) {
@@ -200,6 +212,7 @@ export class Decoder implements ValueReader {
     this.#bytes = NO_BYTES;
     this.#numbers = this.#window = undefined;
     this.#payloads = undefined;
+    this.#numbered.clear();
     if (this.#lastFields.length > 0) this.#lastFields = this.#fields = [];
   }
 
@@ -209,47 +222,49 @@ export class Decoder implements ValueReader {
   }
 
   /**
-   * Reads a value. An array or a map that is long, or has others inside, is only begun, and added to `open`.
+   * Reads a value. Arrays and maps that go on behind this step are added to `begun`, the innermost first.
    */
-  #valueOrContainer(open: Container[]): unknown { // hot: per value of a large message
+  #valueOrContainer(begun: Container[]): unknown { // hot: per value of a large message
     const tag = this.#bytes[this.#at] ?? 0;
     if (!isContainer(tag)) return this.#value();
     this.#at++;
     const count = tag < 0xa0 ? tag & 0x0f : tag & 1 ? this.#uint32() : this.#uint16();
     const isMap = tag < 0x90 || tag > 0xdd;
-    return isMap ? this.#mapOrPart(count, open) : this.#arrayOrPart(count, open);
+    return isMap ? this.#mapOrPart(count, begun) : this.#arrayOrPart(count, begun);
   }
 
-  #arrayOrPart(count: number, open: Container[]): unknown {
+  #arrayOrPart(count: number, begun: Container[]): unknown {
     this.#enter(count);
-    const direct = Math.min(count, DIRECT_ENTRIES);
-    const array = new Array<unknown>(direct); // an empty one would take room for 17 at its first entry
-    let read = 0;
-    while (read < direct && !this.#isBeforeContainer) array[read++] = this.#value();
-    if (read < count) {
-      open.push(new ListInProgress(array, read, count));
-      return OPENED;
+    const array = new Array<unknown>(Math.min(count, FIRST_ENTRIES)); // an empty one would grow to 17
+    for (let read = 0; read < count; read++) {
+      const value = this.#entry(begun);
+      if (value === OPENED) {
+        begun.push(new ListInProgress(array, read, count));
+        return OPENED;
+      }
+      array[read] = value;
     }
     this.#depth--;
     return array;
   }
 
-  #mapOrPart(count: number, open: Container[]): unknown {
+  #mapOrPart(count: number, begun: Container[]): unknown {
     this.#enterMap(count);
     const map = new MapInProgress(count, this.#limits.numericKeys, this.#longKeys);
-    let isOpen = count > 0;
-    for (let i = 0; i < 2 * DIRECT_ENTRIES && isOpen && !this.#isBeforeContainer; i++) {
-      isOpen = map.add(this.#value());
+    for (let read = 0; read < 2 * count; read++) {
+      const value = this.#entry(begun);
+      if (value === OPENED) {
+        begun.push(map);
+        return OPENED;
+      }
+      map.add(value);
     }
-    if (!isOpen) return this.#finished(map, open);
-    open.push(map);
-    return OPENED;
+    return this.#finished(map, begun);
   }
 
-  /** Whether the next value is an array or a map with entries. */
-  get #isBeforeContainer(): boolean {
-    const tag = this.#bytes[this.#at] ?? 0;
-    return tag !== 0x80 && tag !== 0x90 && isContainer(tag);
+  /** Reads the next entry of a container, unless this step is over. */
+  #entry(begun: Container[]): unknown { // hot: per value of a large message
+    return this.#at < this.#stepEnd ? this.#valueOrContainer(begun) : OPENED;
   }
 
   /** Returns the value of a container that is complete. The header of a payload is opened in its place. */
@@ -261,7 +276,7 @@ export class Decoder implements ValueReader {
     if (!isMarked) return value;
     const record = value as Record<string, unknown>;
     const placeholder = this.#payloads && placeholderIn(record, count);
-    if (placeholder === undefined) return this.#unmark(record, count);
+    if (placeholder === undefined) return unmark(record, count, this.#limits, this.#longKeys);
     open.push(this.#openHeader(placeholder));
     return OPENED;
   }
@@ -306,10 +321,22 @@ export class Decoder implements ValueReader {
       case 0xdf:
         return this.#map(this.#uint32());
       case SHORT_FORM:
-        return this.#limits.forms === undefined ? this.#number(tag) : this.#short(this.#limits.forms);
+      case NUMBERED_TEXT:
+      case TEXT_NUMBER:
+        return this.#shortened(tag);
       default:
         return this.#number(tag);
     }
+  }
+
+  /** Reads what only roles of this package write. */
+  #shortened(tag: number): unknown { // hot: per message
+    const { forms, repeatedBytes } = this.#limits;
+    if (forms === undefined) return this.#number(tag); // throws
+    if (tag === SHORT_FORM) return this.#short(forms);
+    if (tag === TEXT_NUMBER) return this.#numbered.repeat(this.#uint32(), repeatedBytes);
+    const count = this.#uint8();
+    return this.#numbered.add(this.#string(count), count);
   }
 
   /** Returns the next value of a short form or a series. Only for its `read`. */
@@ -436,7 +463,8 @@ export class Decoder implements ValueReader {
     if (isWide(count) && this === shared) return wideRecords.adopt(record);
     if ((rare & MARKED) === 0) return record;
     const placeholder = this.#payloads && placeholderIn(record, count);
-    return placeholder === undefined ? this.#unmark(record, count) : this.#payload(placeholder);
+    if (placeholder !== undefined) return this.#payload(placeholder);
+    return unmark(record, count, this.#limits, this.#longKeys);
   }
 
   /** Continues with a `Map` at the first key that is not a string. */
@@ -451,29 +479,6 @@ export class Decoder implements ValueReader {
     }
     this.#depth--;
     return map;
-  }
-
-  /**
-   * Decodes sets and members of enumerations (`distributed/protocol/serialize.py`, `msgpack_decode_default`).
-   */
-  #unmark(record: Record<string, unknown>, count: number): unknown {
-    const items = record["as-list"];
-    if (record["__Set__"] === true && count === 2 && Array.isArray(items)) {
-      this.#checkEntries(items.length);
-      const numbers = new NumericKeys(this.#limits.numericKeys);
-      for (let i = 0; i < items.length; i++) {
-        numbers.add(items[i]);
-        this.#longKeys.add(items[i]);
-      }
-      return new Set<unknown>(items);
-    }
-    if (record["__Enum__"] === true && count === 4) {
-      const { name, __module__: module, __name__: className } = record;
-      if (typeof name === "string" && typeof module === "string" && typeof className === "string") {
-        return new EnumMember(module, className, name);
-      }
-    }
-    return record;
   }
 
   #payload(placeholder: Placeholder): unknown {
@@ -501,16 +506,8 @@ export class Decoder implements ValueReader {
   }
 
   #enterMap(count: number): void {
-    this.#checkEntries(count);
+    checkEntries(count, this.#limits);
     this.#enter(2 * count);
-  }
-
-  #checkEntries(count: number): void {
-    const { mapEntries } = this.#limits;
-    if (count <= mapEntries) return;
-    throw new MsgpackError(
-      `Cannot decode: a map or set has ${count} entries, and at most ${mapEntries} are allowed`,
-    );
   }
 
   #enter(values: number): void {

@@ -11,7 +11,10 @@ import { codeAt } from "../internal/code_at.ts";
 import { mayBeFloatList } from "../internal/float_lists.ts";
 import { encoderMemory } from "./encoder_memory.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
+import { MsgpackError } from "./msgpack_error.ts";
 import { NUMBER_BYTES, writeFloat, writeNumber } from "./msgpack_numbers.ts";
+import { stringHeadBytes, writeAscii, writeStringHead } from "./msgpack_texts.ts";
+import { TextNumbers } from "./numbered_texts.ts";
 import { isBareArray, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
 import { kindsWith, type PackedName, type RecordKind } from "./record_kinds.ts";
 import {
@@ -33,12 +36,6 @@ import {
 } from "./short_forms.ts";
 import { writeShortUtf8 } from "./short_utf8.ts";
 import { HAS_TABLE, isTable } from "./tables.ts";
-
-/** Bytes are not MessagePack in Dask's dialect, or a value can't be written in it. */
-export class MsgpackError extends Error {
-  /** Class name. */
-  override readonly name = "MsgpackError";
-}
 
 /** Stands for a field that no message had yet. */
 const NOTHING = Symbol();
@@ -65,6 +62,7 @@ export const REPEATED_MAX = 2 ** 20;
 const BEFORE_TABLE_BYTES = 16 * 1024;
 
 const textEncoder = new TextEncoder();
+const textNumbers = new TextNumbers(); // one batch is written at a time
 
 /**
  * Writes values into one growing buffer. Not re-entrant: {@linkcode Encoder.begin}, any number of values,
@@ -93,6 +91,8 @@ export class Encoder implements ValueWriter {
   #nextFrame = 1;
   #prepare: PreparePayload | undefined = undefined;
   #values = 0;
+  /** Whether texts get numbers, until the end of this batch. */
+  #numbersTexts = false;
   /** Fields of the last message in each short form, those that can repeat. */
   #lastFields: (unknown[] | undefined)[] = [];
   /** Those of the form that is being written. */
@@ -192,15 +192,27 @@ export class Encoder implements ValueWriter {
     for (let i = 0; i < values.length; i++) this.value(values[i]);
   }
 
-  /** Writes a list of messages, those that can be in their short form. */
-  messages(messages: readonly unknown[], forms: ShortForms): void { // hot: per message
+  /**
+   * Writes a list of messages, those that can be in their short form. Returns the bytes of the texts that
+   * were written as numbers.
+   */
+  messages(messages: readonly unknown[], forms: ShortForms): number { // hot: per message
     this.#head(messages.length, 0x90, 0xdc);
     this.#lastFields = [];
-    for (let i = 0; i < messages.length; i++) {
-      const message = messages[i];
-      const number = forms.numberFor(message);
-      if (number === undefined) this.value(message);
-      else this.#short(message, forms.at(number) as ShortForm, number);
+    try {
+      for (let i = 0; i < messages.length; i++) {
+        const message = messages[i];
+        const number = forms.numberFor(message);
+        if (number !== undefined) this.#short(message, forms.at(number) as ShortForm, number);
+        else {
+          this.#numbersTexts ||= forms.repeatsTexts(message);
+          this.value(message);
+        }
+      }
+      return textNumbers.repeatedBytes;
+    } finally {
+      if (this.#numbersTexts) textNumbers.clear();
+      this.#numbersTexts = false;
     }
   }
 
@@ -209,6 +221,7 @@ export class Encoder implements ValueWriter {
     const values = this.#values;
     const payloads = this.#payloads.length;
     const nextFrame = this.#nextFrame;
+    const texts = textNumbers.size;
     this.#room(4);
     this.#bytes[length] = SHORT_FORM;
     this.#bytes[length + 1] = number;
@@ -226,6 +239,7 @@ export class Encoder implements ValueWriter {
     this.#values = values;
     this.#payloads.length = payloads;
     this.#nextFrame = nextFrame;
+    textNumbers.truncate(texts);
     this.#lastFields[number] = undefined;
     this.value(message);
   }
@@ -520,22 +534,16 @@ export class Encoder implements ValueWriter {
     const length = value.length;
     this.#room(5 + 3 * length);
     const start = this.#length;
-    if (length <= LOOP_LENGTH) {
-      const bytes = this.#bytes;
-      const at = start + (length < 32 ? 1 : 2);
-      let bits = 0;
-      for (let i = 0; i < length; i++) {
-        const unit = codeAt(value, i);
-        bits |= unit;
-        bytes[at + i] = unit;
-      }
-      if (bits < 0x80) {
-        this.#stringHead(start, length);
-        this.#length = at + length;
-        return;
-      }
+    const bytes = this.#bytes;
+    if (this.#numbersTexts) {
+      this.#length = textNumbers.write(value, bytes, start);
+      if (this.#length > start) return;
     }
-    this.#longString(value, start);
+    const at = start + (length < 32 ? 1 : 2);
+    if (length > LOOP_LENGTH || !writeAscii(value, length, bytes, at)) return this.#longString(value, start);
+    bytes[start] = length < 32 ? 0xa0 | length : 0xd9;
+    if (length >= 32) bytes[start + 1] = length;
+    this.#length = at + length;
   }
 
   #longString(value: string, start: number): void {
@@ -553,27 +561,9 @@ export class Encoder implements ValueWriter {
       : textEncoder.encodeInto(value, this.#bytes.subarray(start + guess)).written;
     const head = stringHeadBytes(written);
     if (head !== guess) this.#bytes.copyWithin(start + head, start + guess, start + guess + written);
-    this.#stringHead(start, written);
+    writeStringHead(this.#view, start, written);
     this.#length = start + head + written;
   }
-
-  #stringHead(at: number, count: number): void {
-    if (count < 32) this.#bytes[at] = 0xa0 | count;
-    else if (count < 0x100) {
-      this.#bytes[at] = 0xd9;
-      this.#bytes[at + 1] = count;
-    } else if (count < 0x10000) {
-      this.#bytes[at] = 0xda;
-      this.#view.setUint16(at + 1, count);
-    } else {
-      this.#bytes[at] = 0xdb;
-      this.#view.setUint32(at + 1, count);
-    }
-  }
-}
-
-function stringHeadBytes(count: number): number {
-  return count < 32 ? 1 : count < 0x100 ? 2 : count < 0x10000 ? 3 : 5;
 }
 
 const shared = new Encoder(false);

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { printedWithNatives } from "../testing/natives.ts";
 import { encodeMsgpack } from "./msgpack.ts";
 import { decodeMsgpack } from "./msgpack_decode.ts";
-import { MsgpackError } from "./msgpack_encode.ts";
+import { MsgpackError } from "./msgpack_error.ts";
 import { encodePlain } from "./plain_encode.ts";
 import { kindsWith, MISSES_FIRST, RecordKinds } from "./record_kinds.ts";
 import { encodeClone } from "./structured_clone.ts";

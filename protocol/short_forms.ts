@@ -49,21 +49,32 @@ export interface ShortForm<Message = never> {
 export class ShortForms {
   readonly #forms: readonly ShortForm[];
   readonly #numbers: ReadonlyMap<unknown, number>;
+  readonly #graphs: readonly unknown[];
 
-  constructor(forms: readonly ShortForm[]) {
+  /** `graphs`: operations whose messages name the same keys again and again. */
+  constructor(forms: readonly ShortForm[], { graphs }: { readonly graphs: readonly string[] }) {
+    this.#graphs = graphs;
     this.#forms = forms;
     this.#numbers = new Map(forms.map(({ op }, number) => [op, number]));
   }
 
   /** Returns the number of the form in which a message can be written; undefined if there is none. */
   numberFor(message: unknown): number | undefined { // hot: per message
-    if (typeof message !== "object" || message === null) return undefined;
-    const number = this.#numbers.get((message as { readonly op?: unknown }).op);
+    const number = this.#numbers.get(opOf(message));
     return number !== undefined && this.#forms[number]?.fits(message as never) === true ? number : undefined;
+  }
+
+  /** Whether it pays to number the texts of a message, and of those behind it (`numbered_texts.ts`). */
+  repeatsTexts(message: unknown): boolean { // hot: per message
+    return this.#graphs.includes(opOf(message));
   }
 
   /** Returns a form by its number. */
   at(number: number): ShortForm | undefined {
     return this.#forms[number];
   }
+}
+
+function opOf(message: unknown): unknown { // hot: per message
+  return (message as { readonly op?: unknown } | null | undefined)?.op;
 }

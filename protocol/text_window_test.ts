@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
 import { decodeMsgpack, encodeMsgpack } from "./msgpack.ts";
-import { MsgpackError } from "./msgpack_encode.ts";
+import { MsgpackError } from "./msgpack_error.ts";
 import { TextWindow, withTextWindows } from "./text_window.ts";
 import { deserializeValue, serializeValue } from "./values.ts";
 

@@ -537,12 +537,10 @@ function requestOf(
   traceparent: string | undefined,
 ): ExecutionRequest {
   const [functionHash, args, references, carried] = spec;
-  const request = { key, runId: run_id, attempt, functionHash, args, references, dependencies };
-  const isUsual = timeout === Infinity && permissions === null && traceparent === undefined;
-  if (isUsual && carried === undefined) return request;
+  const request = { key, runId: run_id, attempt, functionHash, args, references, dependencies, carried };
+  if (timeout === Infinity && permissions === null && traceparent === undefined) return request;
   return {
     ...request,
-    ...carried !== undefined && { carried },
     ...timeout < Infinity && { timeout: Math.round(timeout * 1e6) / 1e3 },
     ...permissions !== null && { permissions },
     ...traceparent !== undefined && { traceparent },

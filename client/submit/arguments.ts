@@ -88,7 +88,9 @@ export function referenceAt(key: Key, path: readonly PathStep[]): Reference { //
       "a name in its path has half of a surrogate pair, or begins with U+0001",
     );
   }
-  return [key, ...path];
+  // A spread makes room for 17 steps, and nearly all paths have one or two.
+  if (path.length === 1) return [key, path[0] as PathStep];
+  return path.length === 2 ? [key, path[0] as PathStep, path[1] as PathStep] : [key, ...path];
 }
 
 /** Unlike names in data, those on the way to a Future are part of a message, which is UTF-8. */

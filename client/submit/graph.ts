@@ -13,8 +13,8 @@ import type { KeyState } from "../state/key_state.ts";
 import { isFlat, referenceAt, referenceTo } from "./arguments.ts";
 import { type Delayed, type DelayedCall, isDelayed, planOf } from "./delayed.ts";
 import { fuseChains } from "./fusion.ts";
-import { type Handle, type HandlesAt, handlesIn } from "./handles.ts";
-import { type PathStep, replaceHandles, WITHOUT_PATHS } from "./structure.ts";
+import { type HandlesAt, handlesIn, type PlacedHandle } from "./handles.ts";
+import { replaceHandles, WITHOUT_PATHS } from "./structure.ts";
 import { type LinkedArguments, ownStates, refusalBy, type SubmitHost, TaskSubmitter } from "./submit.ts";
 import { type TaskOptions, withSignal } from "./task_options.ts";
 
@@ -22,8 +22,10 @@ import { type TaskOptions, withSignal } from "./task_options.ts";
 interface OpenTask extends LinkedArguments, HandlesAt {
   readonly task: Delayed<unknown>;
   readonly call: DelayedCall;
-  /** One for each of the first handles. Their number tells which is next. */
+  /** One per handle, filled up to `linked`. Sized exactly, as it is kept until the scheduler has it. */
   readonly references: Reference[];
+  /** Number of handles that have their reference. */
+  linked: number;
   readonly inputs: KeyState[];
 }
 
@@ -137,8 +139,7 @@ export class GraphSubmission {
     const stack: OpenTask[] = [];
     this.#begin(first, plan, stack);
     for (let open = stack.at(-1); open !== undefined; open = stack.at(-1)) {
-      const next = open.handles[open.references.length];
-      if (next !== undefined) this.#link(open, next[0], next[1], stack);
+      if (open.linked < open.handles.length) this.#link(open, stack);
       else {
         this.#submitCall(open.task, open.call, open);
         stack.pop();
@@ -155,7 +156,7 @@ export class GraphSubmission {
     }
     const { args, handles } = handlesIn(call.args);
     this.#states.set(task, null);
-    stack.push({ task, call, args, handles, references: [], inputs: [] });
+    stack.push({ task, call, args, handles, references: new Array(handles.length), linked: 0, inputs: [] });
     return undefined;
   }
 
@@ -163,11 +164,11 @@ export class GraphSubmission {
    * Gives `open` the reference to its next input. If that has inputs itself, it goes on the stack instead,
    * and this is called again when it is submitted.
    */
-  // hot: per input
-  #link(open: OpenTask, handle: Handle, path: readonly PathStep[], stack: OpenTask[]): void {
+  #link(open: OpenTask, stack: OpenTask[]): void { // hot: per input
+    const { handle, path } = open.handles[open.linked] as PlacedHandle;
     const plan = isDelayed(handle) ? planOf(handle) : handle;
     if (isFuture(plan)) {
-      open.references.push(referenceTo(plan, path, refusalBy(this.#host)));
+      open.references[open.linked++] = referenceTo(plan, path, refusalBy(this.#host));
       for (const state of ownStates(this.#host, [plan])) open.inputs.push(state);
       return;
     }
@@ -176,7 +177,7 @@ export class GraphSubmission {
     if (known === null) throw wrongArgument(`Cannot submit "${task.name}": it needs its own result`);
     const state = known ?? this.#begin(task, plan, stack);
     if (state === undefined) return;
-    open.references.push(referenceAt(state.key, path));
+    open.references[open.linked++] = referenceAt(state.key, path);
     open.inputs.push(state);
   }
 

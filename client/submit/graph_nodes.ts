@@ -90,7 +90,7 @@ class Graph {
     for (let open = stack.at(-1); open !== undefined; open = stack.at(-1)) {
       const next = open.handles[open.done++];
       if (next === undefined) this.#add(stack.pop() as OpenTask);
-      else if (!this.#enter(next[0], stack)) return false;
+      else if (!this.#enter(next.handle, stack)) return false;
     }
     const node = this.nodes.get(task);
     if (node !== undefined) node.uses.count = Infinity;
@@ -119,13 +119,13 @@ class Graph {
     });
     const inline = serialized instanceof Uint8Array ? serialized : toInline(serialized, ARGUMENT_BYTES_MAX);
     const isPure = options.pure ?? !hasActor;
-    const references = handles.map(([handle, path]) => this.#referenceTo(handle, path));
+    const references = handles.map(({ handle, path }) => this.#referenceTo(handle, path));
     const id = isPure
       ? taskToken(body.hash, inline ?? serialized, references)
       : call.token ??= this.#host.platform.ids.token();
     const uses = this.#uses.get(id) ?? { count: 0 };
     this.#uses.set(id, uses);
-    const inputs = [...new Set(handles.map(([handle]) => this.nodes.get(handle)))]; // undefined for Futures
+    const inputs = [...new Set(handles.map(({ handle }) => this.nodes.get(handle)))]; // undefined for Futures
     for (const input of inputs) if (input !== undefined) input.uses.count++;
     this.nodes.set(task, {
       task,
@@ -136,7 +136,7 @@ class Graph {
       id,
       uses,
       onlyInput: inputs.length === 1 ? inputs[0] : undefined,
-      places: handles.map(([, path]) => path),
+      places: handles.map(({ path }) => path),
       inlineArgs: hasActor ? undefined : inline,
       hasSharedInput: () => inputs.some((input) => input === undefined || input.uses.count > 1),
     });

@@ -12,19 +12,27 @@ import { type PathStep, replaceHandles } from "./structure.ts";
 /** Stands for a result. */
 export type Handle = Delayed<unknown> | Future<unknown>;
 
+/** A handle among arguments. */
+export interface PlacedHandle {
+  /** The handle. */
+  readonly handle: Handle;
+  /** The way to it. */
+  readonly path: readonly PathStep[];
+}
+
 /** Arguments, and the handles that were taken out of them. */
 export interface HandlesAt {
   /** With null in place of each handle. */
   readonly args: readonly unknown[];
   /** Each with its place. */
-  readonly handles: readonly (readonly [Handle, path: readonly PathStep[]])[];
+  readonly handles: readonly PlacedHandle[];
 }
 
 /** @throws {TypeError} If a handle is in a place that can't be filled. */
 export function handlesIn(given: readonly unknown[]): HandlesAt { // hot: per task with inputs
-  const handles: [Handle, readonly PathStep[]][] = [];
+  const handles: PlacedHandle[] = [];
   const args = replaceHandles(given, isHandle, (handle, path) => {
-    handles.push([handle, path]);
+    handles.push({ handle, path });
     return null;
   }, IN_ARGUMENTS) as readonly unknown[];
   return { args, handles };

@@ -142,7 +142,7 @@ interface Node {
   /** Number of parts that were visited. */
   visited: number;
   /** Replacements, each with its index. */
-  readonly replaced: (readonly [number, unknown])[];
+  readonly replaced: { readonly index: number; readonly value: unknown }[];
   /** Containers inside, each with its index. */
   readonly inside: (readonly [number, Node])[];
 }
@@ -186,10 +186,8 @@ class Walk<Handle extends object> {
     if (typeof part !== "object" || part === null) return undefined;
     if (this.#isHandle(part)) {
       if (!this.#takesSets && parent.isInSet) throw this.#misplaced(part, pathTo(parent, index), "in a Set");
-      parent.replaced.push([
-        index,
-        this.#replace(part, this.#needsPaths ? this.#pathOfHandle(parent, index) : []),
-      ]);
+      const value = this.#replace(part, this.#needsPaths ? this.#pathOfHandle(parent, index) : []);
+      parent.replaced.push({ index, value });
       return undefined;
     }
     const known = this.#nodes.get(part);
@@ -263,7 +261,7 @@ class Walk<Handle extends object> {
     for (const [node, copy] of copies) {
       for (const [index, inner] of node.inside) {
         const inside = copies.get(inner);
-        if (inside !== undefined) node.replaced.push([index, inside]);
+        if (inside !== undefined) node.replaced.push({ index, value: inside });
       }
       replaceParts(copy, node);
     }
@@ -310,11 +308,11 @@ function replaceParts(copy: object, { parts: { values, names, keys }, replaced }
   if (copy instanceof Set) {
     copy.clear();
     const members = [...values];
-    for (const [index, value] of replaced) members[index] = value;
+    for (const { index, value } of replaced) members[index] = value;
     for (const member of members) copy.add(member);
     return;
   }
-  for (const [index, value] of replaced) {
+  for (const { index, value } of replaced) {
     if (copy instanceof Map) copy.set(keys?.[index], value);
     else if (names === undefined) (copy as unknown[])[index] = value;
     else Object.defineProperty(copy, names[index] as string, { value }); // a name can be "__proto__"

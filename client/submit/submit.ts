@@ -43,6 +43,8 @@ import { checkIterables, zip } from "./zip.ts";
 const logger = getLogger("distributed.client");
 
 const NO_ARGUMENTS = new Uint8Array(0);
+/** One object for all functions, so that the outbox need not compare those of each task. */
+const NO_ANNOTATIONS: GraphAnnotations = {};
 const NO_STATES: readonly KeyState[] = [];
 
 const warnedOfImpurity = new WeakSet<NamedFunctionBody>();
@@ -145,9 +147,10 @@ export class TaskSubmitter {
     this.#refusal = refusalBy(host);
     this.#key = options.key;
     this.#isPure = options.pure;
-    this.#annotations = { ...annotationsOf(options), ...isActor && { actor: true } };
+    const annotations: GraphAnnotations = { ...annotationsOf(options), ...isActor && { actor: true } };
+    this.#hasOptions = Object.keys(annotations).length > 0;
+    this.#annotations = this.#hasOptions ? annotations : NO_ANNOTATIONS;
     this.#permissionsText = JSON.stringify(this.#annotations.permissions) ?? "";
-    this.#hasOptions = Object.keys(this.#annotations).length > 0;
     this.#cancellation = options.signal && new Cancellation(host, options.signal);
   }
 

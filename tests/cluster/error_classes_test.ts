@@ -22,7 +22,7 @@ const INSIDE: Readonly<Record<string, readonly string[]>> = {
     "comm/scheduler_search.ts Moved",
     "config/literal.ts NoLiteral",
     "protocol/frames.ts FrameError",
-    "protocol/msgpack_encode.ts MsgpackError",
+    "protocol/msgpack_error.ts MsgpackError",
     "security/x509/strict_der.ts Fault",
     "worker/shell.ts Restarted",
   ],

@@ -163,6 +163,7 @@ Deno.test("requireEncryption: a client does not fetch a result from a plain addr
   await using scheduler = await Peer.start(security);
   const connecting = Client.connect(scheduler.address, { security });
   const stream = await scheduler.accept("register-client");
+  stream.becomeStream();
   await stream.write([{ op: "stream-start" }]);
   await using client = await connecting;
   const future = client.submit((x: number) => x, 1);

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Client } from "../../mod.ts";
+import { type Client, type Delayed, delayed } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 import { Traffic } from "./traffic.ts";
 
@@ -35,6 +35,18 @@ Deno.test("A small task takes a few hundred bytes on its links, and few transiti
   }
   const each = (await transitions() - before) / TASKS;
   assert(each <= MOST.transitions, `${each} transitions per task, not ${MOST.transitions}`);
+});
+
+Deno.test("A client sends the key of a task in a graph once, though it is an input and is released", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 2, seed: 1 });
+  const one = delayed(() => 1, { pure: false });
+  const add = delayed((x: number, y: number) => x + y);
+  const tree = (depth: number): Delayed<number> =>
+    depth === 0 ? one() : add(tree(depth - 1), tree(depth - 1));
+  using traffic = new Traffic();
+  assertEquals(await cluster.client.compute(tree(8)).result(), 256);
+  const each = traffic.bytes("client", "scheduler") / 511;
+  assert(each > 0 && each < 90, `${each} bytes per task`);
 });
 
 Deno.test("Workers send each other nothing for a task that takes many small results", async () => {

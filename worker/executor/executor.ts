@@ -47,7 +47,7 @@ export interface ExecutionRequest {
   /** The result of every key that `references` names. */
   readonly dependencies: readonly (readonly [Key, Serialized])[];
   /** Results that came with the task, and their places. Default: none. */
-  readonly carried?: CarriedInputs;
+  readonly carried?: CarriedInputs | undefined;
   /** What it may do, if that is less than other tasks may; only where {@linkcode Executor.isSandbox}. */
   readonly permissions?: Permissions | undefined;
   /** Identity of the span below which it runs, for its own spans. Default: it has none. */

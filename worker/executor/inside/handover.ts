@@ -82,8 +82,8 @@ export class TaskPacker<Large> {
     const values: PackedValue[] = [];
     const valueIndex = new Map<Serialized, number>();
     const tasks: PackedTask[] = [];
-    let reused: Record<number, number> | undefined;
-    let textIds: Record<number, string> | undefined;
+    const reused: number[] = [];
+    const textIds: string[] = [];
     const pack = (payload: Serialized): number => {
       const isTiny = payload.nbytes < TINY_BYTES;
       let index = isTiny ? undefined : valueIndex.get(payload);
@@ -97,9 +97,9 @@ export class TaskPacker<Large> {
       if (payload.nbytes >= REUSED_BYTES_MIN) {
         const number = this.#numbers.get(payload);
         if (number === undefined) this.#numbers.set(payload, ++this.#lastNumber);
-        else (reused ??= {})[index] = number;
+        else reused[index] = number;
         const textId = this.#textIds.get(payload);
-        if (textId !== undefined) (textIds ??= {})[index] = textId;
+        if (textId !== undefined) textIds[index] = textId;
       }
       return index;
     };
@@ -137,15 +137,7 @@ export class TaskPacker<Large> {
     }
     const forgotten = this.#forgotten;
     if (forgotten.length > 0) this.#forgotten = [];
-    const batch: PackedTasks = {
-      functions,
-      values,
-      tasks,
-      ...reused !== undefined && { reused },
-      ...textIds !== undefined && { textIds },
-      ...bodies.length > 0 && { bodies },
-      ...forgotten.length > 0 && { forgotten },
-    };
+    const batch: PackedTasks = { functions, values, tasks, reused, textIds, bodies, forgotten };
     return { op: "run", text: JSON.stringify(batch), bytes: packer.take() };
   }
 }

@@ -9,7 +9,7 @@ import { keyText } from "../../../protocol/keys.ts";
 import type { CurrentTask } from "../current_task.ts";
 import { DecodedLists } from "./decoded_lists.ts";
 import type { LoadedFunction } from "./loaded_functions.ts";
-import type { PackedBytes, PackedReference, PackedTask, PackedValue } from "./packing.ts";
+import type { PackedBytes, PackedReference, PackedTask, PackedTasks, PackedValue } from "./packing.ts";
 import { type Slots, StopOrder } from "./slots.ts";
 import type { TaskRules } from "./task_rules.ts";
 import { cancelledError, timeoutError } from "../stop_errors.ts";
@@ -28,9 +28,9 @@ export interface Batch {
   /** Payloads. */
   readonly values: readonly PackedValue[];
   /** Numbers of those that other tasks take, too, by their index. */
-  readonly reused: Readonly<Record<number, number>> | undefined;
+  readonly reused: PackedTasks["reused"];
   /** Ids of the texts among them that this thread has made, by their index. */
-  readonly textIds: Readonly<Record<number, string>> | undefined;
+  readonly textIds: PackedTasks["textIds"];
   /** Those that were decoded for an earlier task. */
   readonly lists: DecodedLists;
 }
@@ -38,8 +38,8 @@ export interface Batch {
 const NO_BATCH: Batch = {
   bytes: { arena: new ArrayBuffer(0), buffers: [], headers: [] },
   values: [],
-  reused: undefined,
-  textIds: undefined,
+  reused: [],
+  textIds: [],
   lists: new DecodedLists(),
 };
 

@@ -9,8 +9,8 @@ import type { MessagePort } from "node:worker_threads";
 import { listenTo, type PackedBytes } from "./packing.ts";
 import { keepSpecimen } from "../../../internal/specimens.ts";
 
-/** Bytes of batches that the shared memory takes. */
-const ROOM = 32 * 1024;
+/** Bytes of batches that the shared memory takes: enough for the short tasks that wait in a thread. */
+const ROOM = 128 * 1024;
 /** Each batch begins with three numbers: the bytes of its frames, of the text behind them, and its op. */
 const SIZES = 12;
 /** The ops of batches, by these numbers. */

@@ -65,7 +65,7 @@ Deno.test("Line gives a small batch as it was sent, and does not use the port fo
 Deno.test("Line keeps the order of messages, whichever way they take", async () => {
   const message = fc.oneof(
     fc.constant("small" as const),
-    fc.constant("long text" as const),
+    fc.constant("more than the room" as const),
     fc.constant("a third of the room" as const),
     fc.constant("large frame" as const),
     fc.constant("other" as const),
@@ -82,13 +82,12 @@ Deno.test("Line keeps the order of messages, whichever way they take", async () 
         else if (kind === "other") line.main.post({ op: "interrupt", slot: i });
         else {
           const bytes = {
-            "small": 10,
-            "a third of the room": 10_001,
-            "long text": 40_000,
-            "large frame": 70_000,
+            "small": [10],
+            "a third of the room": [40_001],
+            "more than the room": [50_000, 50_000, 50_000],
+            "large frame": [70_000],
           };
-          const frame = new Uint8Array(bytes[kind]);
-          const sent = batch(`${i}`, frame);
+          const sent = batch(`${i}`, ...bytes[kind].map((length) => new Uint8Array(length)));
           line.main.post(sent, transferList(sent.bytes));
         }
       }

@@ -81,6 +81,13 @@ export type PackedTask = [
   extras?: PackedExtras,
 ];
 
+/**
+ * A sparse array with the indices of a batch's values; holes arrive as null. In an object, one number as a
+ * name would make `JSON.stringify` four times as slow. It is read by `at`, as an index behind its end would
+ * be looked up in prototypes, which tasks can change.
+ */
+export type ByValueIndex<T> = Pick<readonly (T | null)[], "at">;
+
 /** The text of a batch of tasks. */
 export interface PackedTasks {
   /** Functions by index. */
@@ -90,13 +97,13 @@ export interface PackedTasks {
   /** Tasks, in order. */
   readonly tasks: readonly PackedTask[];
   /** For large payloads that several tasks take: by their index, a number that is theirs in all batches. */
-  readonly reused?: Readonly<Record<number, number>>;
+  readonly reused: ByValueIndex<number>;
   /** For texts that the thread has made, and may still have: by their index, the id that it gave. */
-  readonly textIds?: Readonly<Record<number, string>>;
+  readonly textIds: ByValueIndex<string>;
   /** Bodies that the thread has not got yet: index of the function, place and length, in turns. */
-  readonly bodies?: readonly number[];
+  readonly bodies: readonly number[];
   /** Functions that are forgotten before: no task will need them, or their bodies come again. */
-  readonly forgotten?: readonly FunctionHash[];
+  readonly forgotten: readonly FunctionHash[];
 }
 
 /** Kinds of {@linkcode PackedOutcome}s. */

@@ -37,7 +37,10 @@ export function rehearse(rules: TaskRules, builtins: Builtins, operands: ReusedO
     functions: [HASH],
     values: [],
     tasks: [[0, "rehearsal" as Key, 0, packer.frame(args), args.byteLength, [], []]],
+    reused: [],
+    textIds: [],
     bodies: [0, packer.frame(BODY), BODY.byteLength],
+    forgotten: [],
   };
   loop.handle({ op: "run", text: JSON.stringify(tasks), bytes: packer.take() });
 }

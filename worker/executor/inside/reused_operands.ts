@@ -92,7 +92,7 @@ function warningOf(ms: number, isPromised: boolean): string {
 
 /** Returns the numbers by which the operands of a task may be kept. */
 function numbersOf({ task, batch }: Job): Set<number> {
-  return new Set(task[6].flatMap((index) => batch.reused?.[index] ?? []).flatMap((one) => [one, -one]));
+  return new Set(task[6].flatMap((index) => batch.reused.at(index) ?? []).flatMap((one) => [one, -one]));
 }
 
 function checkSame({ key }: Job, value: unknown, payload: Serialized, isPromised: boolean): void {

@@ -117,7 +117,7 @@ function decodeLarge(
   { operands, rules }: ArgumentParts,
 ): unknown {
   const { batch } = job;
-  const textId = batch.textIds?.[index];
+  const textId = batch.textIds.at(index) ?? undefined;
   const text = textId === undefined ? undefined : takeText(textId);
   if (text !== undefined) return text;
   const unpack = (copied: Parameters<typeof unpackPayload>[4]) =>
@@ -125,7 +125,7 @@ function decodeLarge(
   const isLent = borrow(job, position, row, operands.validates);
   const read = isLent ? () => deserializeLent(unpack(Copied.small)) : () => decodeOwn(batch, row, index);
   const decode = rules.keepsState ? read : () => withTextWindows(read);
-  const number = batch.reused?.[index];
+  const number = batch.reused.at(index) ?? undefined;
   if (number === undefined) return decode();
   // A value with lent arrays is kept apart from one with copies.
   return operands.get(job, isLent ? -number : number, decode, () => unpack(Copied.all));

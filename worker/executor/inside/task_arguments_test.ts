@@ -32,8 +32,8 @@ Deno.test("decodeArguments does not search all places for each of many large inp
   const job = new Job(task, functionHash, fn, {
     bytes,
     values,
-    reused: undefined,
-    textIds: undefined,
+    reused: [],
+    textIds: [],
     lists: new DecodedLists(),
   });
   const operands = new ReusedOperands({ garbageBytes: 0, validate: false }, () => {});

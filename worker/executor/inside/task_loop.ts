@@ -281,7 +281,7 @@ export class TaskLoop<Large> {
 
   #take({ text, bytes }: RunTasks): void {
     const packed = JSON.parse(text) as PackedTasks;
-    const { functions, values, reused, textIds, tasks, bodies = [], forgotten = [] } = packed;
+    const { functions, values, reused, textIds, tasks, bodies, forgotten } = packed;
     for (let i = 0; i < forgotten.length; i++) this.#functions.release(forgotten[i] as FunctionHash);
     for (let i = 0; i < bodies.length; i += 3) {
       const hash = functions[bodies[i] as number] as FunctionHash;

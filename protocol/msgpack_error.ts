@@ -1,0 +1,11 @@
+/**
+ * The error of all that reads or writes MessagePack.
+ *
+ * @module
+ */
+
+/** Bytes are not MessagePack in Dask's dialect, or a value can't be written in it. */
+export class MsgpackError extends Error {
+  /** Class name. */
+  override readonly name = "MsgpackError";
+}
