@@ -105,7 +105,11 @@ const FROM_CLIENT: Rows<typeof CLIENT_STREAM> = {
 
 const TO_CLIENT: Rows<typeof CLIENT_REPORTS> = {
   "heard": { number: NUMBER },
-  "key-in-memory": { key: KEY, result: BYTES },
+  "key-in-memory": {
+    key: KEY,
+    result: BYTES,
+    workers: kind(same(["tcp://a:1"], ABSENT), [null, "tcp://a:1", [1]]),
+  },
   "task-erred": { key: KEY },
   "lost-data": { key: KEY },
   "task-retried": { key: KEY },

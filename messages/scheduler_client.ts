@@ -12,7 +12,9 @@ import {
   checkAboutKey,
   checkKeys,
   checkNumber,
+  isName,
   type Key,
+  listOf,
   type RawMessage,
   refuse,
 } from "./common.ts";
@@ -150,10 +152,13 @@ function parseStillWanted(message: RawMessage): StillWanted {
   return { op: "still-wanted", status, keys: checkKeys(message, "keys") };
 }
 
+const isNameList = listOf(isName);
+
 function parseKeyInMemory(message: RawMessage): KeyInMemory { // hot: per task
-  const { result, nbytes } = message as { readonly result?: unknown; readonly nbytes?: unknown };
+  const { result, nbytes, workers } = message;
   if (result !== undefined && !(result instanceof Uint8Array)) refuse(message, "result", "bytes");
   if (nbytes !== undefined) checkNumber(message, "nbytes");
+  if (workers !== undefined && !isNameList(workers)) refuse(message, "workers", "a list of addresses");
   return checkAboutKey(message) as unknown as KeyInMemory;
 }
 

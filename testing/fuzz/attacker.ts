@@ -17,10 +17,10 @@ import type { RawMessage } from "../../messages/common.ts";
 import { isRecord } from "../../messages/common.ts";
 import type { WorkerCommand } from "../../messages/scheduler_worker.ts";
 import { encodeFrames, FrameReader } from "../../protocol/frames.ts";
-import { decodeMessage, encodeMessage } from "../../protocol/message.ts";
+import { encodeMessage } from "../../protocol/message.ts";
 import { loadTlsContext, type TlsContext } from "../../security/live/context.ts";
 import { Random } from "../../internal/random.ts";
-import { corpus, flat, type Seed } from "./corpus.ts";
+import { corpus, decodeOwn, flat, type Seed } from "./corpus.ts";
 import { damaged } from "./fuzz.ts";
 import { mutateBytes } from "./mutate.ts";
 import { Knowledge } from "./play.ts";
@@ -108,7 +108,7 @@ class Link {
       for (let chunk = await this.#stream.read(); chunk !== null; chunk = await this.#stream.read()) {
         reader.push(chunk);
         for (let frames = reader.next(); frames !== undefined; frames = reader.next()) {
-          this.#onMessage(decodeMessage(frames));
+          this.#onMessage(decodeOwn(frames));
         }
       }
     } catch {
@@ -279,7 +279,7 @@ function decoded(input: Uint8Array): unknown[] {
     const reader = new FrameReader();
     reader.push(input);
     for (let frames = reader.next(); frames !== undefined; frames = reader.next()) {
-      messages.push(decodeMessage(frames));
+      messages.push(decodeOwn(frames));
     }
   } catch {
     // the role reads no further, either

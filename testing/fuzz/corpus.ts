@@ -6,7 +6,8 @@
 
 import { createHash } from "node:crypto";
 import { encodeFrames, FrameReader } from "../../protocol/frames.ts";
-import { decodeMessage, encodeMessage } from "../../protocol/message.ts";
+import { SHORT_FORMS } from "../../messages/short_forms.ts";
+import { decodeLimits, decodeMessage, encodeMessage } from "../../protocol/message.ts";
 import type { RawMessage } from "../../messages/common.ts";
 import { DASK_MESSAGES, DASK_REQUESTS } from "../dask_requests.ts";
 import { splitPayload } from "../../protocol/payload.ts";
@@ -29,6 +30,13 @@ const FILES = ["framing", "encoding", "handshake", "errors", "transcript-inc", "
 /** Bytes above which a message is left out: damage to bulk finds nothing more. */
 const LARGEST = 64 * 1024;
 
+const OWN_LIMITS = decodeLimits({ forms: SHORT_FORMS });
+
+/** Decodes a message as roles of this package do among themselves: with short forms and numbered texts. */
+export function decodeOwn(frames: readonly Uint8Array[]): unknown {
+  return decodeMessage(frames, OWN_LIMITS);
+}
+
 /** Messages that the fuzzer damages. */
 export interface Corpus {
   /** Captured from Dask. */
@@ -42,7 +50,11 @@ export function corpus(): Corpus {
   const captured = FILES.flatMap((name) => loadVectors(name))
     .filter((vector) => typeof vector["wire"] === "string")
     .map((vector) => fromBase64(vector["wire"]));
-  const own = ownMessages().map((message) => flat(encodeFrames(encodeMessage(message))));
+  const own = ownMessages().flatMap((message) => {
+    const long = flat(encodeFrames(encodeMessage(message)));
+    const short = flat(encodeFrames(encodeMessage(message, { forms: SHORT_FORMS })));
+    return short.length < long.length ? [long, short] : [long];
+  });
   return {
     captured: captured.filter((wire) => wire.length <= LARGEST).map(seedOf),
     own: own.map(seedOf),
@@ -56,7 +68,7 @@ function seedOf(wire: Uint8Array): Seed {
   const copies = frames.map((frame) => frame.slice());
   let message: unknown;
   try {
-    message = copies.length === 0 ? undefined : decodeMessage(copies);
+    message = copies.length === 0 ? undefined : decodeOwn(copies);
   } catch {
     message = undefined; // a vector of something that must fail
   }
@@ -243,8 +255,9 @@ function ownMessages(): unknown[] {
       run_id: 2,
       priority: [0, 1, 3],
       inputs: [["inc-0", 8, ["tcp://127.0.0.1:1"]]],
-      run_spec: ["aa", args, [["inc-0", 0]]],
+      run_spec: ["aa", args, [["inc-0", 0]], [Uint8Array.of(0x91, 1), [[1, 1]]]],
       annotations: {},
+      span_id: null,
       ...stimulus,
     }],
     [{ op: "register-functions", functions: [["aa", new Uint8Array([1])]] }, {
@@ -266,6 +279,7 @@ function ownMessages(): unknown[] {
     [{ op: "heard", number: 3 }, {
       op: "key-in-memory",
       key: "inc-1",
+      type: null,
       workers: ["tcp://127.0.0.1:1"],
       result: new Uint8Array([1]),
     }],

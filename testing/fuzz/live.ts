@@ -59,8 +59,15 @@ export async function fuzzLive(options: LiveOptions): Promise<LiveReport[]> {
 }
 
 function hasGrown(before: Memory, after: Memory): boolean {
-  return after.heap - before.heap > HEAP_GROWTH_MAX ||
-    (after.rss ?? 0) - (before.rss ?? 0) > RSS_GROWTH_MAX;
+  return hasHeapGrown(before, after) || hasResidentGrown(before, after);
+}
+
+function hasHeapGrown(before: Memory, after: Memory): boolean {
+  return after.heap - before.heap > HEAP_GROWTH_MAX;
+}
+
+function hasResidentGrown(before: Memory, after: Memory): boolean {
+  return (after.rss ?? 0) - (before.rss ?? 0) > RSS_GROWTH_MAX;
 }
 
 class LiveRun {
@@ -94,7 +101,9 @@ class LiveRun {
     const after = await this.#memorySince(role, before);
     const sent: Record<string, number> = {};
     for (const way of Object.keys(a.sent)) sent[way] = (a.sent[way] ?? 0) + (b.sent[way] ?? 0);
-    if (hasGrown(before, after)) {
+    const leaks = hasHeapGrown(before, after) ||
+      (hasResidentGrown(before, after) && await this.#growsAgain(role, after, inputs - first));
+    if (leaks) {
       throw new FuzzFinding(`Memory of the ${role} over ${scheme} grew: ${growth([before, after])}`);
     }
     return {
@@ -108,6 +117,12 @@ class LiveRun {
       tasks: this.#tasks,
       memory: [before, after],
     };
+  }
+
+  /** In a long run the allocator comes to keep some 120 MiB. A leak grows again with as many inputs. */
+  async #growsAgain(role: VictimRole, before: Memory, inputs: number): Promise<boolean> {
+    await this.#attack(role, inputs);
+    return hasResidentGrown(before, await this.#memorySince(role, before));
   }
 
   async #attack(role: VictimRole, inputs: number): Promise<AttackReport> {

@@ -17,7 +17,6 @@ import {
 import { parseWorkerCommand } from "../../messages/scheduler_worker.ts";
 import { parseWorkerStreamMessage } from "../../messages/worker_scheduler.ts";
 import { FrameError, FrameReader } from "../../protocol/frames.ts";
-import { decodeMessage } from "../../protocol/message.ts";
 import { MsgpackError } from "../../protocol/msgpack.ts";
 import { decodePickle } from "../../protocol/pickle.ts";
 import { decodeError } from "../../protocol/remote_error.ts";
@@ -29,7 +28,7 @@ import { ClientState } from "../../client/state/client_state.ts";
 import type { Stimulus } from "../../worker/state/stimulus.ts";
 import { Random } from "../../internal/random.ts";
 import { WorkerState } from "../../worker/state/worker_state.ts";
-import { registration } from "./corpus.ts";
+import { decodeOwn, registration } from "./corpus.ts";
 import { Knowledge, nameOf, Shell } from "./play.ts";
 
 /** How far an input got, from the outside in. */
@@ -83,7 +82,7 @@ export class Targets {
     if (frames === undefined) return 0; // the rest never comes
     let message: unknown;
     try {
-      message = decodeMessage(frames);
+      message = decodeOwn(frames);
     } catch (error) {
       if (isExpected(error)) return 1;
       throw error;

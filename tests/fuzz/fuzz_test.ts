@@ -10,6 +10,9 @@ import { WORKER_COMMANDS } from "../../messages/scheduler_worker.ts";
 import { WORKER_STREAM } from "../../messages/worker_scheduler.ts";
 import { encodeFrames } from "../../protocol/frames.ts";
 import { encodeMessage } from "../../protocol/message.ts";
+import { TEXT_NUMBER } from "../../protocol/numbered_texts.ts";
+import { SHORT_FORM } from "../../protocol/short_forms.ts";
+import { SHORT_FORMS } from "../../messages/short_forms.ts";
 import { corpus, flat } from "../../testing/fuzz/corpus.ts";
 import { describeCoverage, parseLcov } from "../../testing/fuzz/coverage.ts";
 import { describeReport, fuzz, FuzzFinding, inputOf, pastFraming } from "../../testing/fuzz/fuzz.ts";
@@ -52,6 +55,15 @@ Deno.test("parseLcov and describeCoverage give lines and branches by part", () =
 
 Deno.test("The fuzzer's inputs are the same each time", () => {
   for (let i = 0; i < 50; i++) assertEquals(inputOf(SEEDS, 7, i), inputOf(SEEDS, 7, i));
+});
+
+Deno.test("The corpus has each short form, and a repeated text", () => {
+  const has = (first: number, second: number) =>
+    SEEDS.own.some(({ frames: [body] }) => body?.some((byte, i) => byte === first && body[i + 1] === second));
+  for (let form = 0; SHORT_FORMS.at(form) !== undefined; form++) {
+    assert(has(SHORT_FORM, form), `form ${form}`);
+  }
+  assert(has(TEXT_NUMBER, 0));
 });
 
 Deno.test("The corpus has a message for each row of the tables that is not lacking", () => {
