@@ -11,7 +11,18 @@ import { compare, type Comparison, forDask, LARGE_PAGES, quick, writeComparison 
 import { quantile } from "../report.ts";
 import { full, workloads } from "../workloads.ts";
 import { once, type Rows, type Setting } from "./family.ts";
-import { atMost, either, faster, figure, type Line, overLinks, smaller } from "./judge.ts";
+import {
+  atMost,
+  bareLine,
+  either,
+  faster,
+  figure,
+  leftOver,
+  type Line,
+  overLinks,
+  smaller,
+} from "./judge.ts";
+import { type BareCluster, bareCluster, bareGather, cipherSpeed } from "./limits.ts";
 
 /** Workloads that each row needs. */
 const NEEDS: Readonly<Record<string, readonly string[]>> = {
@@ -90,9 +101,11 @@ function comparisonOf({ isQuick, rounds, wanted, fillsTables, python, certificat
 
 /** One task, calls, large values and starts, beside Dask's and beside bare links. */
 export function calls(setting: Setting): Rows {
+  const { certificates } = setting;
   const comparison = comparisonOf(setting);
   const scatterBytes = setting.isQuick ? 32e6 : 1e9;
   const more: More[] = [];
+  const bare = { clusters: [] as BareCluster[], gathers: [] as number[] };
   const compared = once(async () => {
     const runs = await compare({
       ...comparison,
@@ -102,6 +115,9 @@ export function calls(setting: Setting): Rows {
           : undefined;
         await Promise.allSettled([scattered]);
         more.push({ kind, protocol, startSeconds: cluster.startSeconds, scattered });
+        if (kind !== "deno" || protocol !== "tls") return; // once in each round
+        bare.clusters.push(await bareCluster(certificates, comparison.sizes.deno.submits));
+        if (scattered !== undefined) bare.gathers.push(await bareGather(certificates, scatterBytes));
       },
     });
     if (setting.writes && setting.fillsTables) await writeComparison(runs, comparison, setting.loadBefore);
@@ -120,13 +136,21 @@ export function calls(setting: Setting): Rows {
     "one-task": async () => {
       const ms = await milliseconds();
       const { deno, python } = comparison.sizes;
-      return ([["median", 0.5, 20], ["p99", 0.99, 10]] as const).map(([name, at, times]) => ({
-        what: `submit → result, ${name} of ${deno.submits} (Dask: ${python.submits})`,
-        target: `≤ 1/${times} of Dask's`,
-        readings: overLinks((link) =>
-          smaller(ms("deno", link, "latency", at), ms("python", link, "latency", at), "ms", 1 / times)
-        ),
-      }));
+      return ([["median", 0.5, 20], ["p99", 0.99, 10]] as const).flatMap(([name, at, times]) => {
+        const dask = (link: Protocol) => ms("python", link, "latency", at);
+        const line = {
+          what: `submit → result, ${name} of ${deno.submits} (Dask: ${python.submits})`,
+          target: `≤ 1/${times} of Dask's`,
+          readings: overLinks((link) =>
+            smaller(ms("deno", link, "latency", at), dask(link), "ms", 1 / times)
+          ),
+        };
+        const bareMs = 1000 * quantile(bare.clusters.map(({ tasks }) => quantile(tasks, at)));
+        return [
+          line,
+          bareLine(`one byte on the same way, ${name}`, leftOver(bareMs, dask("tls"), "ms", 1 / times)),
+        ];
+      });
     },
 
     "rpc": async () => {
@@ -164,19 +188,21 @@ export function calls(setting: Setting): Rows {
 
     "start": async () => {
       await compared();
-      const whats = [["scheduler", "until it listens"], [
-        "worker",
-        "with nanny, until it is registered",
-      ]] as const;
-      return whats.map(([role, until]) => ({
-        what: `a ${role} ${until}`,
-        target: "≤ 1/5 of Dask's",
-        readings: overLinks((link) => {
-          const seconds = (kind: Kind) =>
-            quantile(moreOf(kind, link).flatMap((one) => one.startSeconds[role]));
-          return smaller(seconds("deno"), seconds("python"), "s", 1 / 5);
-        }),
-      }));
+      const whats = [
+        ["scheduler", "until it listens", "a process that listens"],
+        ["worker", "with nanny, until it is registered", "two processes, a thread and a link"],
+      ] as const;
+      return whats.flatMap(([role, until, parts]) => {
+        const seconds = (kind: Kind, link: Protocol) =>
+          quantile(moreOf(kind, link).flatMap((one) => one.startSeconds[role]));
+        const line = {
+          what: `a ${role} ${until}`,
+          target: "≤ 1/5 of Dask's",
+          readings: overLinks((link) => smaller(seconds("deno", link), seconds("python", link), "s", 1 / 5)),
+        };
+        const bareSeconds = quantile(bare.clusters.map((one) => one[role]));
+        return [line, bareLine(parts, leftOver(bareSeconds, seconds("python", "tls"), "s", 1 / 5))];
+      });
     },
 
     "scatter": async () => {
@@ -184,6 +210,7 @@ export function calls(setting: Setting): Rows {
       const all = await Promise.all(more.map(async (one) => ({ ...one, scattered: await one.scattered })));
       return scatterLines(
         scatterBytes,
+        { link: scatterBytes / quantile(bare.gathers), cipher: await cipherSpeed() },
         (kind, link, value, pages = "usual") =>
           quantile(
             all.flatMap(({ scattered, ...one }) =>
@@ -197,20 +224,26 @@ export function calls(setting: Setting): Rows {
   };
 }
 
+/** @param bare Bytes a second without this package: of a link into new memory, and of its cipher alone. */
 function scatterLines(
   nbytes: number,
+  bare: Readonly<Record<"link" | "cipher", number>>,
   median: (kind: Kind, link: Protocol, value: (one: Scattered) => number, pages?: Pages) => number,
 ): Line[] {
   const besideDask = (link: Protocol, step: "scatter" | "gather", pages?: Pages) => {
     const rate = (kind: Kind) => nbytes / 1e6 / median(kind, link, (one) => one[step], pages);
     return faster(rate("deno"), rate("python"), "MB/s", 1);
   };
+  const besideGather = (speed: number) =>
+    faster(speed / 1e6, nbytes / 1e6 / median("python", "tls", ({ gather }) => gather), "MB/s", 1);
   return [
     ...(["scatter", "gather"] as const).map((step) => ({
       what: `${step} of ${figure(nbytes / 1e6)} MB of floats in one array`,
       target: "≥ Dask's with numpy",
       readings: overLinks((link) => besideDask(link, step)),
     })),
+    bareLine("as many bytes by `node:tls`, into new memory", besideGather(bare.link)),
+    bareLine("their cipher alone on one core, by `openssl speed`", besideGather(bare.cipher)),
     {
       what: "gather of the same array, by a client that is started with large pages",
       target: "none",

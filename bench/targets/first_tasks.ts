@@ -9,7 +9,8 @@ import type { Kind, Protocol } from "../clusters.ts";
 import { bullmq, findRedis, installForNode, type Measured, onCluster } from "../peers.ts";
 import { quantile } from "../report.ts";
 import { overBoth, type Rows, type Setting } from "./family.ts";
-import { type Line, overLinks, smaller } from "./judge.ts";
+import { bareLine, leftOver, type Line, overLinks, smaller } from "./judge.ts";
+import { bareFirstResult } from "./limits.ts";
 
 async function besideBullmq({ rounds, certificates }: Setting): Promise<Line[]> {
   const target = "below BullMQ's with Redis, which encrypts nothing";
@@ -46,19 +47,27 @@ async function firstResult(kind: Kind, protocol: Protocol, python: string): Prom
   return seconds;
 }
 
-async function localCluster({ rounds, python }: Setting): Promise<Line[]> {
-  const all = await overBoth(rounds, async (protocol) => ({
-    deno: await firstResult("deno", protocol, python),
-    python: await firstResult("python", protocol, python),
-  }));
-  return [{
-    what: "from the start of a program to the first result, two workers in processes",
-    target: "≤ 1/5 of Dask's",
-    readings: overLinks((link) => {
-      const seconds = (kind: Kind) => quantile(all[link].map((one) => one[kind]));
-      return smaller(seconds("deno"), seconds("python"), "s", 1 / 5);
-    }),
-  }];
+async function localCluster({ rounds, python, certificates }: Setting): Promise<Line[]> {
+  const bare: number[] = [];
+  const all = await overBoth(rounds, async (protocol) => {
+    if (protocol === "tls") bare.push(await bareFirstResult(certificates));
+    return {
+      deno: await firstResult("deno", protocol, python),
+      python: await firstResult("python", protocol, python),
+    };
+  });
+  const seconds = (kind: Kind, link: Protocol) => quantile(all[link].map((one) => one[kind]));
+  return [
+    {
+      what: "from the start of a program to the first result, two workers in processes",
+      target: "≤ 1/5 of Dask's",
+      readings: overLinks((link) => smaller(seconds("deno", link), seconds("python", link), "s", 1 / 5)),
+    },
+    bareLine(
+      "the same processes, threads and links",
+      leftOver(quantile(bare), seconds("python", "tls"), "s", 1 / 5),
+    ),
+  ];
 }
 
 /** The first result of a `LocalCluster` beside Dask's, and the first tasks beside BullMQ's. */

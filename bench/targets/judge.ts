@@ -77,6 +77,18 @@ export function overLinks(
   return links.map((link) => ({ ...read(link), link }));
 }
 
+/** Returns a line without a target, for what was measured over `tls` without this package. */
+export function bareLine(what: string, { value, text }: Reading): Line {
+  return { what: `without this package: ${what}`, target: "none", readings: [{ value, text, link: "tls" }] };
+}
+
+/** As {@linkcode smaller}, for the time of a program that does no work. Tells what it leaves for work. */
+export function leftOver(bare: number, theirs: number, unit: string, most: number): Reading {
+  const { value, text } = smaller(bare, theirs, unit, most);
+  const left = most * theirs - bare;
+  return { value, text: `${text}, which leaves ${left > 0 ? `${figure(left)} ${unit}` : "nothing"}` };
+}
+
 /** Says whether a line's target is reached. */
 export function verdictOf({ readings, tcpCounts = false }: Line): "yes" | "no" | "not measured" | "reported" {
   if (typeof readings === "string") return "not measured";

@@ -1,8 +1,10 @@
 import { assertEquals } from "@std/assert";
 import {
   atMost,
+  bareLine,
   either,
   faster,
+  leftOver,
   type Line,
   markdownOf,
   overLinks,
@@ -35,6 +37,12 @@ Deno.test("either is reached if one of its two readings is", () => {
   const [good, bad] = [atMost(1, " ms", 1), atMost(2, " ms", 1)];
   const reached = [either(good, bad, "x"), either(bad, good, "x"), either(bad, bad, "x")];
   assertEquals(reached.map(({ isReached }) => isReached), [true, true, false]);
+});
+
+Deno.test("leftOver tells what a target leaves beside a bare program, and bareLine never counts as reached", () => {
+  assertEquals(leftOver(0.4, 10, "ms", 1 / 20).text, "1/25 (0.4 against 10 ms), which leaves 0.1 ms");
+  assertEquals(leftOver(0.6, 10, "ms", 1 / 20).text, "1/16.7 (0.6 against 10 ms), which leaves nothing");
+  assertEquals(verdictOf(bareLine("a link", faster(2, 1, "MB/s", 1))), "reported");
 });
 
 Deno.test("verdictOf goes by tls, and by tcp only where that counts", () => {

@@ -1,0 +1,80 @@
+/**
+ * What Deno and this machine take for a row without this package, over `tls`. It shows how much of a missed
+ * target any code could gain.
+ *
+ * @module
+ */
+
+import { rolePermissions, runToEnd, TestProcess } from "../../testing/processes.ts";
+import { type Certificates, printedBy } from "../clusters.ts";
+
+/** Seconds of a cluster that has the processes, threads and links of ours, and does no work. */
+export interface BareCluster {
+  /** Until its scheduler listened. */
+  readonly scheduler: number;
+  /** Until a worker with a nanny was registered. */
+  readonly worker: number;
+  /** Each of its tasks, one after the other. */
+  readonly tasks: readonly number[];
+}
+
+function commandOf(program: string, ...args: readonly (string | number)[]): readonly [string, ...string[]] {
+  const module = new URL(`programs/${program}`, import.meta.url).href;
+  return [Deno.execPath(), "run", ...rolePermissions, "--allow-run", module, ...args.map(String)];
+}
+
+/** Starts a process on `stack`, and waits for a line. Returns its first group, and the seconds until then. */
+async function started(stack: AsyncDisposableStack, command: readonly [string, ...string[]], line: RegExp) {
+  const start = performance.now();
+  const [, said = ""] = await stack.use(new TestProcess({ command })).line(line, { stream: "stdout" });
+  return { said, seconds: (performance.now() - start) / 1000 };
+}
+
+/** Starts such a cluster, and runs tasks on it. */
+export async function bareCluster({ folder }: Certificates, tasks: number): Promise<BareCluster> {
+  const role = (name: string, ...args: readonly (string | number)[]) =>
+    commandOf("bare_cluster.ts", name, folder, ...args);
+  await using nannies = new AsyncDisposableStack();
+  await using schedulers = new AsyncDisposableStack(); // ends first: a worker ends with its link
+  const scheduler = await started(schedulers, role("scheduler"), /^port (\d+)\n/m);
+  const worker = await started(nannies, role("nanny", scheduler.said), /^registered\n/m);
+  return {
+    scheduler: scheduler.seconds,
+    worker: worker.seconds,
+    tasks: await printedBy({ command: role("client", scheduler.said, tasks) }),
+  };
+}
+
+/** Returns the seconds from the start of a program with such a cluster of two workers to its first result. */
+export async function bareFirstResult({ folder }: Certificates): Promise<number> {
+  await using stack = new AsyncDisposableStack();
+  return (await started(stack, commandOf("bare_cluster.ts", "local", folder), /^result\n/m)).seconds;
+}
+
+/** Returns the seconds in which so many bytes pass a link of `node:tls` into new memory. */
+export async function bareGather({ folder }: Certificates, nbytes: number): Promise<number> {
+  await using stack = new AsyncDisposableStack();
+  const command = commandOf("bare_stream.ts", folder, nbytes);
+  const { said: port } = await started(stack, command, /^port (\d+)\n/m);
+  return await printedBy({ command: [...command, port] });
+}
+
+/**
+ * Returns the bytes that one core encrypts in a second, with the cipher and the records of our links. `NaN`
+ * without an `openssl` that tells it.
+ */
+export async function cipherSpeed(): Promise<number> {
+  const command = [
+    "openssl",
+    "speed",
+    "-mr",
+    "-seconds",
+    "1",
+    "-bytes",
+    "16384",
+    "-evp",
+    "aes-256-gcm",
+  ] as const;
+  const { stdout } = await runToEnd({ command }).catch(() => ({ stdout: "" }));
+  return Number(stdout.match(/^\+F:\d+:[^:]+:([\d.]+)$/m)?.[1]);
+}
