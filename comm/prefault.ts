@@ -16,7 +16,7 @@ const FIRST_BYTES = 2 * PIECE_BYTES;
 /** The link goes on when this much is ready. With less room it would read elsewhere, and copy. */
 const MARGIN_BYTES = 2 ** 20;
 
-/** Fills memory with zeros in another thread. Writes nothing after it has settled. */
+/** Writes zeros to memory in another thread, to get its pages. Writes nothing after it has settled. */
 export type ZeroFill = (memory: Uint8Array) => Promise<void>;
 
 /** The memory of one frame, or of all shards of one, while it is filled. */

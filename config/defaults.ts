@@ -96,8 +96,9 @@ export const DEFAULTS: ConfigSection = {
       "preload-argv": [],
       "hang-timeout": "1 minute", // not Dask's
       "pre-spawn-environ": {
-        // Large results then have pages of 2 MiB, which cost much less to get: not Dask's.
-        GLIBC_TUNABLES: "glibc.malloc.hugetlb=1",
+        // Large results then have pages of 2 MiB, which cost much less to get: not Dask's. Without the
+        // second part, glibc can ignore the first (`docs/decisions/0162-large-pages.md`).
+        GLIBC_TUNABLES: "glibc.malloc.hugetlb=1:glibc.cpu.hwcaps=-AVX512VL",
         MALLOC_TRIM_THRESHOLD_: 65_536,
         // Else TLS gets the memory for each slice of a large message from the system again: not Dask's.
         MALLOC_TOP_PAD_: 2 * 2 ** 20,

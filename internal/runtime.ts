@@ -111,8 +111,8 @@ export interface Runtime {
    */
   readonly compile?: (text: string) => string;
   /**
-   * Has another thread write zeros to `memory`, so that its pages are there. Does nothing without the
-   * permission, or where it would gain nothing.
+   * Has another thread write zeros to `memory`, as many as it takes to get its pages. Does nothing without
+   * the permission, or where it would gain nothing.
    */
   readonly zeroFillInThread?: (memory: Uint8Array) => Promise<void>;
   /** Connects; `signal` gives up. */
@@ -148,6 +148,15 @@ export function hasLargePages(memory: Uint8Array, residentBytes: () => number): 
   memory[memory.length >>> 1] = 0;
   return residentBytes() - before > LARGE_PAGE_BYTES / 2;
 }
+
+/** Returns the first byte of each 2 MiB. If pages are large, to write these bytes faults all of them in. */
+export function bytesOfLargePages(memory: Uint8Array): Uint8Array[] {
+  const length = Math.ceil(memory.length / LARGE_PAGE_BYTES);
+  return Array.from({ length }, (_, i) => memory.subarray(i * LARGE_PAGE_BYTES, i * LARGE_PAGE_BYTES + 1));
+}
+
+/** Whether this process was seen to get large pages. Each look faults one in, in the thread that looks. */
+let getsLargePages = false;
 
 /** Codes of errors at paths that lead to no file. */
 const NO_FILE: readonly string[] = ["ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"];
@@ -203,9 +212,9 @@ const DENO: Runtime = {
     const path = "/dev/zero";
     const gains = Deno.build.os === "linux" && navigator.hardwareConcurrency > 1;
     if (!gains || !DENO.may({ name: "read", path })) return;
-    if (hasLargePages(memory, () => Deno.memoryUsage().rss)) return;
+    getsLargePages ||= hasLargePages(memory, () => Deno.memoryUsage().rss);
     using zeros = Deno.openSync(path); // reads of one file would wait for each other
-    await zeros.read(memory);
+    for (const part of getsLargePages ? bytesOfLargePages(memory) : [memory]) await zeros.read(part);
   },
   connect: ({ hostname, port }, signal) =>
     Deno.connect({ hostname, port, ...signal !== undefined && { signal } }),

@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { hasLargePages, runtime } from "./runtime.ts";
+import { bytesOfLargePages, hasLargePages, runtime } from "./runtime.ts";
 
 const MIB = 2 ** 20;
 
@@ -16,6 +16,16 @@ Deno.test("hasLargePages holds if one write grows the process by more than half 
 
 Deno.test("hasLargePages does not hold for memory that is smaller than a large page", () => {
   assertEquals(decide(2 * MIB - 1, 2 * MIB), false);
+});
+
+Deno.test("bytesOfLargePages has one byte of each 2 MiB, and none outside of the memory", () => {
+  const places = (bytes: number) =>
+    bytesOfLargePages(new Uint8Array(5 * MIB).subarray(7, 7 + bytes)).map((
+      one,
+    ) => [one.byteOffset, one.length]);
+  assertEquals(places(0), []);
+  assertEquals(places(4 * MIB), [[7, 1], [7 + 2 * MIB, 1]]);
+  assertEquals(places(4 * MIB + 1), [[7, 1], [7 + 2 * MIB, 1], [7 + 4 * MIB, 1]]);
 });
 
 Deno.test("runtime.faultOf takes only a fault of the system for a passing one, and no wrong path", () => {
