@@ -241,10 +241,7 @@ export function checkWhoHas(
 ): Readonly<Record<Key, readonly Address[]>> {
   const whoHas = checkKeyed(message, field);
   for (const key in whoHas) {
-    const addresses = whoHas[key as Key];
-    if (!Array.isArray(addresses) || !addresses.every(isName)) {
-      refuse(message, field, "a map from keys to lists of addresses");
-    }
+    if (!isNameList(whoHas[key as Key])) refuse(message, field, "a map from keys to lists of addresses");
   }
   return whoHas as Readonly<Record<Key, readonly Address[]>>;
 }
@@ -299,6 +296,9 @@ export function listOf<Item>(
 ): (value: unknown) => value is Item[] {
   return (value): value is Item[] => Array.isArray(value) && value.every(isItem);
 }
+
+/** Whether a value is a list of ids, names or addresses. */
+export const isNameList: (value: unknown) => value is string[] = listOf(isName);
 
 /** Returns a check for maps whose values pass `isItem`. */
 export function mapOf<Item>(

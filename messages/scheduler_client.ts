@@ -12,9 +12,8 @@ import {
   checkAboutKey,
   checkKeys,
   checkNumber,
-  isName,
+  isNameList,
   type Key,
-  listOf,
   type RawMessage,
   refuse,
 } from "./common.ts";
@@ -151,8 +150,6 @@ function parseStillWanted(message: RawMessage): StillWanted {
   }
   return { op: "still-wanted", status, keys: checkKeys(message, "keys") };
 }
-
-const isNameList = listOf(isName);
 
 function parseKeyInMemory(message: RawMessage): KeyInMemory { // hot: per task
   const { result, nbytes, workers } = message;

@@ -20,11 +20,10 @@ import {
   checkString,
   checkWhoHas,
   type FunctionHash,
-  isName,
+  isNameList,
   isRecord,
   isSize,
   type Key,
-  listOf,
   MessageError,
   type Priority,
   type RawMessage,
@@ -300,8 +299,6 @@ function withInputs(message: RawMessage): RawMessage { // hot: per task
   const canonical = (inputs as readonly Input[]).map(([key, ...rest]) => [keyFromWire(key), ...rest]);
   return { ...message, inputs: canonical };
 }
-
-const isNameList = listOf(isName);
 
 /** Checks where results are, and how large. Returns the message with canonical keys. */
 function withHolders(message: RawMessage): RawMessage { // hot: per task

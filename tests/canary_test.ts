@@ -7,7 +7,7 @@
 import { assertEquals } from "@std/assert";
 import { connect, type ConnectionOptions, createServer, type TLSSocket } from "node:tls";
 import type { AddressInfo } from "node:net";
-import { shownCertificates, tcpBelow } from "../transport/tls/node_internals.ts";
+import { freeIfNeverConnected, shownCertificates, tcpBelow } from "../transport/tls/node_internals.ts";
 import { directWrite } from "../transport/tls/direct_write.ts";
 import { Inbox } from "../transport/tls/inbox.ts";
 import { giveOnRead, shareEncrypted } from "../transport/tls/read_in_place.ts";
@@ -223,6 +223,11 @@ Deno.test("Canary: node:tls has the handle by which reading is held back", async
     tell(
       "a node:tls socket can be written to past its Writable",
       socket !== undefined && directWrite(socket, () => {}) !== undefined,
+      true,
+    );
+    tell(
+      "the handle of a node:tls socket can be made to let go of itself",
+      socket !== undefined && freeIfNeverConnected(socket),
       true,
     );
     await gone(socket);

@@ -90,13 +90,15 @@ export function cancelHandshake(socket: TLSSocket): void {
 /**
  * Lets a dialled socket be collected if it ends without a connection. Deno's handle holds on to itself until
  * its TLS session ends, and then it never had one. Without this each such dial keeps about 100 kB for ever.
+ * Returns whether it can.
  */
-export function freeIfNeverConnected(socket: TLSSocket): void {
+export function freeIfNeverConnected(socket: TLSSocket): boolean {
   const handle = field(socket, "_handle");
   const holdInstead = field(handle, "setHandle");
-  if (typeof holdInstead !== "function") return;
+  if (typeof holdInstead !== "function") return false;
   const free = () => void Reflect.apply(holdInstead, handle, [{}]);
   socket.once("close", free).once("connect", () => socket.off("close", free));
+  return true;
 }
 
 function isReader(value: unknown): value is { readStart(): unknown; readStop(): unknown } {
