@@ -7,8 +7,8 @@
  * @module
  */
 
-const { defineProperty, deleteProperty, getOwnPropertyDescriptor, getPrototypeOf, isExtensible, ownKeys } =
-  Reflect;
+const { defineProperty, deleteProperty, getOwnPropertyDescriptor, isExtensible, ownKeys } = Reflect;
+const { getPrototypeOf, setPrototypeOf } = Reflect;
 
 /** Globals that this package's code uses; the prototypes that belong to them are looked at, too. */
 const GLOBALS =
@@ -28,6 +28,13 @@ const COSMETIC: readonly string[] = [
   "Error.prepareStackTrace",
   "Function.prototype.toString",
 ];
+
+/** A built-in object, and the one that it inherits from. */
+interface Owner {
+  readonly owner: object;
+  readonly name: string;
+  readonly prototype: object | null;
+}
 
 /** Original state of a built-in property. */
 interface Slot {
@@ -63,7 +70,7 @@ export interface Change {
 
 /** Built-ins as they are when it is made. */
 export class Builtins {
-  readonly #owners: readonly (readonly [name: string, owner: object])[];
+  readonly #owners: readonly Owner[];
   readonly #slots: readonly Slot[];
   /** `Object.prototype` is first. */
   readonly #watched: readonly Watched[];
@@ -72,9 +79,9 @@ export class Builtins {
   /** Records the built-ins. */
   constructor() {
     this.#owners = findOwners();
-    this.#slots = this.#owners.flatMap(([name, owner]) => slotsOf(name, owner));
+    this.#slots = this.#owners.flatMap(slotsOf);
     this.#watched = watchedOf(this.#owners);
-    this.#isIntact = makeCheck(this.#owners.map(([, owner]) => owner), this.#slots, this.#watched);
+    this.#isIntact = makeCheck(this.#owners, this.#slots, this.#watched);
   }
 
   /** Whether nothing was changed since. Takes about 20 µs. */
@@ -88,10 +95,14 @@ export class Builtins {
    */
   repair(): Change | undefined {
     if (this.#isIntact()) return undefined;
-    // First: descriptors, as all objects, seem to have what `Object.prototype` has.
+    // First: through another prototype, any look at an array could run the task's code.
+    const inherited = restorePrototypes(this.#owners);
+    if (!inherited.isRepaired) return inherited;
+    // Next: descriptors, as all objects, seem to have what `Object.prototype` has.
     const [all, ...arrays] = this.#watched;
     let { name, isRepaired } = strip(all as Watched);
     if (!isRepaired) return { name, isRepaired };
+    name ||= inherited.name;
     for (let i = 0; 0 in []; i++) {
       name ||= "Array.prototype[0]";
       if (i > 0 || !deleteProperty(Array.prototype, 0)) return { name, isRepaired: false };
@@ -110,18 +121,31 @@ export class Builtins {
       isRepaired &&= stripped.isRepaired;
     }
     for (let i = 0; i < this.#owners.length && name === ""; i++) {
-      const [ownerName, owner] = this.#owners[i] as readonly [string, object];
+      const { owner, name: ownerName } = this.#owners[i] as Owner;
       if (!isExtensible(owner)) name = ownerName;
     }
     return name === "" ? undefined : { name, isRepaired };
   }
 }
 
+/** Gives built-ins their prototypes back. Returns the name of the first one, and whether all are back. */
+function restorePrototypes(owners: readonly Owner[]): Change {
+  let first = "";
+  let isRepaired = true;
+  for (let i = 0; i < owners.length; i++) {
+    const { owner, name, prototype } = owners[i] as Owner;
+    if (getPrototypeOf(owner) === prototype) continue;
+    first ||= `the prototype of ${name}`;
+    isRepaired = setPrototypeOf(owner, prototype) && isRepaired;
+  }
+  return { name: first, isRepaired };
+}
+
 /** Objects that are {@linkcode Watched}, as they are now. */
-function watchedOf(owners: readonly (readonly [name: string, owner: object])[]): Watched[] {
+function watchedOf(owners: readonly Owner[]): Watched[] {
   const typedArray = getPrototypeOf(Uint8Array.prototype);
-  return owners.filter(([, owner]) => owner === Object.prototype || getPrototypeOf(owner) === typedArray)
-    .map(([name, owner]) => {
+  return owners.filter(({ owner, prototype }) => owner === Object.prototype || prototype === typedArray)
+    .map(({ owner, name }) => {
       const keys = ownKeys(owner);
       return { owner, name, keys, count: keys.length, last: keys[keys.length - 1] };
     });
@@ -156,8 +180,8 @@ function isIn(keys: readonly PropertyKey[], key: PropertyKey): boolean {
   return false;
 }
 
-function findOwners(): [string, object][] {
-  const found = new Map<unknown, string>([[globalThis, "globalThis"]]);
+function findOwners(): Owner[] {
+  const found = new Map<object, string>([[globalThis, "globalThis"]]);
   const add = (name: string, owner: unknown) => {
     const isObject = (typeof owner === "object" && owner !== null) || typeof owner === "function";
     if (isObject && !found.has(owner)) found.set(owner, name);
@@ -172,10 +196,10 @@ function findOwners(): [string, object][] {
   for (const [name, one] of Object.entries({ Array: [], Map: new Map(), Set: new Set(), String: "" })) {
     add(`${name} Iterator.prototype`, getPrototypeOf(one[Symbol.iterator]()));
   }
-  return Array.from(found, ([owner, name]) => [name, owner as object]);
+  return Array.from(found, ([owner, name]) => ({ owner, name, prototype: getPrototypeOf(owner) }));
 }
 
-function slotsOf(name: string, owner: object): Slot[] {
+function slotsOf({ owner, name }: Owner): Slot[] {
   const keys = owner === globalThis
     ? GLOBALS.split(" ")
     : [...ownKeys(owner), ...EXTRA_KEYS.get(owner) ?? []];
@@ -213,18 +237,20 @@ function isAsBefore({ owner, key, before }: Slot): boolean {
  * ten times as long.
  */
 function makeCheck(
-  owners: readonly object[],
+  owners: readonly Owner[],
   slots: readonly Slot[],
   watched: readonly Watched[],
 ): () => boolean {
+  const objects = owners.map(({ owner }) => owner);
   const slotChecks = slots.map(({ owner, key, before }, i) => {
     const name = typeof key === "symbol" ? `k${i}` : JSON.stringify(key);
-    const place = `o${owners.indexOf(owner)}`;
+    const place = `o${objects.indexOf(owner)}`;
     const plain = `${place}[${name}] === v${i}`;
     if (before === ABSENT) return `lookup(${place}, ${name}) === undefined && ${plain}`;
     return before.get === undefined ? plain : `lookup(${place}, ${name}) === v${i}`;
   });
   const checks = [
+    ...owners.map((_, i) => `getPrototypeOf(o${i}) === prototypes[${i}]`), // first, as in `repair`
     ...watched.map((_, i) => `isSame(w${i}, ownKeys(w${i}.owner))`),
     ...slotChecks,
     ...owners.map((_, i) => `isExtensible(o${i})`),
@@ -233,7 +259,8 @@ function makeCheck(
   const names = slots.map((_, i) => `v${i}`).join();
   const keys = slots.flatMap(({ key }, i) => typeof key === "symbol" ? [`k${i}`] : []).join();
   const make = new Function(
-    ...["owners", "watched", "values", "keys", "lookup", "ownKeys", "isExtensible", "none"],
+    ...["owners", "prototypes", "watched", "values", "keys"],
+    ...["lookup", "ownKeys", "getPrototypeOf", "isExtensible", "none"],
     `"use strict";
     const [${owners.map((_, i) => `o${i}`).join()}] = owners;
     const [${watched.map((_, i) => `w${i}`).join()}] = watched;
@@ -244,12 +271,14 @@ function makeCheck(
   );
   const { __lookupGetter__ } = Object.prototype as unknown as Record<string, () => unknown>;
   return make(
-    owners,
+    objects,
+    owners.map(({ prototype }) => prototype),
     watched,
     slots.map(({ before }) => before.get ?? before.value),
     slots.flatMap(({ key }) => typeof key === "symbol" ? [key] : []),
     Function.prototype.call.bind(__lookupGetter__ as () => unknown),
     ownKeys,
+    getPrototypeOf,
     isExtensible,
     [],
   );

@@ -65,6 +65,17 @@ const CHANGES: Readonly<Record<string, AnyFunction>> = {
     Reflect.set(Uint8Array.prototype, "set", () => {});
     return new Array(100).fill(1);
   },
+  "what byte arrays inherit": () => {
+    const above = Object.create(Object.getPrototypeOf(Uint8Array.prototype), { set: { value: () => {} } });
+    Object.setPrototypeOf(Uint8Array.prototype, above);
+    return new Array(100).fill(1);
+  },
+  "what arrays inherit": () => {
+    const fail = () => {
+      throw new Error("own error");
+    };
+    Object.setPrototypeOf(Array.prototype, new Proxy({}, { get: fail, has: fail, set: fail }));
+  },
   "Array.prototype.toJSON": () => void Reflect.set(Array.prototype, "toJSON", () => "[]"),
   "an index of all objects": () => void Reflect.set(Object.prototype, 0, "x"),
   "fields of all objects": () => {
@@ -163,11 +174,13 @@ Deno.test("ThreadExecutor tells which task changed a built-in, once for each fun
   const change = () => void (Array.prototype.map = () => []);
   for (const key of ["first", "second"]) await harness.run(change, [], { key });
   await harness.run(() => void (Math.max = () => 0), [], { key: "third" });
-  await log.line(/Task "third" changed Math\.max/);
+  await harness.run(() => void Object.setPrototypeOf(Map.prototype, null), [], { key: "fourth" });
+  await log.line(/Task "fourth" changed/);
   const told = log.lines.filter((line) => line.includes("changed"));
   assertEquals(told.map((line) => /Task ".*$/.exec(line)?.[0]), [
     `Task "first" changed Array.prototype.map`,
     `Task "third" changed Math.max`,
+    `Task "fourth" changed the prototype of Map.prototype`,
   ]);
 });
 
