@@ -14,6 +14,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { parentPort, Worker as NodeThread } from "node:worker_threads";
 import { codeOf, DistributedError, messageOf } from "./errors.ts";
 import { connectNode, type SocketPlace, type TcpConn } from "./node_conn.ts";
+import { PageSize } from "./page_size.ts";
 
 /** What a program can be allowed to do. */
 export type Permission =
@@ -134,29 +135,7 @@ export interface Runtime {
 /** Signals that programs of this package listen to. */
 export type ProgramSignal = "SIGINT" | "SIGTERM" | "SIGBREAK" | "SIGHUP";
 
-const LARGE_PAGE_BYTES = 2 * 2 ** 20;
-
-/**
- * Whether new memory comes in large pages, which cost less than to fill them once more. It writes a zero, and
- * sees how much the process grows: the settings of the system can't be read without further permissions.
- *
- * @param residentBytes Measures the memory of the process.
- */
-export function hasLargePages(memory: Uint8Array, residentBytes: () => number): boolean {
-  if (memory.length < LARGE_PAGE_BYTES) return false;
-  const before = residentBytes();
-  memory[memory.length >>> 1] = 0;
-  return residentBytes() - before > LARGE_PAGE_BYTES / 2;
-}
-
-/** Returns the first byte of each 2 MiB. If pages are large, to write these bytes faults all of them in. */
-export function bytesOfLargePages(memory: Uint8Array): Uint8Array[] {
-  const length = Math.ceil(memory.length / LARGE_PAGE_BYTES);
-  return Array.from({ length }, (_, i) => memory.subarray(i * LARGE_PAGE_BYTES, i * LARGE_PAGE_BYTES + 1));
-}
-
-/** Whether this process was seen to get large pages. Each look faults one in, in the thread that looks. */
-let getsLargePages = false;
+const pageSize = new PageSize(() => Deno.memoryUsage().rss);
 
 /** Codes of errors at paths that lead to no file. */
 const NO_FILE: readonly string[] = ["ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"];
@@ -212,9 +191,8 @@ const DENO: Runtime = {
     const path = "/dev/zero";
     const gains = Deno.build.os === "linux" && navigator.hardwareConcurrency > 1;
     if (!gains || !DENO.may({ name: "read", path })) return;
-    getsLargePages ||= hasLargePages(memory, () => Deno.memoryUsage().rss);
     using zeros = Deno.openSync(path); // reads of one file would wait for each other
-    for (const part of getsLargePages ? bytesOfLargePages(memory) : [memory]) await zeros.read(part);
+    for (const part of pageSize.partsToWrite(memory)) await zeros.read(part);
   },
   connect: ({ hostname, port }, signal) =>
     Deno.connect({ hostname, port, ...signal !== undefined && { signal } }),

@@ -22,7 +22,7 @@ import {
   overLinks,
   smaller,
 } from "./judge.ts";
-import { type BareCluster, bareCluster, bareGather, cipherSpeed } from "./limits.ts";
+import { type BareCluster, bareCluster, bareGather, cipherSpeed } from "./bare.ts";
 
 /** Workloads that each row needs. */
 const NEEDS: Readonly<Record<string, readonly string[]>> = {
@@ -30,6 +30,9 @@ const NEEDS: Readonly<Record<string, readonly string[]>> = {
   "rpc": ["rpc"],
   "bulk": ["gatherBulk", "workerToWorker"],
 };
+
+/** Tasks of a bare cluster before those that count. Ours has run more, in graphs. */
+const BARE_WARM_UP = 3000;
 
 /** What a program that scatters and gathers took. */
 interface Scattered {
@@ -101,23 +104,29 @@ function comparisonOf({ isQuick, rounds, wanted, fillsTables, python, certificat
 
 /** One task, calls, large values and starts, beside Dask's and beside bare links. */
 export function calls(setting: Setting): Rows {
-  const { certificates } = setting;
+  const { certificates, wanted } = setting;
   const comparison = comparisonOf(setting);
   const scatterBytes = setting.isQuick ? 32e6 : 1e9;
   const more: More[] = [];
-  const bare = { clusters: [] as BareCluster[], gathers: [] as number[] };
+  // They are settled. A failure is for their own rows alone.
+  const bareClusters: Promise<BareCluster>[] = [];
+  const bareGathers: Promise<number>[] = [];
+  const measureBare = async () => {
+    if (wanted.has("one-task") || wanted.has("start")) {
+      bareClusters.push(bareCluster(certificates, comparison.sizes.deno.submits, BARE_WARM_UP));
+      await Promise.allSettled(bareClusters);
+    }
+    if (wanted.has("scatter")) bareGathers.push(bareGather(certificates, scatterBytes));
+    await Promise.allSettled(bareGathers);
+  };
   const compared = once(async () => {
     const runs = await compare({
       ...comparison,
       more: async (cluster, kind, protocol) => {
-        const scattered = setting.wanted.has("scatter")
-          ? scatterBothWays(cluster, kind, scatterBytes)
-          : undefined;
+        const scattered = wanted.has("scatter") ? scatterBothWays(cluster, kind, scatterBytes) : undefined;
         await Promise.allSettled([scattered]);
         more.push({ kind, protocol, startSeconds: cluster.startSeconds, scattered });
-        if (kind !== "deno" || protocol !== "tls") return; // once in each round
-        bare.clusters.push(await bareCluster(certificates, comparison.sizes.deno.submits));
-        if (scattered !== undefined) bare.gathers.push(await bareGather(certificates, scatterBytes));
+        if (kind === "deno" && protocol === "tls") await measureBare(); // once in each round
       },
     });
     if (setting.writes && setting.fillsTables) await writeComparison(runs, comparison, setting.loadBefore);
@@ -136,6 +145,7 @@ export function calls(setting: Setting): Rows {
     "one-task": async () => {
       const ms = await milliseconds();
       const { deno, python } = comparison.sizes;
+      const clusters = await Promise.all(bareClusters);
       return ([["median", 0.5, 20], ["p99", 0.99, 10]] as const).flatMap(([name, at, times]) => {
         const dask = (link: Protocol) => ms("python", link, "latency", at);
         const line = {
@@ -145,7 +155,7 @@ export function calls(setting: Setting): Rows {
             smaller(ms("deno", link, "latency", at), dask(link), "ms", 1 / times)
           ),
         };
-        const bareMs = 1000 * quantile(bare.clusters.map(({ tasks }) => quantile(tasks, at)));
+        const bareMs = 1000 * quantile(clusters.map(({ tasks }) => quantile(tasks, at)));
         return [
           line,
           bareLine(`one byte on the same way, ${name}`, leftOver(bareMs, dask("tls"), "ms", 1 / times)),
@@ -188,6 +198,7 @@ export function calls(setting: Setting): Rows {
 
     "start": async () => {
       await compared();
+      const clusters = await Promise.all(bareClusters);
       const whats = [
         ["scheduler", "until it listens", "a process that listens"],
         ["worker", "with nanny, until it is registered", "two processes, a thread and a link"],
@@ -200,7 +211,7 @@ export function calls(setting: Setting): Rows {
           target: "≤ 1/5 of Dask's",
           readings: overLinks((link) => smaller(seconds("deno", link), seconds("python", link), "s", 1 / 5)),
         };
-        const bareSeconds = quantile(bare.clusters.map((one) => one[role]));
+        const bareSeconds = quantile(clusters.map((one) => one[role]));
         return [line, bareLine(parts, leftOver(bareSeconds, seconds("python", "tls"), "s", 1 / 5))];
       });
     },
@@ -210,7 +221,7 @@ export function calls(setting: Setting): Rows {
       const all = await Promise.all(more.map(async (one) => ({ ...one, scattered: await one.scattered })));
       return scatterLines(
         scatterBytes,
-        { link: scatterBytes / quantile(bare.gathers), cipher: await cipherSpeed() },
+        { link: scatterBytes / quantile(await Promise.all(bareGathers)), cipher: await cipherSpeed() },
         (kind, link, value, pages = "usual") =>
           quantile(
             all.flatMap(({ scattered, ...one }) =>

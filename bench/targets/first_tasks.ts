@@ -10,7 +10,7 @@ import { bullmq, findRedis, installForNode, type Measured, onCluster } from "../
 import { quantile } from "../report.ts";
 import { overBoth, type Rows, type Setting } from "./family.ts";
 import { bareLine, leftOver, type Line, overLinks, smaller } from "./judge.ts";
-import { bareFirstResult } from "./limits.ts";
+import { bareFirstResult } from "./bare.ts";
 
 async function besideBullmq({ rounds, certificates }: Setting): Promise<Line[]> {
   const target = "below BullMQ's with Redis, which encrypts nothing";

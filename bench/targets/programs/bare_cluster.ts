@@ -44,7 +44,7 @@ async function scheduler(nworkers: number): Promise<number> {
       } else {
         const worker = await complete.promise;
         link.on("data", (task: Uint8Array) => worker.write(task));
-        worker.on("data", (result: Uint8Array) => link.write(result));
+        worker.on("data", (result: Uint8Array) => link.write(result)).on("close", () => link.destroy());
       }
       link.write(greeting);
     }));
@@ -83,7 +83,7 @@ async function client(port: number, tasks: number): Promise<number[]> {
   await ask(link, CLIENT);
   const seconds: number[] = [];
   while (seconds.length < tasks) {
-    const task = 1 + seconds.length % 200;
+    const task = 1 + seconds.length % 200; // not 0, and below the greetings
     const start = performance.now();
     if (await ask(link, task) !== task + 1) throw new Error("Wrong result of a task");
     seconds.push((performance.now() - start) / 1000);
@@ -100,11 +100,13 @@ if (role === "scheduler") {
 } else if (role === "client") {
   (await links()).print(JSON.stringify(await client(Number(portText), Number(tasksText))));
   Deno.exit(0);
-} else {
+} else if (role === "local") {
   const workers = [startWorker(), startWorker()];
   const port = await scheduler(workers.length);
   await Promise.all(workers.map((tell) => tell(port)));
   await client(port, 1);
   (await links()).print("result");
   Deno.exit(0);
+} else {
+  throw new Error(`There is no role "${role}"`);
 }

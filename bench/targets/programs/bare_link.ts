@@ -25,10 +25,10 @@ export function listen(folder: string, onLink: (link: TLSSocket) => void): Promi
   );
 }
 
-/** Connects with the client's certificate of `folder`. The process ends with this link. */
+/** Connects with the client's certificate of `folder`. The process fails if the link ends. */
 export function dial(folder: string, port: number, more: ConnectionOptions = {}): Promise<TLSSocket> {
   const to = { host: "127.0.0.1", port, checkServerIdentity: () => undefined };
   const link = connect({ ...to, ...filesOf(folder, "client"), ...more }).setNoDelay(true);
-  link.on("error", () => {}).on("close", () => Deno.exit(0));
+  link.on("close", () => Deno.exit(1)); // an error is thrown before that
   return new Promise((resolve) => link.once("secureConnect", () => resolve(link)));
 }

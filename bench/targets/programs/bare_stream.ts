@@ -1,6 +1,6 @@
 /**
- * Bytes over one link of `node:tls`, without this package. They are decrypted straight into new memory, as
- * those of a large result have to be.
+ * Bytes over one link of `node:tls`, without this package. The socket writes them straight into new memory of
+ * the usual pages, as a client needs them. `limits_program.ts` copies them, into large pages.
  *
  * `bare_stream.ts FOLDER BYTES` sends them on the port that it prints; with that port as a third argument it
  * takes them, and prints the seconds.
@@ -50,7 +50,7 @@ async function take(port: number): Promise<void> {
   const seconds = (performance.now() - start) / 1000;
   if (value[0] !== 7 || value[nbytes - 1] !== 7) throw new Error("Other bytes came");
   print(JSON.stringify(seconds));
-  link.destroy();
+  Deno.exit(0);
 }
 
 await (portText === undefined ? send() : take(Number(portText)));

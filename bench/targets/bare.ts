@@ -1,6 +1,6 @@
 /**
- * What Deno and this machine take for a row without this package, over `tls`. It shows how much of a missed
- * target any code could gain.
+ * What a row takes over `tls` in plain programs without this package. It shows how much of a missed target is
+ * Deno's and the machine's. The bare echo and stream that targets name are those of `../limits_program.ts`.
  *
  * @module
  */
@@ -30,19 +30,20 @@ async function started(stack: AsyncDisposableStack, command: readonly [string, .
   return { said, seconds: (performance.now() - start) / 1000 };
 }
 
-/** Starts such a cluster, and runs tasks on it. */
-export async function bareCluster({ folder }: Certificates, tasks: number): Promise<BareCluster> {
+/** Starts such a cluster, and runs tasks on it: first `warmUp` that are left out, for V8 to compile. */
+export async function bareCluster(
+  { folder }: Certificates,
+  tasks: number,
+  warmUp: number,
+): Promise<BareCluster> {
   const role = (name: string, ...args: readonly (string | number)[]) =>
     commandOf("bare_cluster.ts", name, folder, ...args);
   await using nannies = new AsyncDisposableStack();
   await using schedulers = new AsyncDisposableStack(); // ends first: a worker ends with its link
   const scheduler = await started(schedulers, role("scheduler"), /^port (\d+)\n/m);
   const worker = await started(nannies, role("nanny", scheduler.said), /^registered\n/m);
-  return {
-    scheduler: scheduler.seconds,
-    worker: worker.seconds,
-    tasks: await printedBy({ command: role("client", scheduler.said, tasks) }),
-  };
+  const all = await printedBy<number[]>({ command: role("client", scheduler.said, warmUp + tasks) });
+  return { scheduler: scheduler.seconds, worker: worker.seconds, tasks: all.slice(warmUp) };
 }
 
 /** Returns the seconds from the start of a program with such a cluster of two workers to its first result. */
