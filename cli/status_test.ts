@@ -48,6 +48,7 @@ Deno.test("status shows what waits for a worker, and why", async () => {
   await using cluster = await startCluster({ nWorkers: 0 });
   const { client, scheduler, security } = cluster;
   const futures = client.with({ workers: ["typo"] }).map((x: number) => x, [1, 2]);
+  for (const future of futures) await client.story(future); // other questions can overtake the tasks
   const { waiting } = await client.schedulerInfo();
   assertEquals(waiting, [{ reason: "there is no worker for TypeScript", tasks: 2, graphs: 0 }]);
   const text = statusText(await fetchStatus(await question(scheduler.address, security)));
