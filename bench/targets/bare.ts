@@ -6,6 +6,7 @@
  */
 
 import { rolePermissions, runToEnd, TestProcess } from "../../testing/processes.ts";
+import { say } from "../../tools/run.ts";
 import { type Certificates, printedBy } from "../clusters.ts";
 
 /** Seconds of a cluster that has the processes, threads and links of ours, and does no work. */
@@ -16,6 +17,16 @@ export interface BareCluster {
   readonly worker: number;
   /** Each of its tasks, one after the other. */
   readonly tasks: readonly number[];
+}
+
+/** Returns a list of one measurement, or prints why it is empty. The other lines of its row still count. */
+export async function unlessFailed<T>(measurement: Promise<T>): Promise<T[]> {
+  try {
+    return [await measurement];
+  } catch (error) {
+    say(Deno.inspect(error));
+    return [];
+  }
 }
 
 function commandOf(program: string, ...args: readonly (string | number)[]): readonly [string, ...string[]] {
@@ -60,10 +71,7 @@ export async function bareGather({ folder }: Certificates, nbytes: number): Prom
   return await printedBy({ command: [...command, port] });
 }
 
-/**
- * Returns the bytes that one core encrypts in a second, with the cipher and the records of our links. `NaN`
- * without an `openssl` that tells it.
- */
+/** Returns the bytes that one core encrypts in a second, with the cipher and the records of our links. */
 export async function cipherSpeed(): Promise<number> {
   const command = [
     "openssl",
@@ -76,6 +84,8 @@ export async function cipherSpeed(): Promise<number> {
     "-evp",
     "aes-256-gcm",
   ] as const;
-  const { stdout } = await runToEnd({ command }).catch(() => ({ stdout: "" }));
-  return Number(stdout.match(/^\+F:\d+:[^:]+:([\d.]+)$/m)?.[1]);
+  const { stdout, stderr } = await runToEnd({ command });
+  const speed = stdout.match(/^\+F:\d+:[^:]+:([\d.]+)$/m)?.[1];
+  if (speed === undefined) throw new Error(`"${command.join(" ")}" told no speed:\n${stdout}${stderr}`);
+  return Number(speed);
 }

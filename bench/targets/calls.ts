@@ -17,12 +17,12 @@ import {
   either,
   faster,
   figure,
-  leftOver,
   type Line,
   overLinks,
+  partOfDask,
   smaller,
 } from "./judge.ts";
-import { type BareCluster, bareCluster, bareGather, cipherSpeed } from "./bare.ts";
+import { type BareCluster, bareCluster, bareGather, cipherSpeed, unlessFailed } from "./bare.ts";
 
 /** Workloads that each row needs. */
 const NEEDS: Readonly<Record<string, readonly string[]>> = {
@@ -108,16 +108,16 @@ export function calls(setting: Setting): Rows {
   const comparison = comparisonOf(setting);
   const scatterBytes = setting.isQuick ? 32e6 : 1e9;
   const more: More[] = [];
-  // They are settled. A failure is for their own rows alone.
-  const bareClusters: Promise<BareCluster>[] = [];
-  const bareGathers: Promise<number>[] = [];
+  const bareClusters: BareCluster[] = [];
+  const bareGathers: number[] = [];
   const measureBare = async () => {
     if (wanted.has("one-task") || wanted.has("start")) {
-      bareClusters.push(bareCluster(certificates, comparison.sizes.deno.submits, BARE_WARM_UP));
-      await Promise.allSettled(bareClusters);
+      const { submits } = comparison.sizes.deno;
+      bareClusters.push(...await unlessFailed(bareCluster(certificates, submits, BARE_WARM_UP)));
     }
-    if (wanted.has("scatter")) bareGathers.push(bareGather(certificates, scatterBytes));
-    await Promise.allSettled(bareGathers);
+    if (wanted.has("scatter")) {
+      bareGathers.push(...await unlessFailed(bareGather(certificates, scatterBytes)));
+    }
   };
   const compared = once(async () => {
     const runs = await compare({
@@ -145,22 +145,18 @@ export function calls(setting: Setting): Rows {
     "one-task": async () => {
       const ms = await milliseconds();
       const { deno, python } = comparison.sizes;
-      const clusters = await Promise.all(bareClusters);
-      return ([["median", 0.5, 20], ["p99", 0.99, 10]] as const).flatMap(([name, at, times]) => {
-        const dask = (link: Protocol) => ms("python", link, "latency", at);
-        const line = {
+      return ([["median", 0.5, 20], ["p99", 0.99, 10]] as const).flatMap(([name, at, times]) =>
+        partOfDask({
           what: `submit → result, ${name} of ${deno.submits} (Dask: ${python.submits})`,
-          target: `≤ 1/${times} of Dask's`,
-          readings: overLinks((link) =>
-            smaller(ms("deno", link, "latency", at), dask(link), "ms", 1 / times)
-          ),
-        };
-        const bareMs = 1000 * quantile(clusters.map(({ tasks }) => quantile(tasks, at)));
-        return [
-          line,
-          bareLine(`one byte on the same way, ${name}`, leftOver(bareMs, dask("tls"), "ms", 1 / times)),
-        ];
-      });
+          times,
+          unit: "ms",
+          timeOf: (kind, link) => ms(kind, link, "latency", at),
+          bare: [
+            `one byte on the same way, ${name}`,
+            1000 * quantile(bareClusters.map(({ tasks }) => quantile(tasks, at))),
+          ],
+        })
+      );
     },
 
     "rpc": async () => {
@@ -198,22 +194,19 @@ export function calls(setting: Setting): Rows {
 
     "start": async () => {
       await compared();
-      const clusters = await Promise.all(bareClusters);
       const whats = [
         ["scheduler", "until it listens", "a process that listens"],
         ["worker", "with nanny, until it is registered", "two processes, a thread and a link"],
       ] as const;
-      return whats.flatMap(([role, until, parts]) => {
-        const seconds = (kind: Kind, link: Protocol) =>
-          quantile(moreOf(kind, link).flatMap((one) => one.startSeconds[role]));
-        const line = {
+      return whats.flatMap(([role, until, parts]) =>
+        partOfDask({
           what: `a ${role} ${until}`,
-          target: "≤ 1/5 of Dask's",
-          readings: overLinks((link) => smaller(seconds("deno", link), seconds("python", link), "s", 1 / 5)),
-        };
-        const bareSeconds = quantile(clusters.map((one) => one[role]));
-        return [line, bareLine(parts, leftOver(bareSeconds, seconds("python", "tls"), "s", 1 / 5))];
-      });
+          times: 5,
+          unit: "s",
+          timeOf: (kind, link) => quantile(moreOf(kind, link).flatMap((one) => one.startSeconds[role])),
+          bare: [parts, quantile(bareClusters.map((one) => one[role]))],
+        })
+      );
     },
 
     "scatter": async () => {
@@ -221,7 +214,7 @@ export function calls(setting: Setting): Rows {
       const all = await Promise.all(more.map(async (one) => ({ ...one, scattered: await one.scattered })));
       return scatterLines(
         scatterBytes,
-        { link: scatterBytes / quantile(await Promise.all(bareGathers)), cipher: await cipherSpeed() },
+        { link: scatterBytes / quantile(bareGathers), cipher: quantile(await unlessFailed(cipherSpeed())) },
         (kind, link, value, pages = "usual") =>
           quantile(
             all.flatMap(({ scattered, ...one }) =>
@@ -241,12 +234,11 @@ function scatterLines(
   bare: Readonly<Record<"link" | "cipher", number>>,
   median: (kind: Kind, link: Protocol, value: (one: Scattered) => number, pages?: Pages) => number,
 ): Line[] {
-  const besideDask = (link: Protocol, step: "scatter" | "gather", pages?: Pages) => {
-    const rate = (kind: Kind) => nbytes / 1e6 / median(kind, link, (one) => one[step], pages);
-    return faster(rate("deno"), rate("python"), "MB/s", 1);
-  };
-  const besideGather = (speed: number) =>
-    faster(speed / 1e6, nbytes / 1e6 / median("python", "tls", ({ gather }) => gather), "MB/s", 1);
+  const rate = (kind: Kind, link: Protocol, step: "scatter" | "gather", pages?: Pages) =>
+    nbytes / 1e6 / median(kind, link, (one) => one[step], pages);
+  const besideDask = (link: Protocol, step: "scatter" | "gather", pages?: Pages) =>
+    faster(rate("deno", link, step, pages), rate("python", link, step), "MB/s", 1);
+  const besideGather = (speed: number) => faster(speed / 1e6, rate("python", "tls", "gather"), "MB/s", 1);
   return [
     ...(["scatter", "gather"] as const).map((step) => ({
       what: `${step} of ${figure(nbytes / 1e6)} MB of floats in one array`,

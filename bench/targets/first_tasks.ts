@@ -9,8 +9,8 @@ import type { Kind, Protocol } from "../clusters.ts";
 import { bullmq, findRedis, installForNode, type Measured, onCluster } from "../peers.ts";
 import { quantile } from "../report.ts";
 import { overBoth, type Rows, type Setting } from "./family.ts";
-import { bareLine, leftOver, type Line, overLinks, smaller } from "./judge.ts";
-import { bareFirstResult } from "./bare.ts";
+import { type Line, overLinks, partOfDask, smaller } from "./judge.ts";
+import { bareFirstResult, unlessFailed } from "./bare.ts";
 
 async function besideBullmq({ rounds, certificates }: Setting): Promise<Line[]> {
   const target = "below BullMQ's with Redis, which encrypts nothing";
@@ -50,24 +50,19 @@ async function firstResult(kind: Kind, protocol: Protocol, python: string): Prom
 async function localCluster({ rounds, python, certificates }: Setting): Promise<Line[]> {
   const bare: number[] = [];
   const all = await overBoth(rounds, async (protocol) => {
-    if (protocol === "tls") bare.push(await bareFirstResult(certificates));
+    if (protocol === "tls") bare.push(...await unlessFailed(bareFirstResult(certificates)));
     return {
       deno: await firstResult("deno", protocol, python),
       python: await firstResult("python", protocol, python),
     };
   });
-  const seconds = (kind: Kind, link: Protocol) => quantile(all[link].map((one) => one[kind]));
-  return [
-    {
-      what: "from the start of a program to the first result, two workers in processes",
-      target: "≤ 1/5 of Dask's",
-      readings: overLinks((link) => smaller(seconds("deno", link), seconds("python", link), "s", 1 / 5)),
-    },
-    bareLine(
-      "the same processes, threads and links",
-      leftOver(quantile(bare), seconds("python", "tls"), "s", 1 / 5),
-    ),
-  ];
+  return partOfDask({
+    what: "from the start of a program to the first result, two workers in processes",
+    times: 5,
+    unit: "s",
+    timeOf: (kind, link) => quantile(all[link].map((one) => one[kind])),
+    bare: ["the same processes, threads and links", quantile(bare)],
+  });
 }
 
 /** The first result of a `LocalCluster` beside Dask's, and the first tasks beside BullMQ's. */

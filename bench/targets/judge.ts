@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Protocol } from "../clusters.ts";
+import type { Kind, Protocol } from "../clusters.ts";
 
 /** One measurement beside its target. */
 export interface Reading {
@@ -79,14 +79,40 @@ export function overLinks(
 
 /** Returns a line without a target, for what was measured over `tls` without this package. */
 export function bareLine(what: string, { value, text }: Reading): Line {
-  return { what: `without this package: ${what}`, target: "none", readings: [{ value, text, link: "tls" }] };
+  const readings = Number.isFinite(value) ? [{ value, text, link: "tls" } as const] : "the run printed why";
+  return { what: `without this package: ${what}`, target: "none", readings };
 }
 
-/** As {@linkcode smaller}, for the time of a program that does no work. Tells what it leaves for work. */
-export function leftOver(bare: number, theirs: number, unit: string, most: number): Reading {
-  const { value, text } = smaller(bare, theirs, unit, most);
-  const left = most * theirs - bare;
-  return { value, text: `${text}, which leaves ${left > 0 ? `${figure(left)} ${unit}` : "nothing"}` };
+/** A time that should be a small part of Dask's. */
+export interface PartOfDask {
+  /** What is measured. */
+  readonly what: string;
+  /** How many times as long Dask should take. */
+  readonly times: number;
+  /** Unit of all times. */
+  readonly unit: string;
+  /** Returns the time of a package. */
+  readonly timeOf: (kind: Kind, link: Protocol) => number;
+  /** A program without this package that does no work, and its time. */
+  readonly bare: readonly [what: string, time: number];
+}
+
+/** Returns the line of such a target, and one that tells what it leaves beside the bare program. */
+export function partOfDask({ what, times, unit, timeOf, bare: [program, bare] }: PartOfDask): Line[] {
+  const read = (time: number, link: Protocol) => smaller(time, timeOf("python", link), unit, 1 / times);
+  const { value, text } = read(bare, "tls");
+  const left = timeOf("python", "tls") / times - bare;
+  return [
+    {
+      what,
+      target: `≤ 1/${times} of Dask's`,
+      readings: overLinks((link) => read(timeOf("deno", link), link)),
+    },
+    bareLine(program, {
+      value,
+      text: `${text}, which leaves ${left > 0 ? `${figure(left)} ${unit}` : "nothing"}`,
+    }),
+  ];
 }
 
 /** Says whether a line's target is reached. */

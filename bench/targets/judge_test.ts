@@ -4,10 +4,10 @@ import {
   bareLine,
   either,
   faster,
-  leftOver,
   type Line,
   markdownOf,
   overLinks,
+  partOfDask,
   sectionOf,
   smaller,
   tableOf,
@@ -39,9 +39,19 @@ Deno.test("either is reached if one of its two readings is", () => {
   assertEquals(reached.map(({ isReached }) => isReached), [true, true, false]);
 });
 
-Deno.test("leftOver tells what a target leaves beside a bare program, and bareLine never counts as reached", () => {
-  assertEquals(leftOver(0.4, 10, "ms", 1 / 20).text, "1/25 (0.4 against 10 ms), which leaves 0.1 ms");
-  assertEquals(leftOver(0.6, 10, "ms", 1 / 20).text, "1/16.7 (0.6 against 10 ms), which leaves nothing");
+Deno.test("partOfDask judges a time, and tells what its target leaves beside a bare program", () => {
+  const timeOf = (kind: string, link: string) => kind === "python" ? 10 : link === "tls" ? 0.5 : 1;
+  const table = (bare: number) =>
+    partOfDask({ what: "a task", times: 20, unit: "ms", timeOf, bare: ["a byte", bare] })
+      .map((line) => markdownOf("a", line));
+  const own = "| `a`: a task | ≤ 1/20 of Dask's | 1/20 (0.5 against 10 ms); 1/10 (1 against 10 ms) | yes |";
+  const bare = (rest: string) => `| \`a\`: without this package: a byte | none | ${rest} |`;
+  assertEquals(table(0.4), [own, bare("1/25 (0.4 against 10 ms), which leaves 0.1 ms; tls only | reported")]);
+  assertEquals(table(0.6)[1], bare("1/16.7 (0.6 against 10 ms), which leaves nothing; tls only | reported"));
+  assertEquals(table(NaN), [own, bare("the run printed why | not measured")]);
+});
+
+Deno.test("bareLine never counts as reached", () => {
   assertEquals(verdictOf(bareLine("a link", faster(2, 1, "MB/s", 1))), "reported");
 });
 
