@@ -8,7 +8,8 @@
  * @module
  */
 
-import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/node.ts";
+import { resolveVariables } from "../../internal/syntax/free_variables.ts";
+import { asNode, childrenOf, nodesIn, nodesOf, type SyntaxNode } from "../../internal/syntax/node.ts";
 
 /** Names by which code can reach built-ins to change them, or change them for it. */
 const DOORS: ReadonlySet<string> = new Set([
@@ -19,8 +20,21 @@ const DOORS: ReadonlySet<string> = new Set([
 /** Functions of `Object` that only read, or make something new. */
 const READERS: ReadonlySet<string> = new Set(["entries", "fromEntries", "hasOwn", "is", "keys", "values"]);
 
-/** Whether a function changes its own variables alone, and calls nothing that could change built-ins. */
-export function isHarmless(node: SyntaxNode): boolean {
+/**
+ * Whether a function changes only its own variables and what it has made for them, and calls nothing that
+ * could change built-ins.
+ */
+export function isHarmless(fn: SyntaxNode): boolean {
+  let made: ReadonlySet<unknown> | undefined; // looked for at the first write to a property
+  const isOwn = (target: SyntaxNode | undefined) =>
+    target?.type === "MemberExpression"
+      ? (made ??= namesOfMade(fn)).has(target["object"])
+      : target?.type === "Identifier" || target?.type === "VariableDeclaration";
+  return isHarmlessPart(fn, isOwn);
+}
+
+/** @param isOwn Whether the function may write to a place. */
+function isHarmlessPart(node: SyntaxNode, isOwn: (target: SyntaxNode | undefined) => boolean): boolean {
   switch (node.type) {
     case "Identifier":
       return !DOORS.has(String(node["name"]));
@@ -46,7 +60,7 @@ export function isHarmless(node: SyntaxNode): boolean {
     case "ImportExpression":
       return false;
   }
-  return childrenOf(node).every(isHarmless);
+  return childrenOf(node).every((child) => isHarmlessPart(child, isOwn));
 }
 
 /** `Object.keys` and the like. */
@@ -55,7 +69,21 @@ function isReader(node: SyntaxNode): boolean {
     READERS.has(String(asNode(node["property"])?.["name"]));
 }
 
-/** Whether what is written to is a variable. */
-function isOwn(target: SyntaxNode | undefined): boolean {
-  return target?.type === "Identifier" || target?.type === "VariableDeclaration";
+/**
+ * Returns the uses of constants that begin as a new object, as in `const counts = {}`. Objects inside them
+ * don't count, unlike in `new_objects.ts`: for some words, `counts[word]` is an inherited built-in.
+ */
+function namesOfMade(fn: SyntaxNode): ReadonlySet<unknown> {
+  const variables: ReadonlyMap<unknown, string> = resolveVariables(fn);
+  const isNew = (value: SyntaxNode | undefined) =>
+    value?.type === "NewExpression"
+      ? asNode(value["callee"])?.type === "Identifier" && !variables.has(value["callee"]) // a built-in class
+      : value?.type === "ArrayExpression" || value?.type === "ObjectExpression";
+  const constants = nodesIn(fn).flatMap((node) =>
+    node["kind"] === "const" ? nodesOf(node["declarations"]) : []
+  );
+  const made = new Set(
+    constants.filter((one) => isNew(asNode(one["init"]))).map(({ id }) => variables.get(id)),
+  );
+  return new Set(variables.keys().filter((name) => made.has(variables.get(name))));
 }

@@ -19,6 +19,16 @@ Deno.test("isHarmless is true for functions that write to their own variables al
   ) assertEquals(verdict(source), true, source);
 });
 
+Deno.test("isHarmless is true for functions that fill a new array or object in a constant", () => {
+  for (
+    const source of [
+      "(x) => { const y = new Float64Array(x.length); for (let i = 0; i < x.length; i++) y[i] = 2 * x[i]; return y; }",
+      "(words) => { const counts = {}; words.forEach((word) => counts[word] = (counts[word] ?? 0) + 1); return counts; }",
+      "(xs) => { const bins = [0, 0], all = { n: 0 }; for (const x of xs) bins[x % 2]++, all.n += 1; return bins; }",
+    ]
+  ) assertEquals(verdict(source), true, source);
+});
+
 Deno.test("isHarmless is false for whatever could change a built-in", () => {
   for (
     const source of [
@@ -38,6 +48,17 @@ Deno.test("isHarmless is false for whatever could change a built-in", () => {
       "() => eval('0')",
       "async () => await import('https://example.com/patch.js')",
       "() => { globalThis.Map = null; }",
+      "() => { const all = Math; all.max = 1; }",
+      "() => { let all = {}; all = Math; all.max = 1; }",
+      "() => { const [all] = [Math]; all.max = 1; }",
+      "() => { const all = {}; [Math].forEach((all) => all.max = 1); }",
+      "() => { { const Math = {}; } Math.max = 1; }",
+      "() => { const all = { Math }; all.Math.max = 1; }",
+      "() => { const all = new function () { return Math; }(); all.max = 1; }",
+      "() => { function Set() { return Math; } const all = new Set(); all.max = 1; }",
+      // With the word "constructor", these write to `Object`.
+      "(word, page) => { const index = {}; (index[word] ??= {})[page] = 1; }",
+      "(word, page) => { const index = {}; const pages = index[word] ??= {}; pages[page] = 1; }",
     ]
   ) assertEquals(verdict(source), false, source);
 });

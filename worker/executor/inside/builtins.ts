@@ -84,7 +84,7 @@ export class Builtins {
     this.#isIntact = makeCheck(this.#owners, this.#slots, this.#watched);
   }
 
-  /** Whether nothing was changed since. Takes about 20 µs. */
+  /** Whether nothing was changed since. Takes 20 to 40 µs, and four times as long after a task. */
   isIntact(): boolean {
     return this.#isIntact();
   }

@@ -52,12 +52,12 @@ import { UsedInputs } from "./used_inputs.ts";
  * Maximum milliseconds that outcomes wait for others, and only before tasks that are expected to be shorter.
  */
 const BATCH_MS = 1;
-/** Built-ins are looked at in such intervals while tasks wait, which takes up to 3 % of the time. */
+/** Built-ins are looked at in such intervals while tasks wait, which takes up to 5 % of the time. */
 const INSPECTION_MS = 3;
 /**
  * As long after the last look for a task that comes alone. It takes 0.2 ms then, as nothing is in the CPU's
  * cache, and somebody waits for the result; so it is done when the thread is idle, if it ever is. Also the
- * interval while only harmless functions run.
+ * interval while only harmless functions run, and nothing between them.
  */
 const IDLE_INSPECTION_MS = 20;
 
@@ -145,6 +145,8 @@ export class TaskLoop<Large> {
   #isDoubtful = false;
   /** Whether a task ever ran here that may have left something behind, such as a timer. */
   #needsLoop = false;
+  /** Whether such a thing may have run since the last look. It can't within a turn. */
+  #mayLeftoversHaveRun = false;
   #flushTimer: ReturnType<typeof setTimeout> | undefined = undefined;
   #inspectionTimer: ReturnType<typeof setTimeout> | undefined = undefined;
   readonly #inputs = new UsedInputs(() => !this.#isDue && this.#awaited.size === 0 && this.#isInspected);
@@ -319,6 +321,7 @@ export class TaskLoop<Large> {
   #run(): void {
     if (this.#swept !== undefined) this.#noteRunner();
     this.#swept = undefined;
+    this.#mayLeftoversHaveRun = this.#needsLoop;
     const until = now() + TURN_MS;
     do this.#runQueue(); while (this.#waitForMore(until));
     if (this.#heldMs > 0) return this.#pause();
@@ -506,7 +509,7 @@ export class TaskLoop<Large> {
     this.#isInspected = false;
     const isDoubtful = job.fn?.isHarmless !== true;
     if (isDoubtful) this.#isDoubtful = true;
-    const interval = this.#isDoubtful || this.#needsLoop ? INSPECTION_MS : IDLE_INSPECTION_MS;
+    const interval = this.#isDoubtful || this.#mayLeftoversHaveRun ? INSPECTION_MS : IDLE_INSPECTION_MS;
     const isDue = (isDoubtful && (job.fn === undefined || job.fn.longest > INSPECTION_MS)) ||
       (job.start - this.#inspectedAt > interval && this.#next < this.#queue.length);
     if (isDue && this.#inspect(job)?.isRepaired === false) return;
@@ -568,7 +571,7 @@ export class TaskLoop<Large> {
   #inspect(job: Pick<Job, "key" | "hash"> | undefined): Change | undefined {
     this.#inspectedAt = now();
     this.#isInspected = true;
-    this.#isDoubtful = false;
+    this.#isDoubtful = this.#mayLeftoversHaveRun = false;
     const change = this.#parts.builtins.repair();
     if (change === undefined) return undefined;
     const who = job === undefined ? "A task" : `Task "${job.key}"`;
