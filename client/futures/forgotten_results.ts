@@ -16,8 +16,10 @@ const LARGE_BYTES = 2 ** 16;
 /** Growth in bytes and in results, below which nothing is collected. */
 const GROWTH_BYTES = 128 * 2 ** 20;
 const GROWTH_COUNT = 4;
+/** The same as a part of what was held. Garbage of the size of a large data set would not fit beside it. */
+const GROWTH_PART = 1 / 4;
 
-/** Collects garbage each time that the results of a client have doubled. */
+/** Collects garbage each time that the results of a client have grown by a quarter. */
 export class ForgottenResults {
   readonly #isWanted: (key: Key) => boolean;
   readonly #collector: Collector;
@@ -45,12 +47,12 @@ export class ForgottenResults {
   #check(): void {
     for (const key of this.#sizes.keys()) if (!this.#isWanted(key)) this.#sizes.delete(key);
     const held = { bytes: sum([...this.#sizes.values()], (bytes) => bytes), count: this.#sizes.size };
-    this.#bytesUntilCheck = Math.max(held.bytes, GROWTH_BYTES) / 8;
+    this.#bytesUntilCheck = Math.max(held.bytes * GROWTH_PART, GROWTH_BYTES) / 8;
     if (this.#collections !== this.#collector.count) this.#least = held;
     this.#collections = this.#collector.count;
     const bytes = Math.min(this.#least.bytes, held.bytes);
     const count = Math.min(this.#least.count, held.count);
-    const hasGrown = held.bytes - bytes >= Math.max(bytes, GROWTH_BYTES) &&
+    const hasGrown = held.bytes - bytes >= Math.max(bytes * GROWTH_PART, GROWTH_BYTES) &&
       held.count - count >= GROWTH_COUNT;
     this.#least = { bytes, count };
     if (hasGrown) this.#collector.request();

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { Key } from "../../messages/common.ts";
 import { runToEnd } from "../../testing/processes.ts";
 import { ForgottenResults } from "./forgotten_results.ts";
@@ -24,12 +24,29 @@ function collections(program: "keeps" | "drops" | "releases", mib: number, rests
   return rounds;
 }
 
-Deno.test("ForgottenResults collects when results have doubled, and never for a program that releases them", () => {
-  assertEquals(collections("keeps", 1000), [4, 11, 26]);
-  assertEquals(collections("keeps", 1000, 6), [6, 15, 34]);
-  assertEquals(collections("drops", 16), [8, 18, 28, 38]);
+Deno.test("ForgottenResults collects when results have grown by a quarter, and never for a program that releases them", () => {
+  assertEquals(collections("keeps", 1000), [4, 9, 14, 19, 25, 33]);
+  assertEquals(collections("keeps", 1000, 6), [6, 11, 16, 22, 29, 39]);
+  assertEquals(collections("drops", 16), [8, 17, 26, 35]);
   assertEquals(collections("drops", 1), []);
   assertEquals(collections("releases", 1000), []);
+});
+
+Deno.test("ForgottenResults lets a loop beside a large data set leave only a part of its size behind", () => {
+  let [count, oldest, most] = [0, 100, 0];
+  const results = new ForgottenResults((key) => Number(key) < 100 || Number(key) >= oldest, {
+    get count() {
+      return count;
+    },
+    request: () => void count++,
+  });
+  for (let key = 0; key < 500; key++) {
+    const before = count;
+    results.add(String(key) as Key, 8 * 2 ** 20);
+    most = Math.max(most, key - oldest);
+    if (count > before) oldest = Math.max(oldest, key);
+  }
+  assert(most <= 35, `${most} dropped results beside 100`);
 });
 
 Deno.test("ForgottenResults frees the earlier steps of a loop, though its program makes little garbage", async () => {
