@@ -479,7 +479,8 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
    * Returns `value` with every Future replaced by its result. It waits for all tasks, then sends one request
    * to each worker that holds results; or to the scheduler, if the cluster is far or workers are out of
    * reach. Futures can be in arrays, plain objects, Sets and the values of Maps; an iterator of Futures, also
-   * an asynchronous one, becomes an array.
+   * an asynchronous one, becomes an array. Each place gets a value of its own, unlike in Dask: a result that
+   * occurs a hundred times is fetched once, but decoded a hundred times.
    *
    * @throws {TaskError} If a task failed; the first one in order.
    * @throws {CancelledError} If a task was cancelled.

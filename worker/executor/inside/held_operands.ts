@@ -9,8 +9,6 @@ import { setTimeout } from "node:timers";
 import { freeDropped, noteDropped } from "../../../internal/shared_memory.ts";
 import type { OperandSize } from "./operand_size.ts";
 
-/** Smaller operands are decoded again sooner than garbage is collected. */
-const HELD_BYTES_MIN = 256 * 1024;
 /** An operand is released if no task took it for a whole period of this length. */
 const PERIOD_MS = 2000;
 
@@ -44,14 +42,13 @@ export class HeldOperands<Operand extends OperandSize = OperandSize> {
     return this.#nbytes;
   }
 
-  /** A task takes an operand that others took before. It is held if its size suits. */
+  /** Holds an operand that a task takes, and releases others for it. */
   use(operand: Operand): void {
-    if (operand.ownBytes < HELD_BYTES_MIN || operand.ownBytes > this.#most) return;
     this.hold(operand);
     this.makeRoom((other) => other === operand);
   }
 
-  /** Holds an operand that a task takes, whatever its size. */
+  /** Holds an operand that a task takes, and releases none. */
   hold(operand: Operand): void {
     if (!this.#held.delete(operand)) this.#nbytes += bytesOf(operand);
     this.#held.set(operand, true);

@@ -5,10 +5,10 @@ const MB = 1e6;
 const of = (own: number, lent = 0) => ({ ownBytes: own * MB, lentBytes: lent * MB });
 const [a, b, c] = [of(1), of(2), of(4)];
 
-Deno.test("HeldOperands releases the least recently used for room, and takes none that is tiny or too large", () => {
+Deno.test("HeldOperands releases the least recently used for room, and lets one have large lent arrays", () => {
   const held = new HeldOperands(6 * MB, () => {});
-  const used = [a, b, a, c, of(7), of(0.005, 1), of(1, 50), a];
-  assertEquals(used.map((one) => (held.use(one), held.nbytes / MB)), [1, 3, 3, 5, 5, 5, 51, 1]);
+  const used = [a, b, a, c, of(1, 50), a];
+  assertEquals(used.map((one) => (held.use(one), held.nbytes / MB)), [1, 3, 3, 5, 51, 1]);
 });
 
 Deno.test("HeldOperands releases what no task took for a period, and then sets no more timers", () => {

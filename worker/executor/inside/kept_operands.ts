@@ -16,10 +16,12 @@ import { REUSED_BYTES_MIN } from "./packing.ts";
 const KEPT_PART = 1 / 4;
 /** Part of the heap that all may take which are held. */
 const HELD_PART = 1 / 8;
+/** Less than this of a task's operands is decoded again sooner than garbage is collected. */
+const HELD_BYTES_MIN = 256 * 1024;
 /** Bytes of copied typed arrays that one may have, however little memory there is. */
 const COPIED_BYTES = 64 * 2 ** 20;
-/** Number of operands that are remembered. */
-const RECENT_MAX = 1024;
+/** Number of operands that are remembered. A task that takes more would find none of them. */
+const RECENT_MAX = 32_768;
 
 /** A task asks for an operand that others take, too. */
 export interface OperandRequest {
@@ -45,16 +47,26 @@ export class KeptOperands {
   readonly #recent = new Map<number, WeakRef<Kept> | "not to be kept">();
   readonly #most: number;
   readonly #mostCopied: number;
+  readonly #mostHeld: number;
   readonly #held: HeldOperands;
+  /** The latest task, and the own bytes of its operands so far. */
+  #latest: { readonly task: object; bytes: number } = { task: {}, bytes: 0 };
 
   /**
    * @param heapBytes Limit of the thread's heap.
    * @param garbageBytes Memory that it may use for what no running task needs.
+   * @param later Sets a timer.
    */
-  constructor(heapBytes: number, garbageBytes: number) {
+  constructor(heapBytes: number, garbageBytes: number, later?: (act: () => void, ms: number) => unknown) {
     this.#most = heapBytes * KEPT_PART;
     this.#mostCopied = Math.max(garbageBytes, COPIED_BYTES);
-    this.#held = new HeldOperands(Math.min(heapBytes * HELD_PART, garbageBytes));
+    this.#mostHeld = Math.min(heapBytes * HELD_PART, garbageBytes);
+    this.#held = new HeldOperands(this.#mostHeld, later);
+  }
+
+  /** Bytes of those that are held. */
+  get heldBytes(): number {
+    return this.#held.nbytes;
   }
 
   /** Leaves all to the next collection of garbage. */
@@ -72,7 +84,7 @@ export class KeptOperands {
     if (known !== undefined) {
       check?.(known.value);
       known.task = task;
-      this.#held.use(known);
+      this.#hold(known);
       return known.value;
     }
     const value = decode();
@@ -83,8 +95,17 @@ export class KeptOperands {
     }
     const kept: Kept = { ownBytes: size.ownBytes, lentBytes: size.lentBytes, value, task };
     this.#note(number, new WeakRef(kept));
-    if (seen !== undefined) this.#held.use(kept); // it was collected
+    if (seen !== undefined) this.#hold(kept); // it was collected
     return value;
+  }
+
+  /** Holds an operand by the size of all that its task takes: a table may come in many small parts. */
+  #hold(kept: Kept): void {
+    if (kept.task !== this.#latest.task) this.#latest = { task: kept.task, bytes: 0 };
+    const bytes = this.#latest.bytes + kept.ownBytes;
+    if (bytes > this.#mostHeld) return; // it would push out what the next task needs first
+    this.#latest.bytes = bytes;
+    if (bytes >= HELD_BYTES_MIN) this.#held.use(kept);
   }
 
   #suits({ ownBytes, copiedBytes }: Measured): boolean {
@@ -94,6 +115,8 @@ export class KeptOperands {
   #note(number: number, state: WeakRef<Kept> | "not to be kept"): void {
     this.#recent.delete(number);
     this.#recent.set(number, state);
-    if (this.#recent.size > RECENT_MAX) this.#recent.delete(this.#recent.keys().next().value as number);
+    if (this.#recent.size <= RECENT_MAX) return;
+    // Many at once: to find the oldest, a `Map` passes all that have left.
+    for (const oldest of this.#recent.keys().take(RECENT_MAX / 8)) this.#recent.delete(oldest);
   }
 }

@@ -15,10 +15,34 @@ Deno.test("KeptOperands keeps an operand while many others pass, and forgets tho
   const kept = new KeptOperands(Infinity, 0);
   const use = (number: number) => kept.get({ number, task: {}, decode: () => [TEXT] });
   const [table, other] = [use(1), use(2)];
-  for (let number = 3; number < 2000; number++) {
+  for (let number = 3; number < 50_000; number++) {
     assertEquals([use(number) === table, use(1) === table], [false, true]);
   }
   assertEquals(use(2) === other, false);
+});
+
+Deno.test("KeptOperands keeps all parts of a table that has thousands", () => {
+  const kept = new KeptOperands(Infinity, 0);
+  let decoded = 0;
+  for (const task of [{}, {}, {}]) {
+    for (let number = 0; number < 5000; number++) kept.get({ number, task, decode: () => [TEXT, decoded++] });
+  }
+  assertEquals(decoded, 5000);
+});
+
+Deno.test("KeptOperands holds the operands of a task if they are large together, as far as they fit", () => {
+  const heldOf = (parts: number, partBytes: number) => {
+    const kept = new KeptOperands(Infinity, 1e6, () => {});
+    const decode = () => "x".repeat(partBytes - 24);
+    return [{}, {}, {}].map((task) => {
+      for (let number = 0; number < parts; number++) kept.get({ number, task, decode });
+      return kept.heldBytes / partBytes;
+    });
+  };
+  assertEquals(heldOf(1, 300_000), [0, 1, 1]);
+  assertEquals(heldOf(20, 10_000), [0, 0, 0], "soon decoded again");
+  assertEquals(heldOf(80, 10_000), [0, 54, 54], "all but the first 256 KiB");
+  assertEquals(heldOf(500, 10_000), [0, 74, 74], "later parts don't push the first out");
 });
 
 Deno.test("KeptOperands gives a task different objects for operands with one payload", () => {

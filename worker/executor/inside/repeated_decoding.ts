@@ -7,12 +7,12 @@
 
 /** Milliseconds that are lost before a thread says so. */
 const LOST_MS_MAX = 2000;
-/** A decoding counts if it takes so many milliseconds, and this part of the task's time. */
+/** A task's operands count if they take so many milliseconds, and this part of its time. */
 const COUNTED_MS = 1;
 const COUNTED_PART = 1 / 4;
 /** Times that an operand is decoded before that counts. To share it takes about as long. */
 const FREE_TIMES = 3;
-/** Number of operands that are remembered. */
+/** Number of operands that are remembered, besides those of one task. */
 const RECENT_MAX = 64;
 
 /** What one function has lost in one thread. */
@@ -20,13 +20,23 @@ export class RepeatedDecoding {
   /** How often operands were decoded, by their numbers. */
   readonly #times = new Map<number, number>();
   #lostMs = 0;
+  /** The latest task, the number of its operands, and their milliseconds that don't count yet. */
+  #latest: { readonly task: object; operands: number; ms: number } = { task: {}, operands: 0, ms: 0 };
 
   /** Notes that an operand took `ms`, where a whole task takes `taskMs`. Returns true once: time to warn. */
-  note(number: number, ms: number, taskMs: number): boolean {
-    if (this.#lostMs >= LOST_MS_MAX || ms < COUNTED_MS || ms < taskMs * COUNTED_PART) return false;
+  note(task: object, number: number, ms: number, taskMs: number): boolean {
+    if (this.#lostMs >= LOST_MS_MAX) return false;
+    if (task !== this.#latest.task) {
+      if (this.#times.size > RECENT_MAX + this.#latest.operands) this.#times.clear();
+      this.#latest = { task, operands: 0, ms: 0 };
+    }
+    const latest = this.#latest;
     const times = (this.#times.get(number) ?? 0) + 1;
-    if (times === 1 && this.#times.size === RECENT_MAX) this.#times.clear();
     this.#times.set(number, times);
-    return times > FREE_TIMES && (this.#lostMs += ms) >= LOST_MS_MAX;
+    latest.operands++;
+    if (times <= FREE_TIMES || (latest.ms += ms) < Math.max(COUNTED_MS, taskMs * COUNTED_PART)) return false;
+    this.#lostMs += latest.ms;
+    latest.ms = 0;
+    return this.#lostMs >= LOST_MS_MAX;
   }
 }

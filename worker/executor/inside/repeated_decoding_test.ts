@@ -1,15 +1,23 @@
 import { assertEquals } from "@std/assert";
 import { RepeatedDecoding } from "./repeated_decoding.ts";
 
-function warnings(numberOf: (task: number) => number, ms: number, taskMs: number): number {
+/** Counts the warnings about 3,000 tasks, each of whose operands takes `ms`. */
+function warnings(numbersOf: (task: number) => readonly number[], ms: number, taskMs: number): number {
   const repeated = new RepeatedDecoding();
-  return Array.from({ length: 10_000 }, (_, i) => repeated.note(numberOf(i), ms, taskMs)).filter(Boolean)
-    .length;
+  return Array.from({ length: 3000 }, (_, i) => numbersOf(i))
+    .flatMap((task) => task.filter((number) => repeated.note(task, number, ms, taskMs))).length;
 }
 
 Deno.test("RepeatedDecoding warns once, and only where sharing would help", () => {
-  assertEquals(warnings((i) => i % 10, 20, 30), 1);
-  assertEquals(warnings((i) => Math.floor(i / 3), 20, 30), 0, "few tasks take each");
-  assertEquals(warnings(() => 1, 20, 1000), 0, "the tasks are long");
-  assertEquals(warnings(() => 1, 0.5, 0.6), 0, "the operand is small");
+  assertEquals(warnings((i) => [i % 10], 20, 30), 1);
+  assertEquals(warnings((i) => [Math.floor(i / 3)], 20, 30), 0, "few tasks take each");
+  assertEquals(warnings((i) => [i % 200], 20, 30), 0, "they take turns among many");
+  assertEquals(warnings(() => [1], 20, 1000), 0, "the tasks are long");
+  assertEquals(warnings(() => [1], 0.9, 1), 0, "the operand is small");
+});
+
+Deno.test("RepeatedDecoding counts the parts of a table together", () => {
+  const parts = (i: number) => [-i, ...Array.from({ length: 200 }, (_, part) => part + 1)];
+  assertEquals(warnings(parts, 0.1, 30), 1);
+  assertEquals(warnings(parts, 0.1, 100), 0, "the tasks are long");
 });

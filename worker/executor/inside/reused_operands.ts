@@ -74,20 +74,18 @@ export class ReusedOperands {
     const start = now();
     const value = decode();
     const repeated = this.#repeated.getOrInsertComputed(fn, () => new RepeatedDecoding());
-    const ms = now() - start;
-    if (repeated.note(number, ms, fn.longest)) this.#warn(warningOf(ms, isReadOnly(fn.get())), job.slot);
+    const isDue = repeated.note(job.task, number, now() - start, fn.longest);
+    if (isDue) this.#warn(warningOf(isReadOnly(fn.get())), job.slot);
     return value;
   }
 }
 
-function warningOf(ms: number, isPromised: boolean): string {
+function warningOf(isPromised: boolean): string {
   const advice = isPromised
-    ? "Their thread could not keep it: submit the tasks of one operand together, or raise --memory-limit and " +
+    ? "Their thread could not keep them: submit the tasks of one operand together, or raise --memory-limit and " +
       "--thread-heap"
-    : "If it changes none of its operands, submit readOnly(fn): then they share one";
-  return `Tasks of this function get copies of the same large operand, in ${
-    Math.round(ms)
-  } ms each. ${advice}`;
+    : "If it changes none of its operands, submit readOnly(fn): then its tasks share them";
+  return `Tasks of this function spend much of their time on copies of the same operands. ${advice}`;
 }
 
 /** Returns the numbers by which the operands of a task may be kept. */
