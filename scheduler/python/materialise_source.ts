@@ -35,8 +35,10 @@ import asyncio
 import logging
 import msgpack
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from numbers import Number
 
+EXECUTOR = "dask-graphs"
 READ = dict(raw=False, use_list=False, strict_map_key=False)
 # Reading a graph imports modules. Those of Dask import each other, which fails in two threads at once.
 IMPORTING = threading.Lock()
@@ -141,9 +143,15 @@ def work(graphs, given):
     packed = b"".join([msgpack.Packer().pack_array_header(len(answers)), *answers])
     return Serialized({}, [packed, *large.made])
 
-async def make_tasks_of_graphs(graphs, *given):
-    # Off the worker's event loop, and off Dask's single thread for such work: modules of the graph may use that.
-    return await asyncio.get_running_loop().run_in_executor(None, work, graphs, given)
+def threads_of(worker):
+    # Not the event loop's: tasks that wait for a graph can have them all, by asyncio.to_thread. Nor Dask's single
+    # thread for such work: modules of the graph may use that. A worker ends its executors when it closes.
+    if EXECUTOR not in worker.executors:  # a new dict, as a worker that closes may be going through the old one
+        worker.executors = {**worker.executors, EXECUTOR: ThreadPoolExecutor(thread_name_prefix=EXECUTOR)}
+    return worker.executors[EXECUTOR]
+
+async def make_tasks_of_graphs(graphs, *given, dask_worker):
+    return await asyncio.get_running_loop().run_in_executor(threads_of(dask_worker), work, graphs, given)
 
 # Dask logs each call of "run", which would be a line for each submit.
 logging.getLogger("distributed.worker").addFilter(

@@ -64,15 +64,22 @@ def pieces_at(pickled, base, shift):
 
 class SimilarPickles:
     def __init__(self):
-        self.bases = collections.deque(maxlen=16)
+        self.latest = collections.deque(maxlen=16)
+        # To search more of them would take too long. These are found if the common part has not moved.
+        self.by_middle = {}
 
     def shorten(self, pickled, buffers):
         if len(pickled) < 32 * BLOCK:
             return None
-        candidates = ((base, shift) for base in self.bases for shift in shifts_to(base, pickled))
+        middle = pickled[len(pickled) // 2 : len(pickled) // 2 + BLOCK]
+        known = self.by_middle.get(middle)
+        bases = self.latest if known is None else [known, *(one for one in self.latest if one is not known)]
+        candidates = ((base, shift) for base in bases for shift in shifts_to(base, pickled))
         for base, shift in itertools.islice(candidates, SCANS):
             pieces = pieces_at(pickled, base, shift)
             if pieces is not None:
+                self.by_middle[middle] = base
                 return Call(Call(eval, JOIN, {}), plain_pickle.PickleBuffer(base), pieces, buffers)
-        self.bases.appendleft(pickled)
+        self.latest.appendleft(pickled)
+        self.by_middle[middle] = pickled
 `;

@@ -1,14 +1,17 @@
 """Checks of the code with which Python workers make graphs for this scheduler. Its source is the first argument."""
 
+import asyncio
 import contextlib
 import pickle
 import random
 import sys
 import threading
+import types
 import unittest
 
 import dask
 import dask.array as da
+import msgpack
 from dask._task_spec import DataNode, Task, TaskRef
 from dask.base import collections_to_expr
 from dask.highlevelgraph import MaterializedLayer
@@ -146,6 +149,28 @@ class LargeParts(unittest.TestCase):
         values, pickler = [bytes(i) + self.data for i in NUMBERS], source["TaskPickler"]()
         self.assertEqual(results([Task("a", bytes, one) for one in values], pickler), values)
         self.assertEqual(len(pickler.buffers), 1)
+
+    def test_similar_pickles_are_found_among_many_that_take_turns(self):
+        models = [random.Random(i).randbytes(20_000) for i in range(40)]
+        values, pickler = [bytes([i]) + model for i in range(3) for model in models], source["TaskPickler"]()
+        rows = [pickler.dumps(Task("a", bytes, one))[0] for one in values]
+        self.assertLess(sum(len(row) > 10_000 for row in rows), 50)
+        self.assertEqual(results([Task("a", bytes, one) for one in values]), values)
+
+
+class Threads(unittest.IsolatedAsyncioTestCase):
+    async def test_graphs_are_made_while_other_code_has_all_threads_of_the_event_loop(self):
+        worker, free = types.SimpleNamespace(executors={}), threading.Event()
+        others = asyncio.gather(*[asyncio.to_thread(free.wait) for _ in range(40)])
+        await asyncio.sleep(0)
+        try:
+            made = source["make_tasks_of_graphs"](msgpack.dumps([]), dask_worker=worker)
+            self.assertEqual((await asyncio.wait_for(made, 60)).frames, [msgpack.dumps([])])
+        finally:
+            free.set()
+            await others
+        (threads,) = worker.executors.values()  # a worker ends these
+        threads.shutdown()
 
 
 class Culling(unittest.TestCase):
