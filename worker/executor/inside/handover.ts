@@ -54,9 +54,9 @@ export class TaskPacker<Large> {
   /** Texts that the other end has made and kept, with the ids that it gave. */
   readonly #textIds = new WeakMap<Serialized, string>();
 
-  /** `large` makes of a large frame what is sent. */
-  constructor(large: (frame: Uint8Array) => Large) {
-    this.#packer = new Packer(large);
+  /** `large` and `medium` make of such frames what is sent; see {@linkcode Packer}. */
+  constructor(large: (frame: Uint8Array) => Large, medium = large) {
+    this.#packer = new Packer(large, medium);
   }
 
   /** Forgets functions, which are sent again if a task needs them. The next batch tells the other end. */

@@ -28,6 +28,8 @@ const MOVED_BYTES_MIN = 4096;
 const ARENA_BYTES_START = 64 * 1024;
 /** Above this an arena is not kept for the next batch. */
 const ARENA_BYTES_KEPT = 4 * 2 ** 20;
+/** Minimum bytes of a frame that can get its own buffer when the arena is that full. */
+const MEDIUM_FRAME_BYTES = 4096;
 
 /** Smaller payloads are decoded for each task: to keep their values saves little. */
 export const REUSED_BYTES_MIN = 4096;
@@ -334,14 +336,20 @@ export function movable(frame: Uint8Array): ArrayBufferLike {
 /** Gathers the bytes of a batch. Reused from batch to batch. */
 export class Packer<Large = ArrayBuffer> {
   readonly #large: (frame: Uint8Array) => Large;
+  readonly #medium: ((frame: Uint8Array) => Large) | undefined;
   #arena = new Uint8Array(ARENA_BYTES_START);
   #used = 0;
   #buffers: Large[] = [];
   #headers: SerializedHeader[] = [];
 
-  /** `large` makes of a large frame what is sent: {@linkcode shared}, or the frame as it is. */
-  constructor(large: (frame: Uint8Array) => Large) {
+  /**
+   * @param large Makes of a large frame what is sent: {@linkcode shared}, or the frame as it is.
+   * @param medium The same for a medium frame that finds the arena full. Default: the arena grows, and all in
+   * it is in memory three times over.
+   */
+  constructor(large: (frame: Uint8Array) => Large, medium?: (frame: Uint8Array) => Large) {
     this.#large = large;
+    this.#medium = medium;
   }
 
   /** Whether there are large frames. */
@@ -354,6 +362,9 @@ export class Packer<Large = ArrayBuffer> {
     const size = frame.byteLength;
     if (size >= LARGE_FRAME_BYTES) return -this.#buffers.push(this.#large(frame));
     const place = this.#used;
+    if (place + size > ARENA_BYTES_KEPT && size >= MEDIUM_FRAME_BYTES && this.#medium !== undefined) {
+      return -this.#buffers.push(this.#medium(frame));
+    }
     if (place + size > this.#arena.byteLength) this.#grow(place + size);
     this.#arena.set(frame, place);
     this.#used = place + size;

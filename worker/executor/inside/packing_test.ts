@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
+import { Buffer } from "node:buffer";
 import { Serialized } from "../../../protocol/serialized.ts";
 import { deserializeValue, serializeValue } from "../../../protocol/values.ts";
 import { Copied, frameView, Packer, shared, transferList, unpackPayload } from "./packing.ts";
@@ -30,6 +31,19 @@ Deno.test("Packer and unpackPayload give back frames and headers", () => {
     }),
     { seed: SEED, numRuns: 50 },
   );
+});
+
+Deno.test("Packer gives medium frames buffers of their own once they are many, and small ones never", () => {
+  const packer = new Packer(shared, shared);
+  const frames = Array.from({ length: 400 }, (_, i) => new Uint8Array(i % 2 === 0 ? 60_000 : 100).fill(i));
+  const places = frames.map((frame) => packer.frame(frame));
+  const bytes = packer.take();
+  assert(bytes.arena.byteLength < 5e6, `An arena of ${bytes.arena.byteLength} bytes`);
+  assert(bytes.buffers.every(({ byteLength }) => byteLength === 60_000));
+  assert(
+    frames.every((frame, i) => Buffer.compare(frameView(bytes, places[i] ?? 0, frame.length), frame) === 0),
+  );
+  assertEquals(packer.frame(new Uint8Array(60_000)), 0, "the next batch begins anew");
 });
 
 Deno.test("Packer says nothing of the header of plain data", () => {

@@ -76,6 +76,23 @@ Deno.test("A task that only reads its operand gets it without a copy, any other 
   }
 });
 
+Deno.test("Tasks with more medium operands than a batch has room for each get their own", async () => {
+  await using harness = await Harness.start();
+  const parts = Array.from({ length: 100 }, (_, i) => [`x${i}`, new Uint8Array(60_000).fill(i)] as const);
+  const spoil = (all: Uint8Array[]) => all.map((part) => [part[59_999], part.fill(0)][0]);
+  const references = parts.map(([key], i) => [key, 0, i] as const);
+  const request = () =>
+    harness.request(spoil, [parts.map(() => null)], { references, results: Object.fromEntries(parts) });
+  const { dependencies } = request();
+  for (const length of [1, 2, 1]) {
+    const requests = Array.from({ length }, () => ({ ...request(), dependencies }));
+    harness.executor.execute(requests);
+    for (const { key } of requests) {
+      assertEquals(deserializeValue(success(await harness.outcome(key)).result), parts.map((_, i) => i));
+    }
+  }
+});
+
 Deno.test("A function of a module gets a copy if it hands its operand to other code of the module", async () => {
   await using harness = await Harness.start({ entry });
   const copies = countCopies(harness);

@@ -102,7 +102,8 @@ export class ExecutorThread {
   readonly #freeSlots: Int32Array;
   #freeCount = SLOTS;
   readonly #entries = new Entries();
-  readonly #packer = new TaskPacker(shared);
+  /** Copies of medium frames are moved, not shared: V8 counts their memory, and a task can take them over. */
+  readonly #packer = new TaskPacker<ArrayBufferLike>(shared, (frame) => new Uint8Array(frame).buffer);
   /** Entries that gave their place to others. */
   readonly #seceded = new Set<Entry>();
   #culprit: Entry | undefined = undefined;
