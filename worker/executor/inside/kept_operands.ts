@@ -20,8 +20,8 @@ const HELD_PART = 1 / 8;
 const HELD_BYTES_MIN = 256 * 1024;
 /** Bytes of copied typed arrays that one may have, however little memory there is. */
 const COPIED_BYTES = 64 * 2 ** 20;
-/** Number of operands that are remembered. A task that takes more would find none of them. */
-const RECENT_MAX = 32_768;
+/** So many operands are remembered at least. A task that takes far more would find none of them. */
+const RECENT_MIN = 32_768;
 
 /** A task asks for an operand that others take, too. */
 export interface OperandRequest {
@@ -41,10 +41,13 @@ interface Kept extends OperandSize {
   task: object;
 }
 
+type Known = WeakRef<Kept> | "not to be kept";
+
 /** The recent operands of a thread. */
 export class KeptOperands {
-  /** By their numbers, the least recently used first. */
-  readonly #recent = new Map<number, WeakRef<Kept> | "not to be kept">();
+  /** By their numbers. To keep one `Map` in the order of use takes time that grows with its size. */
+  #recent = new Map<number, Known>();
+  #older = new Map<number, Known>();
   readonly #most: number;
   readonly #mostCopied: number;
   readonly #mostHeld: number;
@@ -76,7 +79,7 @@ export class KeptOperands {
 
   /** Returns the value of an operand. Other tasks may get the same object. */
   get({ number, task, decode, check }: OperandRequest): unknown { // hot: per input
-    const seen = this.#recent.get(number);
+    const seen = this.#recent.get(number) ?? this.#older.get(number);
     if (seen !== undefined) this.#note(number, seen);
     if (seen === "not to be kept") return decode();
     const known = seen?.deref();
@@ -112,11 +115,10 @@ export class KeptOperands {
     return ownBytes >= REUSED_BYTES_MIN && ownBytes <= this.#most && copiedBytes <= this.#mostCopied;
   }
 
-  #note(number: number, state: WeakRef<Kept> | "not to be kept"): void {
-    this.#recent.delete(number);
+  #note(number: number, state: Known): void {
     this.#recent.set(number, state);
-    if (this.#recent.size <= RECENT_MAX) return;
-    // Many at once: to find the oldest, a `Map` passes all that have left.
-    for (const oldest of this.#recent.keys().take(RECENT_MAX / 8)) this.#recent.delete(oldest);
+    if (this.#recent.size < RECENT_MIN) return;
+    this.#older = this.#recent;
+    this.#recent = new Map();
   }
 }

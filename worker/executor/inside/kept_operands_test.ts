@@ -15,7 +15,7 @@ Deno.test("KeptOperands keeps an operand while many others pass, and forgets tho
   const kept = new KeptOperands(Infinity, 0);
   const use = (number: number) => kept.get({ number, task: {}, decode: () => [TEXT] });
   const [table, other] = [use(1), use(2)];
-  for (let number = 3; number < 50_000; number++) {
+  for (let number = 3; number < 70_000; number++) {
     assertEquals([use(number) === table, use(1) === table], [false, true]);
   }
   assertEquals(use(2) === other, false);
