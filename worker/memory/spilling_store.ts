@@ -25,7 +25,7 @@ import type { Held, Store, StoredBytes, Traffic } from "./store.ts";
 const logger = getLogger("distributed.worker.memory");
 
 /** Results with fewer bytes stay in memory: a note about where they are would be as large. */
-const SMALLEST = 1024;
+const SMALLEST = 256;
 
 /** Bytes of results that share a file. */
 const PACK = 32 << 20;

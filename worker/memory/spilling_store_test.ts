@@ -91,10 +91,10 @@ Deno.test("SpillingStore removes a file with its last result, and who reads one 
 Deno.test("SpillingStore keeps results in memory that are replaced, small, or more than may be written", async () => {
   await using fixture = new Fixture(5000);
   const { store, scope } = fixture;
-  for (let i = 0; i < 30; i++) store.set(key(i), valueOf(1000, i));
+  for (let i = 0; i < 120; i++) store.set(key(i), valueOf(250, i));
   await scope.idle();
   assertEquals(store.nbytes, { memory: 30_000, disk: 0 }, "small ones");
-  for (let i = 0; i < 30; i++) store.delete(key(i));
+  for (let i = 0; i < 120; i++) store.delete(key(i));
   store.set(key("a"), valueOf(11_000, 1));
   store.set(key("a"), valueOf(3000, 2));
   await scope.idle();
