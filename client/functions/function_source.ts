@@ -99,9 +99,10 @@ const NAMELESS = "lambda";
 const bodies = new WeakMap<(...args: never[]) => unknown, NamedFunctionBody>();
 /** Bodies by name and text: a function that is written in a loop is a new object in each round. */
 const bodiesByText = new Map<string, NamedFunctionBody>();
-/** Number of texts that are remembered, and their maximum length. */
+let textsLength = 0;
+/** Number of texts that are remembered, and the length of all together. */
 const TEXTS_MAX = 1000;
-const TEXT_LENGTH_MAX = 10_000;
+const TEXTS_LENGTH_MAX = 10_000_000;
 
 /**
  * Returns the body of an arrow function, function or method, asynchronous or not. It is parsed and hashed
@@ -128,8 +129,7 @@ export function functionBody( // hot: per submit
   let made = bodiesByText.get(id);
   if (made === undefined) {
     made = makeBody(name, text);
-    if (bodiesByText.size >= TEXTS_MAX) bodiesByText.clear();
-    if (text.length <= TEXT_LENGTH_MAX) bodiesByText.set(id, made);
+    rememberText(id, made);
   }
   if (made.usesProperty !== undefined) checkProperties(fn, made.usesProperty);
   if (made.strictDifference !== undefined && isSloppy(fn)) {
@@ -142,6 +142,15 @@ export function functionBody( // hot: per submit
   rememberSite(made.hash, text, functionBody, later);
   bodies.set(fn, made);
   return made;
+}
+
+function rememberText(id: string, body: NamedFunctionBody): void {
+  textsLength += id.length;
+  if (bodiesByText.size >= TEXTS_MAX || textsLength > TEXTS_LENGTH_MAX) {
+    bodiesByText.clear();
+    textsLength = id.length;
+  }
+  bodiesByText.set(id, body);
 }
 
 /** Refuses a function or class that uses a property which the program gave to it. */

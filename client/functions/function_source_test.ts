@@ -38,6 +38,11 @@ Deno.test("functionBody refuses `escape`, which is more likely the program's own
   assertEquals(refusal(of("(text) => escape(text)")).variable, "escape");
 });
 
+Deno.test("functionBody parses a long text once, also if it is that of ever new functions", () => {
+  const make = () => (0, eval)(`(x) => x + "${"long ".repeat(5000)}"`) as AnyFunction;
+  assertStrictEquals(functionBody(make()), functionBody(make()));
+});
+
 Deno.test("functionBody parses a function once", () => {
   const fn = (x: number) => x;
   assertStrictEquals(functionBody(fn), functionBody(fn));

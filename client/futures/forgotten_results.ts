@@ -11,7 +11,7 @@ import { TextMap } from "../../internal/text_map.ts";
 import type { Key } from "../../messages/common.ts";
 import { type Collector, PROGRAM_COLLECTOR } from "./collector.ts";
 
-/** Smaller results are not counted. */
+/** Smaller results are counted together: one stands for those before it. */
 const LARGE_BYTES = 2 ** 16;
 /** Growth in bytes and in results, below which nothing is collected. */
 const GROWTH_BYTES = 128 * 2 ** 20;
@@ -25,8 +25,10 @@ export class ForgottenResults {
   readonly #collector: Collector;
   /** Number of collections at the last check. */
   #collections: number;
-  /** Bytes of large results. Some may have been released since the last check. */
+  /** Bytes of results. Some may have been released since the last check. */
   readonly #sizes = new TextMap<Key, number>();
+  /** Bytes of the latest small results, for which none stands yet. */
+  #smallBytes = 0;
   #bytesUntilCheck = 0;
   /** The least that was held since the last collection. */
   #least = { bytes: 0, count: 0 };
@@ -39,7 +41,11 @@ export class ForgottenResults {
 
   /** Notes the size of a result; `Infinity` if the scheduler has not told it. */
   add(key: Key, nbytes: number): void { // hot: per task
-    if (nbytes < LARGE_BYTES || nbytes === Infinity) return;
+    if (nbytes === Infinity) return;
+    if (nbytes < LARGE_BYTES) {
+      if ((this.#smallBytes += nbytes) < LARGE_BYTES) return;
+      [nbytes, this.#smallBytes] = [this.#smallBytes, 0];
+    }
     this.#sizes.set(key, nbytes);
     if ((this.#bytesUntilCheck -= nbytes) <= 0) this.#check();
   }

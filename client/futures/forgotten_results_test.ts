@@ -49,6 +49,18 @@ Deno.test("ForgottenResults lets a loop beside a large data set leave only a par
   assert(most <= 35, `${most} dropped results beside 100`);
 });
 
+Deno.test("ForgottenResults adds up small results, and asks about few of them", () => {
+  const collectionsOf = (isKept: boolean) => {
+    const asked = new Set<Key>();
+    const collector = { count: 0, request: () => void collector.count++ };
+    const results = new ForgottenResults((key) => (asked.add(key), isKept), collector);
+    for (let key = 0; key < 100_000; key++) results.add(String(key) as Key, 2000);
+    assert(asked.size < 4000, `${asked.size} keys`);
+    return collector.count;
+  };
+  assertEquals([collectionsOf(true), collectionsOf(false)], [1, 0]);
+});
+
 Deno.test("ForgottenResults frees the earlier steps of a loop, though its program makes little garbage", async () => {
   const program = `import { LocalCluster } from "${import.meta.resolve("../../mod.ts")}";
     await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, processes: true });
