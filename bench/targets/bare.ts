@@ -19,7 +19,7 @@ export interface BareCluster {
   readonly tasks: readonly number[];
 }
 
-/** Returns a list of one measurement, or prints why it is empty. The other lines of its row still count. */
+/** Returns `[result]`. If it fails, prints the error and returns `[]`: the rest of its row still counts. */
 export async function unlessFailed<T>(measurement: Promise<T>): Promise<T[]> {
   try {
     return [await measurement];

@@ -79,7 +79,9 @@ export function overLinks(
 
 /** Returns a line without a target, for what was measured over `tls` without this package. */
 export function bareLine(what: string, { value, text }: Reading): Line {
-  const readings = Number.isFinite(value) ? [{ value, text, link: "tls" } as const] : "the run printed why";
+  const readings = Number.isFinite(value)
+    ? [{ value, text, link: "tls" } as const]
+    : "it failed, and the run printed why";
   return { what: `without this package: ${what}`, target: "none", readings };
 }
 

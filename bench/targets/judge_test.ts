@@ -48,7 +48,7 @@ Deno.test("partOfDask judges a time, and tells what its target leaves beside a b
   const bare = (rest: string) => `| \`a\`: without this package: a byte | none | ${rest} |`;
   assertEquals(table(0.4), [own, bare("1/25 (0.4 against 10 ms), which leaves 0.1 ms; tls only | reported")]);
   assertEquals(table(0.6)[1], bare("1/16.7 (0.6 against 10 ms), which leaves nothing; tls only | reported"));
-  assertEquals(table(NaN), [own, bare("the run printed why | not measured")]);
+  assertEquals(table(NaN), [own, bare("it failed, and the run printed why | not measured")]);
 });
 
 Deno.test("bareLine never counts as reached", () => {

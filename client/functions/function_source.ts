@@ -99,8 +99,9 @@ const NAMELESS = "lambda";
 const bodies = new WeakMap<(...args: never[]) => unknown, NamedFunctionBody>();
 /** Bodies by name and text: a function that is written in a loop is a new object in each round. */
 const bodiesByText = new Map<string, NamedFunctionBody>();
+/** Length of all its keys. */
 let textsLength = 0;
-/** Number of texts that are remembered, and the length of all together. */
+/** Maximum number of texts that are remembered, and their maximum length together. */
 const TEXTS_MAX = 1000;
 const TEXTS_LENGTH_MAX = 10_000_000;
 

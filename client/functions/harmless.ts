@@ -2,8 +2,8 @@
  * Finds functions that leave the built-ins of their thread as they are, such as `Array.prototype.map`. Then
  * the thread need not look whether they changed any before it sends the result.
  *
- * The thread looks a little later all the same. So code that hides what it does, such as `x[a][b](c)`, harms
- * its own result at most.
+ * The thread looks a little later all the same. So code that hides what it does, such as `x[a][b](c)`, can
+ * harm only the tasks of the next 20 ms.
  *
  * @module
  */
@@ -21,14 +21,14 @@ const DOORS: ReadonlySet<string> = new Set([
 const READERS: ReadonlySet<string> = new Set(["entries", "fromEntries", "hasOwn", "is", "keys", "values"]);
 
 /**
- * Whether a function changes only its own variables and what it has made for them, and calls nothing that
+ * Whether a function changes only its own variables and new objects in its constants, and calls nothing that
  * could change built-ins.
  */
 export function isHarmless(fn: SyntaxNode): boolean {
   let made: ReadonlySet<unknown> | undefined; // looked for at the first write to a property
   const isOwn = (target: SyntaxNode | undefined) =>
     target?.type === "MemberExpression"
-      ? (made ??= namesOfMade(fn)).has(target["object"])
+      ? (made ??= usesOfNewObjects(fn)).has(target["object"])
       : target?.type === "Identifier" || target?.type === "VariableDeclaration";
   return isHarmlessPart(fn, isOwn);
 }
@@ -73,7 +73,7 @@ function isReader(node: SyntaxNode): boolean {
  * Returns the uses of constants that begin as a new object, as in `const counts = {}`. Objects inside them
  * don't count, unlike in `new_objects.ts`: for some words, `counts[word]` is an inherited built-in.
  */
-function namesOfMade(fn: SyntaxNode): ReadonlySet<unknown> {
+function usesOfNewObjects(fn: SyntaxNode): ReadonlySet<unknown> {
   const variables: ReadonlyMap<unknown, string> = resolveVariables(fn);
   const isNew = (value: SyntaxNode | undefined) =>
     value?.type === "NewExpression"

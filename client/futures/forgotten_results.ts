@@ -11,12 +11,12 @@ import { TextMap } from "../../internal/text_map.ts";
 import type { Key } from "../../messages/common.ts";
 import { type Collector, PROGRAM_COLLECTOR } from "./collector.ts";
 
-/** Smaller results are counted together: one stands for those before it. */
+/** Smaller results are added up, and each time that they reach this size it is noted for the last of them. */
 const LARGE_BYTES = 2 ** 16;
 /** Growth in bytes and in results, below which nothing is collected. */
 const GROWTH_BYTES = 128 * 2 ** 20;
 const GROWTH_COUNT = 4;
-/** The same as a part of what was held. Garbage of the size of a large data set would not fit beside it. */
+/** Growth as a part of what was held. Garbage of the size of a large data set would not fit beside it. */
 const GROWTH_PART = 1 / 4;
 
 /** Collects garbage each time that the results of a client have grown by a quarter. */
@@ -27,7 +27,7 @@ export class ForgottenResults {
   #collections: number;
   /** Bytes of results. Some may have been released since the last check. */
   readonly #sizes = new TextMap<Key, number>();
-  /** Bytes of the latest small results, for which none stands yet. */
+  /** Bytes of small results that are not noted yet. */
   #smallBytes = 0;
   #bytesUntilCheck = 0;
   /** The least that was held since the last collection. */

@@ -64,8 +64,9 @@ def pieces_at(pickled, base, shift):
 
 class SimilarPickles:
     def __init__(self):
+        # Searched one by one; more would take too long.
         self.latest = collections.deque(maxlen=16)
-        # To search more of them would take too long. These are found if the common part has not moved.
+        # All bases, by the block in the middle. That finds older ones if the common part has not moved.
         self.by_middle = {}
 
     def shorten(self, pickled, buffers):

@@ -43,7 +43,7 @@ export class HeldOperands<Operand extends OperandSize = OperandSize> {
   }
 
   /** Holds an operand that a task takes, and releases others for it. */
-  use(operand: Operand): void {
+  holdAndMakeRoom(operand: Operand): void {
     this.hold(operand);
     this.makeRoom((other) => other === operand);
   }

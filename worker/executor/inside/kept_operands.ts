@@ -16,12 +16,12 @@ import { REUSED_BYTES_MIN } from "./packing.ts";
 const KEPT_PART = 1 / 4;
 /** Part of the heap that all may take which are held. */
 const HELD_PART = 1 / 8;
-/** Less than this of a task's operands is decoded again sooner than garbage is collected. */
+/** Operands are held once those of a task have so many bytes together. Fewer are cheap to decode again. */
 const HELD_BYTES_MIN = 256 * 1024;
 /** Bytes of copied typed arrays that one may have, however little memory there is. */
 const COPIED_BYTES = 64 * 2 ** 20;
-/** So many operands are remembered at least. A task that takes far more would find none of them. */
-const RECENT_MIN = 32_768;
+/** Operands in one generation; two are remembered. A task that takes far more would find none of them. */
+const GENERATION_SIZE = 32_768;
 
 /** A task asks for an operand that others take, too. */
 export interface OperandRequest {
@@ -45,14 +45,17 @@ type Known = WeakRef<Kept> | "not to be kept";
 
 /** The recent operands of a thread. */
 export class KeptOperands {
-  /** By their numbers. To keep one `Map` in the order of use takes time that grows with its size. */
+  /**
+   * By their numbers. When it is full, it replaces `#older`: to keep one `Map` in the order of use takes time
+   * that grows with its size.
+   */
   #recent = new Map<number, Known>();
   #older = new Map<number, Known>();
   readonly #most: number;
   readonly #mostCopied: number;
   readonly #mostHeld: number;
   readonly #held: HeldOperands;
-  /** The latest task, and the own bytes of its operands so far. */
+  /** The latest task, and the own bytes of its reused operands that fit. */
   #latest: { readonly task: object; bytes: number } = { task: {}, bytes: 0 };
 
   /**
@@ -87,7 +90,7 @@ export class KeptOperands {
     if (known !== undefined) {
       check?.(known.value);
       known.task = task;
-      this.#hold(known);
+      this.#holdIfWorthwhile(known);
       return known.value;
     }
     const value = decode();
@@ -98,17 +101,17 @@ export class KeptOperands {
     }
     const kept: Kept = { ownBytes: size.ownBytes, lentBytes: size.lentBytes, value, task };
     this.#note(number, new WeakRef(kept));
-    if (seen !== undefined) this.#hold(kept); // it was collected
+    if (seen !== undefined) this.#holdIfWorthwhile(kept); // it was collected
     return value;
   }
 
   /** Holds an operand by the size of all that its task takes: a table may come in many small parts. */
-  #hold(kept: Kept): void {
+  #holdIfWorthwhile(kept: Kept): void {
     if (kept.task !== this.#latest.task) this.#latest = { task: kept.task, bytes: 0 };
     const bytes = this.#latest.bytes + kept.ownBytes;
     if (bytes > this.#mostHeld) return; // it would push out what the next task needs first
     this.#latest.bytes = bytes;
-    if (bytes >= HELD_BYTES_MIN) this.#held.use(kept);
+    if (bytes >= HELD_BYTES_MIN) this.#held.holdAndMakeRoom(kept);
   }
 
   #suits({ ownBytes, copiedBytes }: Measured): boolean {
@@ -117,7 +120,7 @@ export class KeptOperands {
 
   #note(number: number, state: Known): void {
     this.#recent.set(number, state);
-    if (this.#recent.size < RECENT_MIN) return;
+    if (this.#recent.size < GENERATION_SIZE) return;
     this.#older = this.#recent;
     this.#recent = new Map();
   }

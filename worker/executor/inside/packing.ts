@@ -3,8 +3,9 @@
  *
  * Deno's `node:worker_threads` walks every message for ports, typed arrays element by element (1 MB: 70 ms),
  * and clones small objects slowly; so a batch is one JSON text of numbers and names, one transferred
- * `ArrayBuffer` with all small frames, and a buffer of its own for each large frame, which is shared. See
- * decision records 0002 and 0084.
+ * `ArrayBuffer` with all small frames, and a buffer of its own for each large frame, which is shared. Once a
+ * batch of tasks has 4 MiB of small frames, medium ones get buffers of their own, too. See decision records
+ * 0002 and 0084.
  *
  * @module
  */
@@ -21,14 +22,14 @@ import { sharedCopy } from "../../../internal/shared_memory.ts";
 import { copiedPayload, kindOf, PayloadKind, payloadOfKind } from "../../../protocol/payload_kinds.ts";
 import { Serialized, type SerializedHeader } from "../../../protocol/serialized.ts";
 
-/** Minimum bytes of a frame that gets its own buffer. */
+/** Minimum bytes of a frame that always gets its own buffer. */
 const LARGE_FRAME_BYTES = 64 * 1024;
 /** Minimum bytes of a piece of a link that is moved to the other thread. */
 const MOVED_BYTES_MIN = 4096;
 const ARENA_BYTES_START = 64 * 1024;
-/** Above this an arena is not kept for the next batch. */
+/** Above this an arena is full for medium frames, and is not kept for the next batch. */
 const ARENA_BYTES_KEPT = 4 * 2 ** 20;
-/** Minimum bytes of a frame that can get its own buffer when the arena is that full. */
+/** Minimum bytes of a frame that can get its own buffer when the arena is full. */
 const MEDIUM_FRAME_BYTES = 4096;
 
 /** Smaller payloads are decoded for each task: to keep their values saves little. */
@@ -148,9 +149,9 @@ export type PackedOutcome = [
  * read it.
  */
 export interface PackedBytes<Large = ArrayBufferLike> {
-  /** Small frames. */
+  /** Frames without a buffer of their own. */
   readonly arena: ArrayBuffer;
-  /** Large frames. */
+  /** Large frames, and medium ones that found the arena full. */
   readonly buffers: readonly Large[];
   /** Headers of payloads that are of no kind (`protocol/payload_kinds.ts`). */
   readonly headers: readonly SerializedHeader[];
@@ -352,7 +353,7 @@ export class Packer<Large = ArrayBuffer> {
     this.#medium = medium;
   }
 
-  /** Whether there are large frames. */
+  /** Whether a frame has a buffer of its own. */
   get hasLarge(): boolean {
     return this.#buffers.length > 0;
   }
@@ -441,7 +442,7 @@ export function largeFramesOf(bytes: PackedBytes, row: PackedValue): ArrayBuffer
   return buffers;
 }
 
-/** Returns the buffer of a large frame. */
+/** Returns the buffer of a frame that has its own. */
 export function bufferAt(bytes: PackedBytes, place: number): ArrayBufferLike {
   const buffer = bytes.buffers[-place - 1];
   if (buffer === undefined) throw new RangeError(`A batch has no buffer ${-place - 1}`);

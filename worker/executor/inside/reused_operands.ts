@@ -82,7 +82,7 @@ export class ReusedOperands {
 
 function warningOf(isPromised: boolean): string {
   const advice = isPromised
-    ? "Their thread could not keep them: submit the tasks of one operand together, or raise --memory-limit and " +
+    ? "The thread could not keep these: submit the tasks of one operand together, or raise --memory-limit and " +
       "--thread-heap"
     : "If it changes none of its operands, submit readOnly(fn): then its tasks share them";
   return `Tasks of this function spend much of their time on copies of the same operands. ${advice}`;

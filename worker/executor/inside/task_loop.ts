@@ -57,7 +57,7 @@ const INSPECTION_MS = 3;
 /**
  * As long after the last look for a task that comes alone. It takes 0.2 ms then, as nothing is in the CPU's
  * cache, and somebody waits for the result; so it is done when the thread is idle, if it ever is. Also the
- * interval while only harmless functions run, and nothing between them.
+ * interval while only harmless functions run, and no timer of an earlier task can have run.
  */
 const IDLE_INSPECTION_MS = 20;
 
@@ -145,7 +145,7 @@ export class TaskLoop<Large> {
   #isDoubtful = false;
   /** Whether a task ever ran here that may have left something behind, such as a timer. */
   #needsLoop = false;
-  /** Whether such a thing may have run since the last look. It can't within a turn. */
+  /** Whether such a thing may have run since the last look. Timers run only between turns. */
   #mayLeftoversHaveRun = false;
   #flushTimer: ReturnType<typeof setTimeout> | undefined = undefined;
   #inspectionTimer: ReturnType<typeof setTimeout> | undefined = undefined;

@@ -13,6 +13,7 @@ async function timesOf(turns: readonly number[]): Promise<Times[]> {
     import { Slots } from ${beside("./slots.ts")};
     import { TaskLoop } from ${beside("./task_loop.ts")};
     import { rulesOf } from ${beside("./task_rules.ts")};
+    // It is not marked as immediate, so for all that the loop knows it leaves timers behind.
     const source = "() => { for (const end = performance.now() + 2; performance.now() < end;); ended(); }";
     const body = encodeMsgpack({ kind: "source", name: "busy", source, harmless: true });
     const args = serializeArguments([]);
@@ -40,8 +41,6 @@ async function timesOf(turns: readonly number[]): Promise<Times[]> {
     thread.terminate();
   }
 }
-
-// The function names globals that could leave a timer behind, for all that the thread knows.
 
 Deno.test("TaskLoop looks at the built-ins only every 20 ms while harmless tasks keep timers from running", async () => {
   const [{ looks } = { looks: [] }] = await timesOf([40]);
