@@ -143,11 +143,15 @@ def work(graphs, given):
     packed = b"".join([msgpack.Packer().pack_array_header(len(answers)), *answers])
     return Serialized({}, [packed, *large.made])
 
+class Threads(ThreadPoolExecutor):
+    def shutdown(self, wait=True):  # a worker that closes would wait for graphs without a time-out
+        super().shutdown(wait=False, cancel_futures=True)
+
 def threads_of(worker):
     # Not the event loop's: tasks that wait for a graph can have them all, by asyncio.to_thread. Nor Dask's single
     # thread for such work: modules of the graph may use that. A worker ends its executors when it closes.
     if EXECUTOR not in worker.executors:  # a new dict, as a worker that closes may be going through the old one
-        worker.executors = {**worker.executors, EXECUTOR: ThreadPoolExecutor(thread_name_prefix=EXECUTOR)}
+        worker.executors = {**worker.executors, EXECUTOR: Threads(thread_name_prefix=EXECUTOR)}
     return worker.executors[EXECUTOR]
 
 async def make_tasks_of_graphs(graphs, *given, dask_worker):

@@ -169,8 +169,12 @@ class Threads(unittest.IsolatedAsyncioTestCase):
         finally:
             free.set()
             await others
-        (threads,) = worker.executors.values()  # a worker ends these
-        threads.shutdown()
+        (threads,) = worker.executors.values()
+        closed = threading.Event()
+        graph = threads.submit(closed.wait, 60)
+        threads.shutdown(wait=True)  # as a worker does when it closes, which must not wait for a graph
+        closed.set()
+        self.assertTrue(graph.cancelled() or graph.result())
 
 
 class Culling(unittest.TestCase):

@@ -55,7 +55,7 @@ export class TaskPacker<Large> {
   readonly #textIds = new WeakMap<Serialized, string>();
 
   /** `large` and `medium` make of such frames what is sent; see {@linkcode Packer}. */
-  constructor(large: (frame: Uint8Array) => Large, medium = large) {
+  constructor(large: (frame: Uint8Array) => Large, medium?: (frame: Uint8Array) => Large) {
     this.#packer = new Packer(large, medium);
   }
 

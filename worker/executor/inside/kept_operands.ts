@@ -107,6 +107,7 @@ export class KeptOperands {
 
   /** Holds an operand by the size of all that its task takes: a table may come in many small parts. */
   #holdIfWorthwhile(kept: Kept): void {
+    if (kept.ownBytes < HELD_BYTES_MIN && kept.lentBytes > 0) return; // much room for little gain
     if (kept.task !== this.#latest.task) this.#latest = { task: kept.task, bytes: 0 };
     const bytes = this.#latest.bytes + kept.ownBytes;
     if (bytes > this.#mostHeld) return; // it would push out what the next task needs first

@@ -45,6 +45,15 @@ Deno.test("KeptOperands holds the operands of a task if they are large together,
   assertEquals(heldOf(500, 10_000), [0, 74, 74], "later parts don't push the first out");
 });
 
+Deno.test("KeptOperands lets no small operand with a large lent array push a table out", () => {
+  const kept = new KeptOperands(Infinity, 1e6, () => {});
+  const values = ["x".repeat(300_000 - 24), [TEXT, lend(sharedMemory(1e6))]];
+  for (const task of [{}, {}]) {
+    values.forEach((value, number) => kept.get({ number, task, decode: () => value }));
+  }
+  assertEquals(kept.heldBytes, 300_000);
+});
+
 Deno.test("KeptOperands gives a task different objects for operands with one payload", () => {
   const kept = new KeptOperands(Infinity, 0);
   for (const task of [{}, {}]) {

@@ -18,25 +18,38 @@ const RECENT_MAX = 64;
 /** What one function has lost in one thread. */
 export class RepeatedDecoding {
   /** How often operands were decoded, by their numbers. */
-  readonly #times = new Map<number, number>();
+  #times = new Map<number, number>();
   #lostMs = 0;
-  /** The latest task, the number of its operands, and their milliseconds that don't count yet. */
-  #latest: { readonly task: object; operands: number; ms: number } = { task: {}, operands: 0, ms: 0 };
+  /** The latest task, the numbers of its operands, and their milliseconds that don't count yet. */
+  #latest: { readonly task: object; readonly numbers: number[]; ms: number } = {
+    task: {},
+    numbers: [],
+    ms: 0,
+  };
 
-  /** Notes that an operand took `ms`, where a whole task takes `taskMs`. Returns true once: time to warn. */
+  /**
+   * Notes that an operand took `ms`, where a whole task takes `taskMs`. Returns true once: time to warn.
+   *
+   * @param number Negative for one with lent arrays. If that is quick, it is hardly more than these.
+   */
   note(task: object, number: number, ms: number, taskMs: number): boolean {
-    if (this.#lostMs >= LOST_MS_MAX) return false;
-    if (task !== this.#latest.task) {
-      if (this.#times.size > RECENT_MAX + this.#latest.operands) this.#times.clear();
-      this.#latest = { task, operands: 0, ms: 0 };
-    }
+    if (this.#lostMs >= LOST_MS_MAX || (number < 0 && ms < COUNTED_MS)) return false;
+    if (task !== this.#latest.task) this.#begin(task);
     const latest = this.#latest;
     const times = (this.#times.get(number) ?? 0) + 1;
     this.#times.set(number, times);
-    latest.operands++;
+    latest.numbers.push(number);
     if (times <= FREE_TIMES || (latest.ms += ms) < Math.max(COUNTED_MS, taskMs * COUNTED_PART)) return false;
     this.#lostMs += latest.ms;
     latest.ms = 0;
     return this.#lostMs >= LOST_MS_MAX;
+  }
+
+  #begin(task: object): void {
+    const { numbers } = this.#latest;
+    if (this.#times.size > RECENT_MAX + numbers.length) {
+      this.#times = new Map(numbers.map((number) => [number, this.#times.get(number) ?? 0]));
+    }
+    this.#latest = { task, numbers: [], ms: 0 };
   }
 }
