@@ -7,8 +7,10 @@
 
 import type { TaskState } from "./task_state.ts";
 
-/** Smaller results don't count: as many as are handed out at a time fit into memory. */
+/** Fewer bytes in a task's inputs don't count: as many as are handed out at a time fit into memory. */
 const LARGE = 1 << 18;
+/** Smaller inputs never count: to note them would slow down merges of thousands. */
+const TINY = 1024;
 /** Maximum bytes of large inputs for which a task is handed out before a thread is free for it. */
 const AHEAD_BYTES = 64 << 20;
 
@@ -27,9 +29,10 @@ export class LargeInputs {
 
   /** Whether a thread's queue may have `ts`, too. What others in it take as well costs nothing more. */
   haveRoomFor(ts: TaskState): boolean { // hot: per task
+    const least = leastOf(ts);
     let nbytes = this.#nbytes;
     for (const input of ts.dependencies) {
-      if (input.nbytes < LARGE || this.#uses.has(input)) continue;
+      if (input.nbytes < least || this.#uses.has(input)) continue;
       nbytes += input.nbytes;
       if (nbytes > AHEAD_BYTES) return false;
     }
@@ -38,9 +41,10 @@ export class LargeInputs {
 
   /** The executor gets `ts`. */
   add(ts: TaskState): void { // hot: per task
+    const least = leastOf(ts);
     let large: TaskState[] | undefined;
     for (const input of ts.dependencies) {
-      if (input.nbytes < LARGE) continue;
+      if (input.nbytes < least) continue;
       (large ??= []).push(input);
       const use = this.#uses.get(input);
       if (use !== undefined) {
@@ -64,4 +68,9 @@ export class LargeInputs {
     }
     this.#byTask.delete(ts);
   }
+}
+
+/** Returns the bytes from which an input of a task counts as large: the more it has, the fewer. */
+function leastOf({ dependencies: { length } }: TaskState): number { // hot: per task
+  return length <= 1 ? LARGE : Math.max(LARGE / length, TINY);
 }

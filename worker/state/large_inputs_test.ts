@@ -12,3 +12,17 @@ Deno.test("LargeInputs looks at no more inputs of a task than it needs to see th
   }
   assertEquals([new LargeInputs().haveRoomFor(ts), seen.size], [false, 65]);
 });
+
+Deno.test("LargeInputs counts inputs that are large only together, unless they are tiny", () => {
+  const tasksThatFit = (length: number, nbytes: number) => {
+    const inputs = new LargeInputs();
+    for (let count = 0; count < 100; count++) {
+      const ts = { dependencies: Array.from({ length }, () => ({ nbytes })) } as unknown as TaskState;
+      if (!inputs.haveRoomFor(ts)) return count;
+      inputs.add(ts);
+    }
+    return Infinity;
+  };
+  assertEquals([tasksThatFit(50, 250_000), tasksThatFit(200, 60_000)], [5, 5]);
+  assertEquals([tasksThatFit(1, 250_000), tasksThatFit(2000, 1000)], [Infinity, Infinity]);
+});
