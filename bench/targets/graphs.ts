@@ -9,15 +9,13 @@ import {
   Contest,
   daskBeside,
   type Entry,
-  graphsTable,
   idealOf,
   rateOf,
   type Timing,
   workloadOf,
 } from "../graphs/contest.ts";
 import { functions } from "../graphs/functions.ts";
-import { workloads } from "../graphs/graph.ts";
-import { circumstances, PAGE, quantile, replaceSection } from "../report.ts";
+import { quantile } from "../report.ts";
 import type { Rows, Setting } from "./family.ts";
 import { faster, figure, type Line, overLinks, type Reading, smaller } from "./judge.ts";
 
@@ -31,8 +29,11 @@ const SLEEP_ALONE_MS = 200;
 interface Shape {
   /** The graph that runs over both schemes. */
   readonly name: string;
-  /** Part of it that Dask runs: all would take it minutes, and its rate is much alike with fewer. */
-  readonly daskPart: number;
+  /**
+   * Part of it that Dask runs, to stay within 10,000 tasks. No less: with a tenth of these Dask is up to a
+   * third quicker for each. Default: all.
+   */
+  readonly daskPart?: number;
   /** A larger one, which runs only here and over `tls`. */
   readonly large?: string;
   /** What the ratio should be. */
@@ -48,45 +49,36 @@ const times = (least: number) => ({
 
 /** Most tasks of shuffles take microseconds in both languages; those of bags and groups take longer. */
 const SHAPES: Readonly<Record<string, Shape>> = {
-  empty: { name: "empty-10k", daskPart: 0.1, large: "empty-100k", ...times(50) },
-  merge: { name: "merge-10k", daskPart: 0.1, large: "merge-100k", ...times(50) },
-  tree: { name: "tree-13", daskPart: 1 / 16, large: "tree-17", ...times(20) },
+  empty: { name: "empty-10k", large: "empty-100k", ...times(50) },
+  merge: { name: "merge-10k", large: "merge-100k", ...times(50) },
+  tree: { name: "tree-13", daskPart: 0.5, large: "tree-17", ...times(20) },
   chain: {
     name: "chain-1000",
-    daskPart: 0.2,
     target: "≤ 1/20 of Dask's time per task",
     read: (ours, dask) => smaller(1000 / ours, 1000 / dask, "ms", 1 / 20),
   },
-  shuffle: { name: "shuffle-60", daskPart: 0.25, ...times(20) },
-  bag: { name: "bag-20", daskPart: 0.49, ...times(1) },
-  groupby: { name: "groupby-30", daskPart: 1 / 3, ...times(1) },
-  wordbag: { name: "wordbag-20", daskPart: 1, ...times(1) },
+  shuffle: { name: "shuffle-60", ...times(20) },
+  bag: { name: "bag-20", ...times(1) },
+  groupby: { name: "groupby-30", ...times(1) },
+  wordbag: { name: "wordbag-20", ...times(1) },
   // A row of its own: in turn with the small shuffle it would have V8 compile the code for that.
-  "wide-shuffle": { name: "shuffle-150", daskPart: 0.04, ...times(20) },
+  "wide-shuffle": { name: "shuffle-150", daskPart: 0.43, ...times(20) },
 };
 
-/** Graphs beside Dask's, and beside the ideal time. Together they make the table of graphs. */
+/** Graphs beside Dask's, and beside the ideal time. */
 export function graphs(
-  { isQuick, rounds, writes, python, certificates, loadBefore }: Setting,
+  { isQuick, rounds, python, certificates }: Setting,
   stack: AsyncDisposableStack,
 ): Rows {
   const contest = stack.use(new Contest(certificates, python));
-  const all: Timing[] = [];
   const here = (name: string, protocol: Protocol): Entry => ({ name, kind: "deno", protocol, part: 1 });
 
-  async function run(entries: readonly Entry[]): Promise<Timing[]> {
+  function run(entries: readonly Entry[]): Promise<Timing[]> {
     const scaled = entries.map((entry) => ({ ...entry, part: entry.part * (isQuick ? QUICK_PART : 1) }));
-    const timings = await contest.run(scaled, rounds);
-    all.push(...timings);
-    if (writes && Object.keys(workloads).every((name) => all.some((timing) => timing.name === name))) {
-      const facts = `${await circumstances(python)} Medians of ${rounds}, in turn; load before: ` +
-        `${loadBefore.toFixed(2)}. Where Dask ran fewer tasks, tasks a second are compared.`;
-      await replaceSection(PAGE, "graphs", `${facts}\n\n${graphsTable(all)}`);
-    }
-    return timings;
+    return contest.run(scaled, rounds);
   }
 
-  async function besideDask({ name, daskPart, large, target, read }: Shape): Promise<Line[]> {
+  async function besideDask({ name, daskPart = 1, large, target, read }: Shape): Promise<Line[]> {
     const timings = await run([
       ...PROTOCOLS.flatMap((protocol): Entry[] => [
         here(name, protocol),
@@ -95,9 +87,9 @@ export function graphs(
       ...large === undefined ? [] : [here(large, "tls")],
     ]);
     const daskTasks = timings.find(({ kind }) => kind === "python")?.tasks ?? NaN;
-    const note = daskPart === 1 ? "" : ` (Dask: ${figure(daskTasks)} tasks)`;
+    const note = ` (Dask: ${figure(daskTasks)} tasks)`;
     return [name, ...large === undefined ? [] : [large]].map((graph) => ({
-      what: workloadOf(graph).title + note,
+      what: workloadOf(graph).title + (graph === name && daskPart === 1 ? "" : note),
       target,
       readings: readingsOf(graph, timings, (ours) => {
         const dask = daskBeside(ours, timings);
