@@ -116,20 +116,21 @@ Deno.test("Nannies, processes and the test kit start from a registry", async () 
   }
 });
 
-Deno.test("README.md's program in one process runs from a registry and an empty cache", async () => {
+Deno.test("README.md's programs in one process run from a registry and an empty cache", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dask-readme-" });
   try {
     await using registry = await startRegistry(await checkoutPackages());
-    const program = block("ts", "import { Client, Scheduler");
-    await Deno.writeTextFile(`${folder}/main.ts`, program);
-    const { code, stdout, stderr } = await runToEnd({
-      command: [Deno.execPath(), "run", "--no-prompt", "--allow-net", "--allow-read", "main.ts"],
-      cwd: folder,
-      env: { JSR_URL: registry.url, DENO_DIR: `${folder}/cache`, DENO_NO_UPDATE_CHECK: "1" },
-    });
-    const printed = /^console\.log.*\/\/ (.*)$/m.exec(program)?.[1];
-    assertEquals(stdout, `${printed}\n`, stderr);
-    assertEquals(code, 0, stderr);
+    for (const program of [block("ts", "// local.ts"), block("ts", "import { Client, Scheduler")]) {
+      await Deno.writeTextFile(`${folder}/main.ts`, program);
+      const { code, stdout, stderr } = await runToEnd({
+        command: [Deno.execPath(), "run", "--no-prompt", "--allow-net", "--allow-read", "main.ts"],
+        cwd: folder,
+        env: { JSR_URL: registry.url, DENO_DIR: `${folder}/cache`, DENO_NO_UPDATE_CHECK: "1" },
+      });
+      const printed = /^console\.log.*\/\/ (.*)$/m.exec(program)?.[1];
+      assertEquals(stdout, `${printed}\n`, stderr);
+      assertEquals(code, 0, stderr);
+    }
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
