@@ -144,7 +144,8 @@ def work(graphs, given):
     return Serialized({}, [packed, *large.made])
 
 class Threads(ThreadPoolExecutor):
-    def shutdown(self, wait=True):  # a worker that closes would wait for graphs without a time-out
+    # A worker that closes would wait for graphs without a time-out. The exit of its process still does.
+    def shutdown(self, wait=True):
         super().shutdown(wait=False, cancel_futures=True)
 
 def threads_of(worker):

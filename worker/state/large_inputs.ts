@@ -7,7 +7,7 @@
 
 import type { TaskState } from "./task_state.ts";
 
-/** Fewer bytes in a task's inputs don't count: as many as are handed out at a time fit into memory. */
+/** A task that adds fewer bytes always has room: as many as are handed out at a time fit into memory. */
 const LARGE = 1 << 18;
 /** Smaller inputs never count: to note them would slow down merges of thousands. */
 const TINY = 1024;
@@ -30,11 +30,11 @@ export class LargeInputs {
   /** Whether a thread's queue may have `ts`, too. What others in it take as well costs nothing more. */
   haveRoomFor(ts: TaskState): boolean { // hot: per task
     const least = leastOf(ts);
-    let nbytes = this.#nbytes;
+    let added = 0;
     for (const input of ts.dependencies) {
       if (input.nbytes < least || this.#uses.has(input)) continue;
-      nbytes += input.nbytes;
-      if (nbytes > AHEAD_BYTES) return false;
+      added += input.nbytes;
+      if (added >= LARGE && this.#nbytes + added > AHEAD_BYTES) return false;
     }
     return true;
   }

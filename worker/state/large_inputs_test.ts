@@ -26,3 +26,12 @@ Deno.test("LargeInputs counts inputs that are large only together, unless they a
   assertEquals([tasksThatFit(50, 250_000), tasksThatFit(200, 60_000)], [5, 5]);
   assertEquals([tasksThatFit(1, 250_000), tasksThatFit(2000, 1000)], [Infinity, Infinity]);
 });
+
+Deno.test("LargeInputs has room for tasks that add little to a table which fills it", () => {
+  const table = Array.from({ length: 20 }, () => ({ nbytes: 4e6 }));
+  const taskWith = (nbytes: number) => ({ dependencies: [...table, { nbytes }] }) as unknown as TaskState;
+  const inputs = new LargeInputs();
+  inputs.add(taskWith(0));
+  const sizes = [16_000, 2 ** 18 - 1, 2 ** 18];
+  assertEquals(sizes.map((nbytes) => inputs.haveRoomFor(taskWith(nbytes))), [true, true, false]);
+});

@@ -18,6 +18,8 @@ const KEPT_PART = 1 / 4;
 const HELD_PART = 1 / 8;
 /** Operands are held once those of a task have so many bytes together. Fewer are cheap to decode again. */
 const HELD_BYTES_MIN = 256 * 1024;
+/** A smaller operand is not held if its lent arrays have more than so many times its own bytes. */
+const LENT_TIMES_MAX = 4;
 /** Bytes of copied typed arrays that one may have, however little memory there is. */
 const COPIED_BYTES = 64 * 2 ** 20;
 /** Operands in one generation; two are remembered. A task that takes far more would find none of them. */
@@ -107,7 +109,8 @@ export class KeptOperands {
 
   /** Holds an operand by the size of all that its task takes: a table may come in many small parts. */
   #holdIfWorthwhile(kept: Kept): void {
-    if (kept.ownBytes < HELD_BYTES_MIN && kept.lentBytes > 0) return; // much room for little gain
+    const isMostlyLent = kept.lentBytes > LENT_TIMES_MAX * kept.ownBytes;
+    if (isMostlyLent && kept.ownBytes < HELD_BYTES_MIN) return; // much room for little gain
     if (kept.task !== this.#latest.task) this.#latest = { task: kept.task, bytes: 0 };
     const bytes = this.#latest.bytes + kept.ownBytes;
     if (bytes > this.#mostHeld) return; // it would push out what the next task needs first

@@ -54,6 +54,15 @@ Deno.test("KeptOperands lets no small operand with a large lent array push a tab
   assertEquals(kept.heldBytes, 300_000);
 });
 
+Deno.test("KeptOperands holds the parts of a table that each have a lent column", () => {
+  const kept = new KeptOperands(Infinity, 1e9, () => {});
+  const parts = Array.from({ length: 10 }, () => ["x".repeat(200_000), lend(sharedMemory(65_536))]);
+  for (const task of [{}, {}]) {
+    parts.forEach((part, number) => kept.get({ number, task, decode: () => part }));
+  }
+  assertEquals(Math.floor(kept.heldBytes / 265_536), 9, "all but the first 256 KiB");
+});
+
 Deno.test("KeptOperands gives a task different objects for operands with one payload", () => {
   const kept = new KeptOperands(Infinity, 0);
   for (const task of [{}, {}]) {
