@@ -29,10 +29,7 @@ const SLEEP_ALONE_MS = 200;
 interface Shape {
   /** The graph that runs over both schemes. */
   readonly name: string;
-  /**
-   * Part of it that Dask runs, to stay within 10,000 tasks. No less: with a tenth of these Dask is up to a
-   * third quicker for each. Default: all.
-   */
+  /** Part of it that Dask runs: up to 10,000 tasks, as its rate depends on the size. Default: all. */
   readonly daskPart?: number;
   /** A larger one, which runs only here and over `tls`. */
   readonly large?: string;

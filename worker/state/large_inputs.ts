@@ -7,11 +7,14 @@
 
 import type { TaskState } from "./task_state.ts";
 
-/** A task that adds fewer bytes always has room: as many as are handed out at a time fit into memory. */
+/**
+ * Bytes from which inputs are large, one alone or those of a task together. A task that adds fewer always has
+ * room: as many as are handed out at a time fit into memory.
+ */
 const LARGE = 1 << 18;
 /** Smaller inputs never count: to note them would slow down merges of thousands. */
 const TINY = 1024;
-/** Maximum bytes of large inputs for which a task is handed out before a thread is free for it. */
+/** Beyond these bytes of large inputs, a task that adds more waits until a thread is free for it. */
 const AHEAD_BYTES = 64 << 20;
 
 /** What tasks hold of a result. */

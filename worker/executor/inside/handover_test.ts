@@ -4,7 +4,7 @@ import { encodeMsgpack } from "../../../protocol/msgpack.ts";
 import { bytesPayload } from "../../../protocol/values.ts";
 import { TaskPacker } from "./handover.ts";
 
-Deno.test("TaskPacker gives medium inputs no buffers of their own by default: a process would keep each", () => {
+Deno.test("TaskPacker gives medium inputs no buffers of their own unless it is told how to send them", () => {
   const request = {
     key: "all" as Key,
     runId: 1,

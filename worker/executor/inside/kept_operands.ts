@@ -18,7 +18,7 @@ const KEPT_PART = 1 / 4;
 const HELD_PART = 1 / 8;
 /** Operands are held once those of a task have so many bytes together. Fewer are cheap to decode again. */
 const HELD_BYTES_MIN = 256 * 1024;
-/** A smaller operand is not held if its lent arrays have more than so many times its own bytes. */
+/** An operand below `HELD_BYTES_MIN` is not held if it lends more than so many times its own bytes. */
 const LENT_TIMES_MAX = 4;
 /** Bytes of copied typed arrays that one may have, however little memory there is. */
 const COPIED_BYTES = 64 * 2 ** 20;
@@ -57,8 +57,8 @@ export class KeptOperands {
   readonly #mostCopied: number;
   readonly #mostHeld: number;
   readonly #held: HeldOperands;
-  /** The latest task, and the own bytes of its reused operands that fit. */
-  #latest: { readonly task: object; bytes: number } = { task: {}, bytes: 0 };
+  /** The latest task, the own bytes of its reused operands that fit, and the bytes left for further ones. */
+  #latest: { readonly task: object; ownBytes: number; room: number } = { task: {}, ownBytes: 0, room: 0 };
 
   /**
    * @param heapBytes Limit of the thread's heap.
@@ -109,13 +109,17 @@ export class KeptOperands {
 
   /** Holds an operand by the size of all that its task takes: a table may come in many small parts. */
   #holdIfWorthwhile(kept: Kept): void {
-    const isMostlyLent = kept.lentBytes > LENT_TIMES_MAX * kept.ownBytes;
-    if (isMostlyLent && kept.ownBytes < HELD_BYTES_MIN) return; // much room for little gain
-    if (kept.task !== this.#latest.task) this.#latest = { task: kept.task, bytes: 0 };
-    const bytes = this.#latest.bytes + kept.ownBytes;
-    if (bytes > this.#mostHeld) return; // it would push out what the next task needs first
-    this.#latest.bytes = bytes;
-    if (bytes >= HELD_BYTES_MIN) this.#held.holdAndMakeRoom(kept);
+    const isSmall = kept.ownBytes < HELD_BYTES_MIN;
+    if (isSmall && kept.lentBytes > LENT_TIMES_MAX * kept.ownBytes) return; // much room for little gain
+    if (kept.task !== this.#latest.task) {
+      this.#latest = { task: kept.task, ownBytes: 0, room: this.#mostHeld };
+    }
+    const latest = this.#latest;
+    const bytes = kept.ownBytes + (isSmall ? kept.lentBytes : 0); // a large one may lend beyond the limit
+    if (bytes > latest.room) return; // it would push out what the next task needs first
+    latest.room -= bytes;
+    latest.ownBytes += kept.ownBytes;
+    if (latest.ownBytes >= HELD_BYTES_MIN) this.#held.holdAndMakeRoom(kept);
   }
 
   #suits({ ownBytes, copiedBytes }: Measured): boolean {

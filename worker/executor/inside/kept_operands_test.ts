@@ -63,6 +63,27 @@ Deno.test("KeptOperands holds the parts of a table that each have a lent column"
   assertEquals(Math.floor(kept.heldBytes / 265_536), 9, "all but the first 256 KiB");
 });
 
+Deno.test("KeptOperands counts the lent columns of parts before it lets them push a table out", () => {
+  const kept = new KeptOperands(Infinity, 1e6, () => {});
+  const parts = Array.from({ length: 10 }, () => ["x".repeat(70_000), lend(sharedMemory(250_000))]);
+  for (const task of [{}, {}]) {
+    ["x".repeat(500_000), ...parts].forEach((part, number) => kept.get({ number, task, decode: () => part }));
+  }
+  assertEquals(Math.round(kept.heldBytes / 10_000), 82, "the table and one part");
+});
+
+Deno.test("KeptOperands holds a small operand only if a fifth of it is its own", () => {
+  const isHeld = (lentBytes: number) => {
+    const kept = new KeptOperands(Infinity, 1e9, () => {});
+    const values = ["x".repeat(300_000), ["x".repeat(100_000), lend(sharedMemory(lentBytes))]];
+    for (const task of [{}, {}]) {
+      values.forEach((value, number) => kept.get({ number, task, decode: () => value }));
+    }
+    return kept.heldBytes > 400_000;
+  };
+  assertEquals([isHeld(390_000), isHeld(410_000)], [true, false]);
+});
+
 Deno.test("KeptOperands gives a task different objects for operands with one payload", () => {
   const kept = new KeptOperands(Infinity, 0);
   for (const task of [{}, {}]) {
