@@ -5,6 +5,7 @@ import { bytesPayload } from "../../../protocol/values.ts";
 import { TaskPacker } from "./handover.ts";
 
 Deno.test("TaskPacker gives medium inputs no buffers of their own unless it is told how to send them", () => {
+  // A process would keep each such buffer.
   const request = {
     key: "all" as Key,
     runId: 1,

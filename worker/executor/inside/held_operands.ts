@@ -42,10 +42,9 @@ export class HeldOperands<Operand extends OperandSize = OperandSize> {
     return this.#nbytes;
   }
 
-  /** Holds an operand that a task takes, and releases others for it. */
-  holdAndMakeRoom(operand: Operand): void {
-    this.hold(operand);
-    this.makeRoom((other) => other === operand);
+  /** Holds an operand that a task takes, if it is held already or there is free room for it. */
+  holdIfItFits(operand: Operand): void {
+    if (this.#held.has(operand) || this.#nbytes + bytesOf(operand) <= this.#most) this.hold(operand);
   }
 
   /** Holds an operand that a task takes, and releases none. */

@@ -7,15 +7,19 @@ const [a, b, c] = [of(1), of(2), of(4)];
 
 Deno.test("HeldOperands releases the least recently used for room, and lets one have large lent arrays", () => {
   const held = new HeldOperands(6 * MB, () => {});
-  const used = [a, b, a, c, of(1, 50), a];
-  assertEquals(used.map((one) => (held.holdAndMakeRoom(one), held.nbytes / MB)), [1, 3, 3, 5, 51, 1]);
+  const after = [a, b, a, c, of(1, 50), a].map((one) => {
+    held.hold(one);
+    held.makeRoom((other) => other === one);
+    return held.nbytes / MB;
+  });
+  assertEquals(after, [1, 3, 3, 5, 51, 1]);
 });
 
 Deno.test("HeldOperands releases what no task took for a period, and then sets no more timers", () => {
   const timers: (() => void)[] = [];
-  const held = new HeldOperands(6 * MB, (act) => timers.push(act));
-  const after = [[a, b], [a], [], []].map((used) => {
-    for (const one of used) held.holdAndMakeRoom(one);
+  const held = new HeldOperands(3 * MB, (act) => timers.push(act));
+  const after = [[a, b, c], [a], [], []].map((used) => {
+    for (const one of used) held.holdIfItFits(one);
     timers.shift()?.();
     return held.nbytes / MB;
   });

@@ -16,9 +16,9 @@ import { REUSED_BYTES_MIN } from "./packing.ts";
 const KEPT_PART = 1 / 4;
 /** Part of the heap that all may take which are held. */
 const HELD_PART = 1 / 8;
-/** Operands are held once those of a task have so many bytes together. Fewer are cheap to decode again. */
-const HELD_BYTES_MIN = 256 * 1024;
-/** An operand below `HELD_BYTES_MIN` is not held if it lends more than so many times its own bytes. */
+/** Bytes, without lent arrays, from which an operand is large. Fewer are cheap to decode again. */
+const LARGE_BYTES = 256 * 1024;
+/** A small one is not held if it lends more than so many times its own bytes: much room for little gain. */
 const LENT_TIMES_MAX = 4;
 /** Bytes of copied typed arrays that one may have, however little memory there is. */
 const COPIED_BYTES = 64 * 2 ** 20;
@@ -57,8 +57,8 @@ export class KeptOperands {
   readonly #mostCopied: number;
   readonly #mostHeld: number;
   readonly #held: HeldOperands;
-  /** The latest task, the own bytes of its reused operands that fit, and the bytes left for further ones. */
-  #latest: { readonly task: object; ownBytes: number; room: number } = { task: {}, ownBytes: 0, room: 0 };
+  /** The latest task that took small operands, and their own bytes so far. */
+  #small: { readonly task: object; ownBytes: number } = { task: {}, ownBytes: 0 };
 
   /**
    * @param heapBytes Limit of the thread's heap.
@@ -107,19 +107,28 @@ export class KeptOperands {
     return value;
   }
 
-  /** Holds an operand by the size of all that its task takes: a table may come in many small parts. */
   #holdIfWorthwhile(kept: Kept): void {
-    const isSmall = kept.ownBytes < HELD_BYTES_MIN;
-    if (isSmall && kept.lentBytes > LENT_TIMES_MAX * kept.ownBytes) return; // much room for little gain
-    if (kept.task !== this.#latest.task) {
-      this.#latest = { task: kept.task, ownBytes: 0, room: this.#mostHeld };
-    }
-    const latest = this.#latest;
-    const bytes = kept.ownBytes + (isSmall ? kept.lentBytes : 0); // a large one may lend beyond the limit
-    if (bytes > latest.room) return; // it would push out what the next task needs first
-    latest.room -= bytes;
-    latest.ownBytes += kept.ownBytes;
-    if (latest.ownBytes >= HELD_BYTES_MIN) this.#held.holdAndMakeRoom(kept);
+    if (isLarge(kept)) this.#holdLarge(kept);
+    else this.#holdSmall(kept);
+  }
+
+  /** Small ones give way first, so they never cost a large one its room. */
+  #holdLarge(kept: Kept): void {
+    if (kept.ownBytes > this.#mostHeld) return;
+    this.#held.hold(kept);
+    this.#held.makeRoom(isLarge);
+    this.#held.makeRoom((other) => other === kept);
+  }
+
+  /**
+   * Holds the small ones of a task once they are large together: a table may come in many pieces. They take
+   * only free room, or the last would push out what the next task needs first.
+   */
+  #holdSmall(kept: Kept): void {
+    if (kept.lentBytes > LENT_TIMES_MAX * kept.ownBytes) return;
+    if (kept.task !== this.#small.task) this.#small = { task: kept.task, ownBytes: 0 };
+    this.#small.ownBytes += kept.ownBytes;
+    if (this.#small.ownBytes >= LARGE_BYTES) this.#held.holdIfItFits(kept);
   }
 
   #suits({ ownBytes, copiedBytes }: Measured): boolean {
@@ -132,4 +141,8 @@ export class KeptOperands {
     this.#older = this.#recent;
     this.#recent = new Map();
   }
+}
+
+function isLarge({ ownBytes }: OperandSize): boolean {
+  return ownBytes >= LARGE_BYTES;
 }

@@ -42,46 +42,46 @@ Deno.test("KeptOperands holds the operands of a task if they are large together,
   assertEquals(heldOf(1, 300_000), [0, 1, 1]);
   assertEquals(heldOf(20, 10_000), [0, 0, 0], "soon decoded again");
   assertEquals(heldOf(80, 10_000), [0, 54, 54], "all but the first 256 KiB");
-  assertEquals(heldOf(500, 10_000), [0, 74, 74], "later parts don't push the first out");
+  assertEquals(heldOf(500, 10_000), [0, 100, 100], "later parts don't push the first out");
 });
 
-Deno.test("KeptOperands lets no small operand with a large lent array push a table out", () => {
+/** Three tasks take operands of these own and lent kB. Returns the kB that are held then, of 1,000. */
+function heldAfter(...sizes: (readonly [own: number, lent?: number])[]): number {
   const kept = new KeptOperands(Infinity, 1e6, () => {});
-  const values = ["x".repeat(300_000 - 24), [TEXT, lend(sharedMemory(1e6))]];
-  for (const task of [{}, {}]) {
+  const values = sizes.map((
+    [own, lent],
+  ) => ["x".repeat(own * 1000), lent && lend(sharedMemory(lent * 1000))]);
+  for (const task of [{}, {}, {}]) {
     values.forEach((value, number) => kept.get({ number, task, decode: () => value }));
   }
-  assertEquals(kept.heldBytes, 300_000);
+  return Math.floor(kept.heldBytes / 1000);
+}
+
+Deno.test("KeptOperands holds a table before its task's small operands, in whatever order they come", () => {
+  const parts = Array.from({ length: 10 }, () => [70, 250] as const);
+  assertEquals([heldAfter([500], ...parts), heldAfter(...parts, [500])], [820, 820], "and one part");
+  assertEquals(heldAfter([200], [200], [200], [900]), 900);
+  assertEquals(heldAfter([300, 600], [200], [200]), 900);
+  assertEquals(heldAfter([300, 2000], [200], [200]), 2300, "it may lend beyond the limit");
+  assertEquals(heldAfter([300], [1100]), 300, "too large");
+  assertEquals(heldAfter([600], [700]), 700, "the later of two that don't fit together");
 });
 
-Deno.test("KeptOperands holds the parts of a table that each have a lent column", () => {
-  const kept = new KeptOperands(Infinity, 1e9, () => {});
-  const parts = Array.from({ length: 10 }, () => ["x".repeat(200_000), lend(sharedMemory(65_536))]);
-  for (const task of [{}, {}]) {
-    parts.forEach((part, number) => kept.get({ number, task, decode: () => part }));
-  }
-  assertEquals(Math.floor(kept.heldBytes / 265_536), 9, "all but the first 256 KiB");
-});
-
-Deno.test("KeptOperands counts the lent columns of parts before it lets them push a table out", () => {
+Deno.test("KeptOperands releases small operands for a large one, before it releases an older large one", () => {
   const kept = new KeptOperands(Infinity, 1e6, () => {});
-  const parts = Array.from({ length: 10 }, () => ["x".repeat(70_000), lend(sharedMemory(250_000))]);
-  for (const task of [{}, {}]) {
-    ["x".repeat(500_000), ...parts].forEach((part, number) => kept.get({ number, task, decode: () => part }));
+  const values = [300, 200, 200, 200, 400].map((kB) => "x".repeat(kB * 1000));
+  for (const numbers of [[0], [0], [1, 2, 3], [1, 2, 3], [4], [4]]) {
+    const task = {};
+    for (const number of numbers) kept.get({ number, task, decode: () => values[number] });
   }
-  assertEquals(Math.round(kept.heldBytes / 10_000), 82, "the table and one part");
+  assertEquals(Math.floor(kept.heldBytes / 1000), 300 + 200 + 400);
+  kept.releaseHeld();
+  assertEquals(kept.heldBytes, 0);
 });
 
 Deno.test("KeptOperands holds a small operand only if a fifth of it is its own", () => {
-  const isHeld = (lentBytes: number) => {
-    const kept = new KeptOperands(Infinity, 1e9, () => {});
-    const values = ["x".repeat(300_000), ["x".repeat(100_000), lend(sharedMemory(lentBytes))]];
-    for (const task of [{}, {}]) {
-      values.forEach((value, number) => kept.get({ number, task, decode: () => value }));
-    }
-    return kept.heldBytes > 400_000;
-  };
-  assertEquals([isHeld(390_000), isHeld(410_000)], [true, false]);
+  assertEquals([heldAfter([200], [100, 390]), heldAfter([200], [100, 410])], [490, 0]);
+  assertEquals(heldAfter([100, 300], [100]), 0, "lent bytes don't make them large together");
 });
 
 Deno.test("KeptOperands gives a task different objects for operands with one payload", () => {
