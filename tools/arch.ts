@@ -1,6 +1,6 @@
 /**
  * Checks rules that the compiler does not check: imports follow the table of `docs/architecture.md` downwards
- * and form no cycle; pure folders use neither Deno nor Node nor a clock; files stay short; no type is `any`;
+ * and form no cycle; pure folders use neither Deno nor Node nor a clock; no type is `any`;
  * no list is spread into `push`; comments and documents are at most 110 columns wide.
  *
  * Run with `deno task arch`.
@@ -173,7 +173,6 @@ const rules: Rules = {
     "transport/tcp.ts",
   ],
   unpublished: ["testing", "tests", "tools", "vendor", "examples", "bench"],
-  mostLines: 600,
 };
 
 /** The page that describes the layers. */

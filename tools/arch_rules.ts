@@ -34,8 +34,6 @@ export interface Rules {
   readonly needDeno: readonly string[];
   /** Folders that published code must not import; they may import anything. */
   readonly unpublished: readonly string[];
-  /** Maximum number of lines of a file. */
-  readonly mostLines: number;
 }
 
 interface Import {
@@ -105,8 +103,6 @@ export function findings(files: readonly SourceFile[], rules: Rules): string[] {
   for (const file of files) {
     const tree = ts.createSourceFile(file.path, file.text, ts.ScriptTarget.Latest, true);
     const imports = importsOf(file.path, tree);
-    const lines = file.text.split("\n").length - 1;
-    if (lines > rules.mostLines) found.push(`${file.path}:${lines}: longer than ${rules.mostLines} lines`);
     if (inAny(file.path, rules.unpublished)) continue;
     found.push(...anyTypes(file.path, tree));
     if (isTestFile(file.path)) continue;

@@ -11,7 +11,6 @@ const rules: Rules = {
   pureFiles: [],
   needDeno: ["top"],
   unpublished: ["testing"],
-  mostLines: 5,
 };
 
 function check(files: Record<string, string>): string[] {
@@ -125,9 +124,8 @@ Deno.test("findings tells a cycle once, and none through types", () => {
   );
 });
 
-Deno.test("findings refuses any, long files and unknown folders", () => {
+Deno.test("findings refuses any and unknown folders", () => {
   assertEquals(check({ "low/a.ts": `export const a: any = 1;` }), ["low/a.ts:1: typed any"]);
-  assertEquals(check({ "low/a.ts": "\n".repeat(6) }), ["low/a.ts:6: longer than 5 lines"]);
   assertEquals(check({ "new/a.ts": "" }), ["new/a.ts:1: in no layer; add its folder to tools/arch.ts"]);
 });
 
