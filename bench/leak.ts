@@ -26,7 +26,7 @@ const SETTLE_SECONDS = 30;
 /** Number of errors of tasks that a scheduler keeps (`erred-tasks.max-history`). */
 const ERRORS_KEPT = 100;
 
-/** A class that has one specimen, and how many other live objects of it are no leak. Default: none. */
+/** A class, and how many live objects of it are no leak. Default: none. */
 type Counted = readonly [module: string, className: string, most?: number];
 
 /** A process, and the classes without more live objects at the end. */
@@ -51,8 +51,7 @@ async function leftovers(
 ): Promise<[className: string, count: number, isLeak: boolean][]> {
   const counts: [string, number, boolean][] = [];
   for (const [module, className, most = 0] of classes) {
-    // One of each is a specimen (`internal/specimens.ts`).
-    const count = await inspector.countOf(new URL(`../${module}`, import.meta.url), className) - 1;
+    const count = await inspector.countOf(new URL(`../${module}`, import.meta.url), className);
     counts.push([className, count, count > most]);
   }
   return counts;

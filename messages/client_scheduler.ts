@@ -300,7 +300,7 @@ function parseUpdateGraph(message: RawMessage): UpdateGraph | PickledGraph {
     if (variant !== undefined && (typeof variant !== "number" || variants?.[variant] === undefined)) {
       throw new MessageError(`Cannot handle "update-graph": a "variant" is no index of "variants"`);
     }
-    const raw = { op: "update-graph", function: hash, tasks }; // no spread: see `internal/specimens.ts`
+    const raw = { op: "update-graph", function: hash, tasks };
     checkName(raw, "function");
     for (const row of checkArray(raw, "tasks")) {
       // hot: per task

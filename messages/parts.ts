@@ -9,7 +9,6 @@
 import { KeyTable } from "../internal/key_table.ts";
 import { Edges } from "../internal/order/edges.ts";
 import { frugalOrder } from "../internal/order/frugal_order.ts";
-import { keepSpecimen } from "../internal/specimens.ts";
 import { isRecord, type RawMessage } from "./common.ts";
 
 /** Number of tasks or keys in a part, if no other size is asked for. */
@@ -216,8 +215,6 @@ class PartGroups {
     this.#current = group;
   }
 }
-
-keepSpecimen(new PartGroups(true));
 
 /** Returns the indices of rows in the order in which their tasks run. They have `edges` references. */
 function* orderOf(rows: readonly RawRow[], edges: number): Generator<undefined, Uint32Array> {

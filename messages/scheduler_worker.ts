@@ -313,8 +313,7 @@ const keysToFree = aboutKeys("free-keys");
 function parseFreeKeys(message: RawMessage): FreeKeys {
   const parsed = keysToFree(message);
   if (message["quiet"] !== true) return parsed;
-  // No spread: see `internal/specimens.ts`.
-  return { op: parsed.op, keys: parsed.keys, stimulus_id: parsed.stimulus_id, quiet: true };
+  return { ...parsed, quiet: true };
 }
 
 function parseAboutTask<T extends StealRequest | CancelCompute>(message: RawMessage): T {

@@ -6,7 +6,6 @@
  */
 
 import { isNumberList } from "../internal/float_lists.ts";
-import { keepSpecimen } from "../internal/specimens.ts";
 import {
   areColumnNames,
   BLOCK_ITEMS,
@@ -153,8 +152,6 @@ class ColumnWriter {
     if (block.length > 0) this.#column(block, depth + 1);
   }
 }
-
-keepSpecimen(new ColumnWriter(spare));
 
 function itemKindOfRecord(record: object, shapes: Shapes): number { // hot: per record
   if (Object.getOwnPropertySymbols(record).length > 0) throw UNSUITED;

@@ -6,7 +6,6 @@
  */
 
 import { Slab } from "../internal/slab.ts";
-import { keepSpecimen } from "../internal/specimens.ts";
 import type { Compression } from "./compression.ts";
 import type { DecodeLimits } from "./decode_limits.ts";
 import { KnownStrings } from "./known_strings.ts";
@@ -220,5 +219,3 @@ class FramePayloads implements PayloadSource {
     return pickled ? new Pickled(fields, frames) : new Serialized(fields, frames);
   }
 }
-
-keepSpecimen(new FramePayloads([]));

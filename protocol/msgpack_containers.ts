@@ -5,7 +5,6 @@
  */
 
 import { isLongNumber } from "../internal/text_map.ts";
-import { keepSpecimen } from "../internal/specimens.ts";
 import type { DecodeLimits } from "./decode_limits.ts";
 import { MsgpackError } from "./msgpack_error.ts";
 import { define, isIndex } from "./plain_data.ts";
@@ -163,8 +162,6 @@ export class ListInProgress implements Container {
   }
 }
 
-keepSpecimen(new ListInProgress([], 0, 0));
-
 /** A map of which entries are missing. */
 export class MapInProgress implements Container {
   /** A record; a `Map` from the first key that is not a string. */
@@ -215,8 +212,6 @@ export class MapInProgress implements Container {
     this.#numbers?.add(key);
   }
 }
-
-keepSpecimen(new MapInProgress(0, 0, new LongKeys()));
 
 /** Returns a `Map` with the entries of a record. */
 export function mapOf(record: Readonly<Record<string, unknown>>): Map<unknown, unknown> {

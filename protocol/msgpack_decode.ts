@@ -44,7 +44,6 @@ import {
   type ShortForms,
   type ValueReader,
 } from "./short_forms.ts";
-import { RecordSpecimens } from "./record_specimens.ts";
 import { readShortUtf8 } from "./short_utf8.ts";
 import { TextWindow } from "./text_window.ts";
 import { decodeUtf8 } from "./utf8.ts";
@@ -81,8 +80,6 @@ const FIRST_ENTRIES = 32;
 const OPENED = Symbol("opened");
 
 const NO_BYTES = new Uint8Array(0);
-
-const specimens = new RecordSpecimens(); // of all decoders of this thread
 
 /** Reads one value at a time. Not re-entrant. */
 export class Decoder implements ValueReader {
@@ -272,7 +269,6 @@ export class Decoder implements ValueReader {
     if (container instanceof HeaderInProgress) return container.leave();
     this.#depth--;
     const { value, count, isMarked } = container as MapInProgress; // an array has no marks
-    if (container instanceof MapInProgress) specimens.note(value as object, count);
     if (!isMarked) return value;
     const record = value as Record<string, unknown>;
     const placeholder = this.#payloads && placeholderIn(record, count);
@@ -458,7 +454,6 @@ export class Decoder implements ValueReader {
       else rare = putRare(record, key, value, rare);
     }
     this.#depth--;
-    specimens.note(record, count);
     this.#kindsWith(count)?.noteMiss(record, count);
     if (isWide(count) && this === shared) return wideRecords.adopt(record);
     if ((rare & MARKED) === 0) return record;

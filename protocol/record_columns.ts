@@ -68,9 +68,6 @@ export function joinRecords(
 ): object[] {
   const kind = kindsWith(names.length)?.named(names, count);
   if (kind === undefined) return joinByNames(columns, names, count);
-  const [specimen] = kind.join(columns, 1) as [Fields];
-  for (const name of names) if (typeof specimen[name] !== "number") specimen[name] = null; // keeps no data
-  kind.joinedSpecimen = specimen; // the latest: the first fraction in a field makes another hidden class
   return kind.join(columns, count);
 }
 

@@ -10,7 +10,7 @@
  */
 
 import { areSameNames, isIndex, isMarker } from "./plain_data.ts";
-import { FIELDS_MAX, isWide, specimenOf } from "./wide_records.ts";
+import { FIELDS_MAX, isWide, templateOf } from "./wide_records.ts";
 
 /** Fewer fields gain nothing. */
 const FIELDS_MIN = 3;
@@ -90,9 +90,7 @@ export interface RecordKind extends Access {
   /** The same in MessagePack. */
   readonly packed: readonly PackedName[];
   /** Keeps their hidden class, without which a wide one would be a dictionary (`wide_records.ts`). */
-  readonly specimen: object | undefined;
-  /** Keeps the hidden class of those that `join` makes. */
-  joinedSpecimen: object | undefined;
+  readonly template: object | undefined;
 }
 
 /** The known kinds with one number of fields. */
@@ -149,10 +147,10 @@ function newKind(given: readonly string[]): RecordKind | undefined {
   const access = names.length === given.length ? accessorsFor(names.length)?.(...names) : undefined;
   if (access === undefined) return undefined;
   // Not for others: its nulls would make V8 allocate for each float that a program stores in such a record.
-  const specimen = isWide(names.length) ? specimenOf(names) : undefined;
+  const template = isWide(names.length) ? templateOf(names) : undefined;
   const packed = names.map((name) => new PackedName(name));
   const { read, fill, split, join } = access;
-  return { read, fill, split, join, names, packed, specimen, joinedSpecimen: undefined };
+  return { read, fill, split, join, names, packed, template };
 }
 
 function isUsual(name: string): boolean {

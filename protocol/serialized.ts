@@ -5,7 +5,6 @@
  */
 
 import { DistributedError } from "../internal/errors.ts";
-import { keepSpecimen } from "../internal/specimens.ts";
 
 /**
  * A value can't be serialized, or a payload can't be read.
@@ -70,8 +69,6 @@ export class Serialized {
     this.nbytes = nbytes;
   }
 }
-
-keepSpecimen(new Serialized({}, []));
 
 /**
  * A pickled object in a message (Dask's `ToPickle`, and other values that MessagePack can't express). It is

@@ -9,7 +9,6 @@
 import { isNumberList } from "../internal/float_lists.ts";
 import { nameOn } from "../internal/named_properties.ts";
 import { classNameOf } from "../internal/short_names.ts";
-import { keepSpecimen } from "../internal/specimens.ts";
 import { CloneBuffers } from "./clone_buffers.ts";
 import {
   type ActorAddress,
@@ -438,8 +437,6 @@ class CloneWriter {
     );
   }
 }
-
-keepSpecimen(new CloneWriter(spare, ""));
 
 /** Libraries return such subclasses, as D3 does. */
 function copyAdvice(object: object): string {

@@ -7,7 +7,6 @@
 
 import { codeOf, ownErrorClass } from "../internal/errors.ts";
 import { isNumberList } from "../internal/float_lists.ts";
-import { keepSpecimen } from "../internal/specimens.ts";
 import {
   type ActorAt,
   CloneKind,
@@ -363,8 +362,6 @@ class CloneReader {
     restoreClass(error);
   }
 }
-
-keepSpecimen(new CloneReader({ next: () => null, floats: () => 0 }, 0));
 
 /** Returns the buffers of a table. */
 function buffersOf(

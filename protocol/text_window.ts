@@ -6,8 +6,6 @@
  * @module
  */
 
-import { keepSpecimen } from "../internal/specimens.ts";
-
 /** For a longer text a call hardly matters. */
 const TEXT_BYTES_MAX = 512;
 const WINDOW_BYTES = 8192;
@@ -88,5 +86,3 @@ export class TextWindow {
     this.#start = at;
   }
 }
-
-keepSpecimen(new TextWindow(scratch));

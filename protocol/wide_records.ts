@@ -3,7 +3,7 @@
  *
  * V8 makes a dictionary of an object that gets its 20th field by `record[name] = value`, unless the hidden
  * class for that exists. A dictionary takes five times the memory, and a hundred times as long to spread.
- * Code that has met one stays slow for all other rows. So the hidden class is made first, by a specimen.
+ * Code that has met one stays slow for all other rows. So the hidden class is made first, by a template.
  *
  * @module
  */
@@ -34,8 +34,8 @@ export function isWide(fields: number): boolean {
 
 /** The kinds of wide records that were learnt last. */
 export class WideRecords {
-  /** Nothing reads a specimen: it keeps the hidden class alive. */
-  readonly #kinds: { readonly names: readonly string[]; readonly specimen: object }[] = [];
+  /** Nothing reads a template: it keeps the hidden class alive. */
+  readonly #kinds: { readonly names: readonly string[]; readonly template: object }[] = [];
   #credits = CREDITS_MAX;
 
   /** Prepares for a record that is still empty. */
@@ -47,7 +47,7 @@ export class WideRecords {
   adopt(record: Record<string, unknown>): Record<string, unknown> { // hot: per record
     if (!this.#earn()) return record;
     const names = Object.keys(record);
-    return this.#learn(names) ? specimenOf(names, record) : record;
+    return this.#learn(names) ? templateOf(names, record) : record;
   }
 
   /** Returns whether there are credits for a new kind. */
@@ -61,7 +61,7 @@ export class WideRecords {
     for (const kind of this.#kinds) if (areSameNames(kind.names, names)) return false;
     this.#credits -= KIND_CREDITS;
     if (names.some(isIndex) || sum(names, ({ length }) => length) > NAMES_LENGTH_MAX) return false;
-    if (this.#kinds.unshift({ names, specimen: specimenOf(names) }) > KINDS_MAX) this.#kinds.pop();
+    if (this.#kinds.unshift({ names, template: templateOf(names) }) > KINDS_MAX) this.#kinds.pop();
     return true;
   }
 }
@@ -70,7 +70,7 @@ export class WideRecords {
 export const wideRecords: WideRecords = new WideRecords();
 
 /** Returns a fast record. Without `values` its fields are null, so its hidden class suits any values. */
-export function specimenOf(
+export function templateOf(
   names: readonly string[],
   values?: Readonly<Record<string, unknown>>,
 ): Record<string, unknown> {

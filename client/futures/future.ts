@@ -13,7 +13,6 @@ import { showAs } from "../../internal/inspect.ts";
 import { checkArgument, checkOptions, described, type Kinds, listFrom } from "../../internal/options.ts";
 import { TextSet } from "../../internal/text_map.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Address, Key } from "../../messages/common.ts";
 import { REASON } from "../../messages/names.ts";
 import { keyText } from "../../protocol/keys.ts";
@@ -375,9 +374,6 @@ export class Future<out T> implements Disposable {
     if (this.#isReleased) throw this.#owner.errorOf(this.#state);
   }
 }
-
-// Simulated and ended, so that the constructor registers it nowhere.
-keepSpecimen(makeFuture({ platform: { isSimulated: true } } as FutureOwner, { ended: true } as KeyState));
 
 showAs(Future.prototype, ({ status, key }) => ({ status, key }));
 

@@ -5,7 +5,6 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Blame } from "../../messages/scheduler_client.ts";
 import type { Address, FunctionHash, Key } from "../../messages/common.ts";
 
@@ -228,9 +227,6 @@ export class KeyRecord {
     this.blame = undefined;
   }
 }
-
-// One of both classes.
-keepSpecimen(new Want(new KeyRecord("" as Key, 0), 0, 0, undefined));
 
 /** Names one task, or tells how many there are. */
 export function describeTasks(states: readonly KeyState[]): string {

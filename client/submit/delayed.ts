@@ -9,7 +9,6 @@ import { showAs } from "../../internal/inspect.ts";
 import { BOOLEAN, FUNCTION } from "../../internal/kinds.ts";
 import { checkArgument, checkOptions, type Kinds } from "../../internal/options.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { keepSpecimen } from "../../internal/specimens.ts";
 import { adviseAgainstSending } from "../../protocol/unsendable.ts";
 import { functionBody, refuseAsTask } from "../functions/function_source.ts";
 import { type Future, isFuture } from "../futures/future.ts";
@@ -165,8 +164,6 @@ export class Delayed<out T> implements Disposable {
     this.release();
   }
 }
-
-keepSpecimen(newDelayed("", { fn: () => {}, args: [], options: {}, token: undefined }));
 
 showAs(Delayed.prototype, ({ name }) => ({ name }));
 adviseAgainstSending(Delayed.prototype, "a delayed task is no value; client.compute(task) gives its Future");

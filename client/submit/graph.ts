@@ -6,7 +6,6 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { wrongArgument } from "../../internal/errors.ts";
-import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Reference } from "../../messages/run_spec.ts";
 import { type Future, isFuture, isReleased, noteRun, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
@@ -222,5 +221,3 @@ export class GraphSubmission {
     return submitter;
   }
 }
-
-keepSpecimen(new GraphSubmission({} as SubmitHost, {}));

@@ -6,7 +6,6 @@
 
 import { wrongArgument } from "../../internal/errors.ts";
 import { isFloatList } from "../../internal/float_lists.ts";
-import { keepSpecimen } from "../../internal/specimens.ts";
 import { MessageTooLarge } from "../../protocol/message_limits.ts";
 import { isIndex, isPlainPrototype } from "../../protocol/plain_data.ts";
 import { type Future, isFuture } from "../futures/future.ts";
@@ -268,8 +267,6 @@ class Walk<Handle extends object> {
     return copies;
   }
 }
-
-keepSpecimen(new Walk((_): _ is object => false, () => {}, {}));
 
 function pathTo(node: Node, index: number): PathStep[] {
   const path = new Array<PathStep>(node.depth + 1);

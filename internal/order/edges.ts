@@ -5,7 +5,6 @@
  */
 
 import { assert } from "../assert.ts";
-import { keepSpecimen } from "../specimens.ts";
 
 /** For each task a list of others, such as its inputs. One can be in a list several times. */
 export class Edges {
@@ -59,5 +58,3 @@ export class Edges {
     return reversed;
   }
 }
-
-keepSpecimen(new Edges(0, 0));

@@ -8,8 +8,7 @@
  */
 
 import { assert } from "../assert.ts";
-import { keepSpecimen } from "../specimens.ts";
-import { Edges } from "./edges.ts";
+import type { Edges } from "./edges.ts";
 
 /** Maximum number of users of a result that get a detour, and of tasks on the detour to each. */
 const NEAR = 8;
@@ -179,5 +178,3 @@ export class Walk {
     return sum;
   }
 }
-
-keepSpecimen(new Walk(new Edges(0, 0), new Edges(0, 0), new Uint32Array(), false));

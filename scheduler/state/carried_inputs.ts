@@ -10,7 +10,6 @@
 
 import { assert } from "../../internal/assert.ts";
 import { TextSet } from "../../internal/text_map.ts";
-import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Key } from "../../messages/common.ts";
 import { isNative, type NativeSpec, type Reference } from "../../messages/run_spec.ts";
 import { frameOfText, type FrameText, frameText, listOfFrames } from "../../protocol/frame_text.ts";
@@ -106,8 +105,6 @@ class PlaceRuns {
     }
   }
 }
-
-keepSpecimen(new PlaceRuns());
 
 /** Whether a place is `distance` behind another in the same array. Paths begin at the second entry. */
 function follows(place: readonly unknown[], other: readonly unknown[], distance: number): boolean {

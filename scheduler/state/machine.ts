@@ -10,7 +10,6 @@ import { Recommendations } from "../../internal/recommendations.ts";
 import { Story } from "../../internal/story.ts";
 import { KeyTable } from "../../internal/key_table.ts";
 import { TextMap, TextSet } from "../../internal/text_map.ts";
-import { FRACTION, keepSpecimen } from "../../internal/specimens.ts";
 import type { Address, ClientId, Key } from "../../messages/common.ts";
 import { type RunSpec, type Runtime, runtimeOf } from "../../messages/run_spec.ts";
 import { AwayClients } from "./away_clients.ts";
@@ -30,10 +29,9 @@ import type { Retirement, RetireRequest } from "./retirement.ts";
 import { Pauses } from "./retries.ts";
 import type { Span } from "./spans.ts";
 import { Stranded } from "./stranded.ts";
-import { type ErrorPayload, NO_DETAILS, type TaskDetails } from "./task_details.ts";
-import { GROUP_RULES, type GroupRules, TaskGroup } from "./task_group.ts";
+import type { ErrorPayload, TaskDetails } from "./task_details.ts";
+import { GROUP_RULES, type GroupRules, type TaskGroup } from "./task_group.ts";
 import { TaskGroups } from "./task_groups.ts";
-import { TaskPrefix } from "./task_prefix.ts";
 import { comparePriority, type Rank, State, STATE_NAMES, type StateName, TaskState } from "./task_state.ts";
 import { Turns } from "./turns.ts";
 import { WorkerNames } from "./worker_names.ts";
@@ -450,16 +448,3 @@ export class SchedulerMachine {
     return likely?.key === key ? likely : this.tasks.get(key);
   }
 }
-
-// Not beside `TaskState`: its module and that of groups would import each other.
-keepSpecimen(
-  new TaskState(
-    "" as Key,
-    null,
-    null,
-    new TaskGroup(null, new TaskPrefix("", FRACTION)),
-    [0, 0, 0],
-    0,
-    NO_DETAILS,
-  ),
-);

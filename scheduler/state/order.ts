@@ -8,8 +8,7 @@
 import { assert } from "../../internal/assert.ts";
 import { Edges } from "../../internal/order/edges.ts";
 import { frugalOrderAtOnce } from "../../internal/order/frugal_order.ts";
-import { keepSpecimen } from "../../internal/specimens.ts";
-import type { FunctionHash, Key } from "../../messages/common.ts";
+import type { Key } from "../../messages/common.ts";
 import type { TaskGroupRows, TaskRow } from "../../messages/client_scheduler.ts";
 import type { TaskState } from "./task_state.ts";
 
@@ -54,10 +53,6 @@ export class GraphRow {
     else (this.dependencies as GraphRow[]).push(other);
   }
 }
-
-keepSpecimen(
-  new GraphRow({ function: "" as FunctionHash, tasks: [] }, ["" as Key, new Uint8Array(), []], ""),
-);
 
 /**
  * Sets the position of each row, and refuses rows that depend on themselves or on refused rows.

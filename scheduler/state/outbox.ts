@@ -66,7 +66,7 @@ export class OutboxBuilder {
     const last = ws.outbox.at(-1);
     if (last?.op === "free-keys" && last.stimulus_id === stimulusId && (last.quiet === true) === isQuiet) {
       (last as FreeKeys & { readonly keys: Key[] }).keys.push(key);
-    } else if (isQuiet) { // no spread: see `internal/specimens.ts`
+    } else if (isQuiet) {
       this.tellWorker(ws, { op: "free-keys", keys: [key], stimulus_id: stimulusId, quiet: true });
     } else {
       this.tellWorker(ws, { op: "free-keys", keys: [key], stimulus_id: stimulusId });

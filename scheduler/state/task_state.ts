@@ -97,7 +97,7 @@ function framesOf(args: TaskArguments | OpaqueSpec | null): readonly Uint8Array[
 /** What the program gave as a priority, negated, then the number of the graph, then the place in it. */
 export type Rank = readonly [urgency: number, generation: number, order: number];
 
-/** One task. Only transitions and stimuli of this folder write its fields. Specimen: `machine.ts`. */
+/** One task. Only transitions and stimuli of this folder write its fields. */
 export class TaskState extends DetailedTask {
   /** Cluster-wide unique name. */
   readonly key: Key;

@@ -7,7 +7,6 @@
 import { assert } from "../../internal/assert.ts";
 import { noteDropped } from "../../internal/shared_memory.ts";
 import { KeyTable } from "../../internal/key_table.ts";
-import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
 import type { Recycler } from "./recycler.ts";
@@ -97,5 +96,3 @@ export class HeldInMemory implements Held {
   /** Does nothing. */
   [Symbol.dispose](): void {}
 }
-
-keepSpecimen(new HeldInMemory([]));

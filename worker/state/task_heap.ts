@@ -7,7 +7,6 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import { Heap, type HeapItem } from "../../internal/heap.ts";
-import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Priority } from "../../messages/common.ts";
 import type { TaskState } from "./task_state.ts";
 
@@ -81,8 +80,6 @@ export class TaskHeap {
     return true;
   }
 }
-
-keepSpecimen(new TaskHeap());
 
 /** Whether `left` runs before `right`. One function for all heaps, so that it is compiled into them. */
 export function isBefore(left: Prioritized, right: Prioritized): boolean { // hot: per task

@@ -9,7 +9,6 @@ import { assert, assertTask } from "../../internal/assert.ts";
 import type { HeapItem } from "../../internal/heap.ts";
 import { IndexedLine } from "../../internal/indexed_line.ts";
 import { type Members, NONE } from "../../internal/members.ts";
-import { FRACTION, keepSpecimen } from "../../internal/specimens.ts";
 import type { Address, Key, Priority } from "../../messages/common.ts";
 import type { Permissions } from "../../messages/permissions.ts";
 import type { RunSpec } from "../../messages/run_spec.ts";
@@ -284,8 +283,6 @@ export class TaskState implements HeapItem {
     return name;
   }
 }
-
-keepSpecimen(Object.assign(new TaskState("" as Key, [0, 0, 0], 0), { executingSince: FRACTION }));
 
 /** Tasks that the executor has, or those that are being fetched. Both use `place`: no task is among both. */
 export class TasksUnderWay extends IndexedLine<TaskState> {

@@ -6,12 +6,11 @@
  */
 
 import { assertTask } from "../../internal/assert.ts";
-import { keepSpecimen } from "../../internal/specimens.ts";
 import type { Key } from "../../messages/common.ts";
 import type { Reschedule, TaskFinished } from "../../messages/worker_scheduler.ts";
 import { beginCancelledRun } from "./cancelled_runs.ts";
 import type { WorkerMachine } from "./machine.ts";
-import { type Payload, State, TaskState } from "./task_state.ts";
+import { type Payload, State, type TaskState } from "./task_state.ts";
 import { beginTimedRun } from "./timed_runs.ts";
 import { isEnding, toCancelled, toReleased } from "./transitions_release.ts";
 
@@ -216,8 +215,3 @@ function finishedMessage(ts: TaskState, runId: number, stimulusId: string): Writ
     stimulus_id: stimulusId,
   };
 }
-
-// The literal keeps its hidden class, but not the one that it gets with a result.
-keepSpecimen(
-  Object.assign(finishedMessage(new TaskState("" as Key, [0, 0, 0], 0), 0, ""), { result: new Uint8Array() }),
-);

@@ -13,7 +13,6 @@ import type { PackedBytes, PackedReference, PackedTask, PackedTasks, PackedValue
 import { type Slots, StopOrder } from "./slots.ts";
 import type { TaskRules } from "./task_rules.ts";
 import { cancelledError, timeoutError } from "../stop_errors.ts";
-import { FRACTION, keepSpecimen } from "../../../internal/specimens.ts";
 
 /** What tells the clients of a task of its end. */
 interface ClientEnd extends Readonly<Record<"stopped" | "ended", PromiseWithResolvers<void>>> {
@@ -135,14 +134,6 @@ export class Job {
       : timeoutError(this.key, this.timeout);
   }
 }
-
-keepSpecimen(
-  Object.assign(new Job([0, "" as Key, 0, 0, 0, [], []], "" as FunctionHash, undefined, NO_BATCH), {
-    start: FRACTION,
-    called: FRACTION,
-    waited: FRACTION,
-  }),
-);
 
 /** A task as it sees itself. */
 export class JobFacts implements CurrentTask {

@@ -7,7 +7,6 @@
 
 import type { MessagePort } from "node:worker_threads";
 import { listenTo, type PackedBytes } from "./packing.ts";
-import { keepSpecimen } from "../../../internal/specimens.ts";
 
 /** Bytes of batches that the shared memory takes: enough for the short tasks that wait in a thread. */
 const ROOM = 128 * 1024;
@@ -230,8 +229,3 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     notify(this.#in.cells, Cell.urgent);
   }
 }
-
-// A batch as it comes by the port: a clone has other hidden classes than a literal.
-keepSpecimen(
-  structuredClone({ op: "", text: "", bytes: { arena: new ArrayBuffer(0), buffers: [], headers: [] } }),
-);

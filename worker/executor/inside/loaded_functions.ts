@@ -4,7 +4,6 @@
  * @module
  */
 
-import { keepSpecimen } from "../../../internal/specimens.ts";
 import type { FunctionHash } from "../../../messages/common.ts";
 import {
   changesNothing,
@@ -80,8 +79,6 @@ export class LoadedFunction {
     return this.longest > milliseconds || this.#waryRuns > 0;
   }
 }
-
-keepSpecimen(new LoadedFunction("" as FunctionHash, new Uint8Array(), undefined));
 
 /**
  * Functions by their hashes. A client releases a function within seconds after its last task. So the last

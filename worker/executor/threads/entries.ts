@@ -5,7 +5,6 @@
  */
 
 import { IndexedLine } from "../../../internal/indexed_line.ts";
-import { keepSpecimen } from "../../../internal/specimens.ts";
 import type { ExecutionRequest, StopReason } from "../executor.ts";
 import { SLOTS } from "../inside/packing.ts";
 import type { ExecutorThread } from "./thread.ts";
@@ -43,8 +42,6 @@ export class Entry {
     this.body = body ?? NO_BODY;
   }
 }
-
-keepSpecimen(new Entry({} as ExecutionRequest, undefined));
 
 /** The entries of one thread, in the order in which they were added. */
 export class Entries extends IndexedLine<Entry> {
