@@ -24,7 +24,6 @@ import type { StreamStart } from "../messages/membership.ts";
 import { hasAuthority, seedTls } from "../security/live/seeding.ts";
 import type { ClientOptions } from "./client_options.ts";
 import { type FirstLink, firstTry, type Registration, type Ticket } from "./register.ts";
-import { rehearse } from "./rehearsal.ts";
 
 const logger = getLogger("distributed.client");
 
@@ -84,7 +83,6 @@ export async function openLink(
   const seeding = needsSeed ? seedTls() : undefined;
   await using _seeding = { [Symbol.asyncDispose]: async () => await seeding };
   const links = { ...await linkOptions(security, "client", config), route: new SchedulerRoute() };
-  if (needsSeed) rehearse(); // the handshake would wait for the seed anyway
   const hasTls = links.context !== undefined || links.requireEncryption === true;
   const place = schedulerPlace({ address, schedulerFile }, defaultScheme(hasTls, config), config);
   if (place === undefined) throw wrongArgument("A client needs the address of a scheduler");

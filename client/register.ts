@@ -18,7 +18,6 @@ import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
 import { call } from "../rpc/call.ts";
 import { Distance } from "../rpc/distance.ts";
 import { RpcError } from "../rpc/errors.ts";
-import { rehearse } from "./rehearsal.ts";
 import { sharesMemory } from "./submit/isolate.ts";
 
 const logger = getLogger("distributed.client");
@@ -84,12 +83,9 @@ export function firstTry(
     hasReached = true;
     try {
       const began = clock.now();
-      const registering = register(comm, { ...who, client: clientId(name, ids) }, search.signal);
+      const link = await register(comm, { ...who, client: clientId(name, ids) }, search.signal);
       const isHere = sharesMemory(comm.peerAddress) || sameHost(comm.localAddress, comm.peerAddress);
-      if (isHere) rehearse(); // elsewhere it would count as distance
-      const link = await registering;
       const distance = isHere ? undefined : new Distance(clock.now() - began);
-      rehearse();
       return { ...link, distance };
     } catch (error) {
       comm.abort();

@@ -268,11 +268,3 @@ export class KeyTable<K extends string, V extends object | number> implements Re
     for (const [key, value] of this) act(value, key, this);
   }
 }
-
-// V8 compiles no branch that has not run yet. At the first collision it would throw away all code that looks
-// up keys, in the middle of a graph.
-const practice = new KeyTable<string, number>();
-for (let i = 0; i < 2 * PROBES; i++) {
-  practice.set(`${i % PROBES} for practice`, i);
-  practice.delete(`${i % 3} for practice`);
-}

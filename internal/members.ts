@@ -93,13 +93,6 @@ function noObjects(): never[] {
   return list as never[];
 }
 
-// Runs the branches for large sets. Else the first real one would make V8 discard its code for tasks.
-const practised = Array.from({ length: 2 * FEW }, () => ({}));
-for (let round = 0, set: Members<object> = NONE; round < 2; round++) {
-  for (const member of practised) if (!set.has(member)) set = set.including(member);
-  while (set.size > 0) set = set.excluding(set.list[0] as object);
-}
-
 /** A member that has a set of itself alone. */
 export interface Member<T> {
   /** The set. */

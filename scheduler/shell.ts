@@ -66,7 +66,6 @@ import type { SchedulerStateOptions } from "./state/machine.ts";
 import { checkRetireOptions } from "./state/retire.ts";
 import type { RetireOptions } from "./state/retirement.ts";
 import { standardState } from "./standard_state.ts";
-import { rehearse } from "./rehearsal.ts";
 import { replaceSilent } from "./restart.ts";
 import { Streams } from "./streams.ts";
 import type { SchedulerState } from "./state/scheduler_state.ts";
@@ -271,7 +270,6 @@ export class SchedulerShell {
     shell.#http?.announce(logger, parseAddress(shell.address).host);
     shell.#performer.handle([{ op: "tick" }]);
     shell.#isStarted = true;
-    rehearse();
     return shell;
   }
 

@@ -52,7 +52,6 @@ import { executorSettings, MOVING_MS, type WorkerOptions, workerSettings } from 
 import type { Made, WorkerParts } from "./parts.ts";
 import { Performer } from "./performer.ts";
 import type { WorkerNumbers } from "./prometheus.ts";
-import { rehearse } from "./rehearsal.ts";
 import { RunThreads } from "./run_threads.ts";
 import { SchedulerStream } from "./scheduler_stream.ts";
 import { SelfReport } from "./self_report.ts";
@@ -313,9 +312,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
           `Can it reach this worker at "${contact}"? It tries before it answers`,
       );
     using deadline = new Deadline({ signal, timeout }, gaveUp, platform.clock);
-    const registration = shell.#register(deadline, [...preloads, ...options.plugins ?? []], signal);
-    rehearse();
-    await registration;
+    await shell.#register(deadline, [...preloads, ...options.plugins ?? []], signal);
     stack.move();
     return shell;
   }

@@ -23,7 +23,6 @@ import { CallSender } from "./packed_calls.ts";
 import type { ThreadCommand, ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
 import { LinkPauses } from "./link_pauses.ts";
-import { rehearse } from "./rehearsal.ts";
 import { ReusedOperands } from "./reused_operands.ts";
 import type { Slots } from "./slots.ts";
 import { hideChecks, withoutChecks } from "./stop_checks.ts";
@@ -103,7 +102,6 @@ export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTas
     rules,
     (text, slot) => post({ op: "log", level: "warning", text, slot }),
   );
-  rehearse(rules, builtins, operands); // before the loop, which announces itself to tasks
   const pauses = new LinkPauses();
   const calls = new CallSender({ large: largeArgument ?? large, post });
   const { at: actorAt } = new TaskActors({
