@@ -29,10 +29,8 @@ const Cell = {
   sent: 4,
   /** Where the first batch is that was not taken. */
   first: 5,
-  /** Batches of calls so far. A task waits for each, so a change ends the nap of the reader. */
-  urgent: 6,
 } as const;
-const HEAD = 4 * 7;
+const HEAD = 4 * 6;
 
 /** Bytes of the memory of a line. */
 export const LINE_BYTES = 2 * (HEAD + ROOM);
@@ -137,8 +135,6 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   readonly #in: Tray;
   readonly #postMessage: MessagePort["postMessage"];
   #onMessage: OnMessage<Heard> = () => {};
-  /** Milliseconds before the next look at the shared memory. */
-  #napMs = 0;
   #isClosed = false;
 
   /**
@@ -166,9 +162,6 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     add(out.cells, Cell.sent, 1);
     // The reader is woken once. It may run at once, on this core; a second call would end its next wait.
     if (notify(out.cells, Cell.sent) === 0 && isLeft) notify(out.cells, Cell.left);
-    if (message.op !== "calls") return;
-    add(out.cells, Cell.urgent, 1);
-    notify(out.cells, Cell.urgent);
   }
 
   /**
@@ -199,19 +192,8 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     while (!this.#isClosed) {
       const change = waitAsync(cells, Cell.left, load(cells, Cell.taken));
       if (change.async) await change.value;
-      this.#napMs = 0;
-      const urgent = load(cells, Cell.urgent);
       this.take();
-      if (this.#napMs > 0 && !this.#isClosed) await waitAsync(cells, Cell.urgent, urgent, this.#napMs).value;
     }
-  }
-
-  /**
-   * Has the next batches wait in the shared memory for so long, so that they wake this end once. To be called
-   * when a batch is heard. Calls, and what comes by the port, don't wait, nor does anything before them.
-   */
-  nap(ms: number): void {
-    this.#napMs = ms;
   }
 
   /** Hands on all batches that wait. To be called once more when the other end is gone. */
@@ -226,6 +208,5 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
   close(): void {
     this.#isClosed = true;
     notify(this.#in.cells, Cell.left);
-    notify(this.#in.cells, Cell.urgent);
   }
 }

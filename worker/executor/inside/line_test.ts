@@ -115,26 +115,6 @@ Deno.test("Line has room for several batches, tells which is the last, and begin
   assertEquals(line.posted(), 0);
 });
 
-Deno.test("Line.nap ends after its time, or with a message by the port, which overtakes nothing", async () => {
-  for (const ms of [1, Infinity]) {
-    await using line = makeLine();
-    const seen: string[] = [];
-    let next = Promise.withResolvers<void>();
-    line.thread.listen((command) => {
-      seen.push(command.op);
-      line.thread.nap(ms);
-      next.resolve();
-    });
-    line.main.post(batch("first"));
-    await next.promise;
-    next = Promise.withResolvers();
-    line.main.post(batch("second"));
-    if (ms === Infinity) line.main.post({ op: "interrupt", slot: 0 });
-    await next.promise;
-    assertEquals(seen, ms === Infinity ? ["run", "run", "interrupt"] : ["run", "run"]);
-  }
-});
-
 Deno.test("Line gives what was left there by an end that is gone", async () => {
   await using line = makeLine();
   const heard: string[] = [];
@@ -162,14 +142,13 @@ Deno.test("Line.takeWithin takes a batch without a turn of the event loop, and d
   assertEquals(seen, ["run", "interrupt", "run"]);
 });
 
-Deno.test("Line ends a nap for calls of an actor, and outcomes before them are the last of theirs", async () => {
+Deno.test("Line marks the last of consecutive batches with the same op", async () => {
   await using line = makeLine();
   const seen: string[] = [];
   let next = Promise.withResolvers<void>();
   line.thread.listen(() => {}); // else its port never tells that it is closed
   line.main.listen(({ op }, isLast) => {
     seen.push(`${op} ${isLast}`);
-    line.main.nap(Infinity);
     next.resolve();
   });
   for (const ops of [["outcomes"], ["outcomes", "outcomes", "calls"]] as const) {

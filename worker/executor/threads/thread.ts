@@ -32,7 +32,6 @@ import { ALL, type Slots, StopOrder } from "../inside/slots.ts";
 import type { TaskRules } from "../inside/task_rules.ts";
 import { Entries, type Entry } from "./entries.ts";
 import { launchThread } from "./launch.ts";
-import { napMs } from "./nap.ts";
 
 type OutcomeReport = Extract<ThreadReport, { readonly op: "outcomes" }>;
 
@@ -127,7 +126,6 @@ export class ExecutorThread {
   readonly #stopped = new Set<Entry>();
   #isClosing = false;
   /** Whether asynchronous tasks overlap in it. */
-  readonly #overlaps: boolean;
   readonly #keepsState: boolean;
   #error: unknown = undefined;
   #isOutOfMemory = false;
@@ -144,7 +142,6 @@ export class ExecutorThread {
   constructor(number: number, options: ThreadOptions, listener: ThreadListener) {
     this.number = number;
     this.#listener = listener;
-    this.#overlaps = options.rules.tasksPerThread > 1;
     this.#keepsState = options.rules.keepsState;
     this.#serveLinks = options.serveLinks;
     this.#calls = new CallServer({
@@ -465,8 +462,6 @@ export class ExecutorThread {
     const outcomes = this.#outcomes;
     this.#outcomes = [];
     this.#listener.onOutcomes(this, outcomes);
-    // If tasks overlap, their number does not tell how much work is left.
-    if (!this.#overlaps) this.#line.nap(napMs(outcomes, this.load));
   }
 
   /** Notes the outcomes. A thread in which a task broke something may say what nobody can read: it ends. */
