@@ -11,7 +11,6 @@ import { encodeMsgpack, MsgpackError } from "./msgpack.ts";
 import { joinBytes } from "./payload.ts";
 import { MISSES_FIRST } from "./record_kinds.ts";
 import { SerializationError, Serialized } from "./serialized.ts";
-import { withTextWindows } from "./text_window.ts";
 import { payloadForPython } from "./python_payloads.ts";
 import {
   deserializeArguments,
@@ -41,7 +40,6 @@ function assertArrives(value: unknown): void {
   assert(goesByColumns(value));
   const payload = serializeValue(value);
   assertSame(deserializeValue(payload), value);
-  assertSame(withTextWindows(() => deserializeValue(payload)), value);
 }
 
 const leaf = fc.oneof(

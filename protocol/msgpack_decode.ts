@@ -45,7 +45,6 @@ import {
   type ValueReader,
 } from "./short_forms.ts";
 import { readShortUtf8 } from "./short_utf8.ts";
-import { TextWindow } from "./text_window.ts";
 import { decodeUtf8 } from "./utf8.ts";
 import { isWide, wideRecords } from "./wide_records.ts";
 
@@ -86,7 +85,6 @@ export class Decoder implements ValueReader {
   #bytes: Uint8Array = NO_BYTES;
   /** A view of the bytes, once it was needed: to make one takes longer than to read a small value. */
   #numbers: DataView | undefined = undefined;
-  #window: TextWindow | undefined = undefined;
   #at = 0;
   #depth = 0;
   #values = 0;
@@ -195,7 +193,6 @@ export class Decoder implements ValueReader {
   #read(bytes: Uint8Array): void {
     this.#bytes = bytes;
     this.#numbers = undefined;
-    this.#window = TextWindow.of(bytes);
     this.#at = 0;
   }
 
@@ -207,7 +204,7 @@ export class Decoder implements ValueReader {
   /** Keeps no large message in memory, and nothing that the next one, from another peer, could repeat. */
   #forget(): void {
     this.#bytes = NO_BYTES;
-    this.#numbers = this.#window = undefined;
+    this.#numbers = undefined;
     this.#payloads = undefined;
     this.#numbered.clear();
     if (this.#lastFields.length > 0) this.#lastFields = this.#fields = [];
@@ -530,9 +527,7 @@ export class Decoder implements ValueReader {
   #string(count: number): string { // hot: per string
     const at = this.#take(count);
     if (count === 0) return "";
-    const known = count > READ_BYTES
-      ? this.#window?.read(at, count)
-      : this.#strings.read(this.#bytes, at, count);
+    const known = count > READ_BYTES ? undefined : this.#strings.read(this.#bytes, at, count);
     return known ?? this.#text(at, count);
   }
 

@@ -16,7 +16,6 @@ import { lengthOf, UNSUITED } from "./columns_format.ts";
 import { LONG_TEXT_LENGTH, type LongTexts } from "./long_texts.ts";
 import type { SeriesReader } from "./msgpack_decode.ts";
 import { type Encoder, REPEATED_MAX } from "./msgpack_encode.ts";
-import { mayKeepWindows } from "./text_window.ts";
 
 /** Characters of a run, unless it is one text. */
 const RUN_LENGTH = 8192;
@@ -125,7 +124,6 @@ export function readTexts(input: SeriesReader, count: number): string[] {
 
 function cutRuns(input: SeriesReader, lengths: unknown): string[] {
   if (!Array.isArray(lengths)) throw damaged("texts without lengths");
-  const maySlice = mayKeepWindows();
   const texts: string[] = [];
   let run = "";
   let at = 0;
@@ -134,7 +132,7 @@ function cutRuns(input: SeriesReader, lengths: unknown): string[] {
     if (at === run.length && length > 0) [run, at] = [runOf(input.next()), 0];
     if (length > run.length - at) throw damaged("a text beyond its run");
     const text = run.slice(at, at += length);
-    texts.push(maySlice || length < SLICED_LENGTH_MIN || length === run.length ? text : copyOf(text));
+    texts.push(length < SLICED_LENGTH_MIN || length === run.length ? text : copyOf(text));
   }
   if (at < run.length) throw damaged("a run that is longer than its texts");
   return texts;

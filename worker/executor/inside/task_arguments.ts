@@ -17,7 +17,6 @@ import type { ActorAt } from "../../../protocol/clone_format.ts";
 import { decodeColumns } from "../../../protocol/columns_decode.ts";
 import { isColumns } from "../../../protocol/columns_format.ts";
 import { isArrayKind } from "../../../protocol/payload_kinds.ts";
-import { withTextWindows } from "../../../protocol/text_window.ts";
 import {
   deserializeArguments,
   deserializeFrame,
@@ -43,12 +42,9 @@ import {
 import { takeText } from "./recent_texts.ts";
 import { placeAt, placeCarried } from "./references.ts";
 import type { ReusedOperands } from "./reused_operands.ts";
-import type { TaskRules } from "./task_rules.ts";
 
 /** What a thread gives for the arguments of its tasks. */
 export interface ArgumentParts {
-  /** How tasks run. */
-  readonly rules: Pick<TaskRules, "keepsState">;
   /** Operands that several tasks take. */
   readonly operands: ReusedOperands;
   /** Returns the handle of an actor. Default: tasks take none. */
@@ -114,7 +110,7 @@ function decodeLarge(
   position: number,
   row: PackedValue,
   index: number,
-  { operands, rules }: ArgumentParts,
+  { operands }: ArgumentParts,
 ): unknown {
   const { batch } = job;
   const textId = batch.textIds.at(index) ?? undefined;
@@ -123,8 +119,7 @@ function decodeLarge(
   const unpack = (copied: Parameters<typeof unpackPayload>[4]) =>
     unpackPayload(batch.bytes, row[0], row, 2, copied);
   const isLent = borrow(job, position, row, operands.validates);
-  const read = isLent ? () => deserializeLent(unpack(Copied.small)) : () => decodeOwn(batch, row, index);
-  const decode = rules.keepsState ? read : () => withTextWindows(read);
+  const decode = isLent ? () => deserializeLent(unpack(Copied.small)) : () => decodeOwn(batch, row, index);
   const number = batch.reused.at(index) ?? undefined;
   if (number === undefined) return decode();
   // A value with lent arrays is kept apart from one with copies.

@@ -37,7 +37,7 @@ Deno.test("decodeArguments does not search all places for each of many large inp
     lists: new DecodedLists(),
   });
   const operands = new ReusedOperands({ garbageBytes: 0, validate: false }, () => {});
-  const [parts] = decodeArguments(job, { operands, rules: { keepsState: false } }) as [Uint8Array[]];
+  const [parts] = decodeArguments(job, { operands }) as [Uint8Array[]];
   assertEquals(parts.map((part) => part[0]), [...keys.keys()]);
   assert(looks < 10 * keys.length, `${looks} looks`);
 });

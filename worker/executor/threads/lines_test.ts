@@ -26,9 +26,7 @@ function run(harness: Harness, operand: Serialized) {
   return harness.outcome(request.key);
 }
 
-Deno.test("Lines are slices of windows only in the operand of a task, not of an actor or of a client", async () => {
-  for (const keepsState of [false, true]) {
-    await using harness = await Harness.start({ keepsState });
-    assertEquals(deserializeValue(success(await run(harness, LINES)).result), [!keepsState, false]);
-  }
+Deno.test("A decoded string does not keep its neighbours in memory", async () => {
+  await using harness = await Harness.start();
+  assertEquals(deserializeValue(success(await run(harness, LINES)).result), [false, false]);
 });
