@@ -9,7 +9,6 @@
  */
 
 import { FairTurns } from "../internal/fair_turns.ts";
-import { runtime } from "../internal/runtime.ts";
 import { pauseIfBusy } from "../internal/turns.ts";
 import type { Address } from "../messages/common.ts";
 import type { Grant } from "../messages/grant.ts";
@@ -37,7 +36,6 @@ import {
 import { decodeFairly } from "./large_messages.ts";
 import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "./limits/limits.ts";
 import { type LinkMessageLimits, messageLimitsFor, NO_MESSAGE_LIMITS } from "./message_limits.ts";
-import { Prefault, type ZeroFill } from "./prefault.ts";
 
 /** Maximum number of entries of one map in a request. Answers and graphs can have more. */
 const MAP_ENTRIES = 250_000;
@@ -70,8 +68,6 @@ export interface StreamCommOptions {
   readonly shardBytes?: number | undefined;
   /** See {@linkcode LinkOptions}. */
   readonly memory?: FrameMemory | undefined;
-  /** Faults in the pages of large frames. Default: the runtime's way, if it has one. */
-  readonly zeroFill?: ZeroFill | undefined;
   /** Replaces fields of this side's first message. */
   readonly handshake?: Partial<HandshakeInfo> | undefined;
   /** Whether this side's first message, that of {@linkcode greetingOf}, was sent already. Default: no. */
@@ -230,8 +226,6 @@ class StreamComm implements Comm {
   #encoding: EncodeOptions;
   #decoding: DecodeLimits;
   #reading = false;
-  readonly #zeroFill: ZeroFill | undefined;
-  #prefault: Prefault | undefined = undefined;
   /** Number of bytes that were written to the stream so far. */
   #givenBytes: number;
   #receivedBytes = 0;
@@ -251,7 +245,6 @@ class StreamComm implements Comm {
     this.#stream = stream;
     this.#givenBytes = stream.sentBytes;
     this.#reader = reader;
-    this.#zeroFill = ends.zeroFill ?? runtime.zeroFillInThread;
     this.#ours = ours;
     this.#theirs = peerInfo.javascript?.limits ?? NO_MESSAGE_LIMITS;
     reader.limits = ours.request;
@@ -357,7 +350,6 @@ class StreamComm implements Comm {
       if (this.#ended !== undefined) throw this.#ended;
       return decoded;
     } finally {
-      if (this.#prefault !== undefined) await this.#prefault.settled(); // the link broke within a frame
       this.#reading = false;
     }
   }
@@ -376,13 +368,9 @@ class StreamComm implements Comm {
       last = performance.now();
       let chunk: Uint8Array | null;
       try {
-        chunk = await this.#stream.read(this.#room());
+        chunk = await this.#stream.read(this.#reader.room);
       } catch (error) {
         throw this.#broke(error);
-      }
-      if (chunk !== null && this.#prefault !== undefined) {
-        await this.#prefault.admit(chunk.length);
-        if (this.#prefault.isFull) this.#prefault = undefined;
       }
       const frames = this.#framesOf(chunk);
       if (frames !== undefined) return frames;
@@ -391,14 +379,6 @@ class StreamComm implements Comm {
 
   #broke(error: unknown): CommClosed {
     return this.#fail(`Link to "${this.peerAddress}" broke: ${messageOf(error)}`, error);
-  }
-
-  /** Returns memory to which the link may write its next bytes, if a big frame has begun. */
-  #room(): Uint8Array | undefined {
-    const { room } = this.#reader;
-    if (room === undefined || this.#zeroFill === undefined) return room;
-    this.#prefault ??= Prefault.of(room, this.#zeroFill);
-    return this.#prefault?.readyPart(room) ?? room;
   }
 
   /**

@@ -14,7 +14,6 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { parentPort, Worker as NodeThread } from "node:worker_threads";
 import { codeOf, DistributedError, messageOf } from "./errors.ts";
 import { connectNode, type SocketPlace, type TcpConn } from "./node_conn.ts";
-import { PageSize } from "./page_size.ts";
 
 /** What a program can be allowed to do. */
 export type Permission =
@@ -111,11 +110,6 @@ export interface Runtime {
    * matter.
    */
   readonly compile?: (text: string) => string;
-  /**
-   * Has another thread write zeros to `memory`, as many as it takes to get its pages. Does nothing without
-   * the permission, or where it would gain nothing.
-   */
-  readonly zeroFillInThread?: (memory: Uint8Array) => Promise<void>;
   /** Connects; `signal` gives up. */
   connect(to: SocketPlace, signal?: AbortSignal): Promise<TcpConn>;
   /** Whether threads are allowed. */
@@ -134,8 +128,6 @@ export interface Runtime {
 
 /** Signals that programs of this package listen to. */
 export type ProgramSignal = "SIGINT" | "SIGTERM" | "SIGBREAK" | "SIGHUP";
-
-const pageSize = new PageSize(() => Deno.memoryUsage().rss);
 
 /** Codes of errors at paths that lead to no file. */
 const NO_FILE: readonly string[] = ["ENOTDIR", "EISDIR", "ELOOP", "ENAMETOOLONG"];
@@ -187,13 +179,6 @@ const DENO: Runtime = {
   },
   isFolder: (path) => Deno.statSync(path).isDirectory,
   compile: (text) => modules.stripTypeScriptTypes(text, { mode: "transform", sourceMap: true }),
-  async zeroFillInThread(memory) {
-    const path = "/dev/zero";
-    const gains = Deno.build.os === "linux" && navigator.hardwareConcurrency > 1;
-    if (!gains || !DENO.may({ name: "read", path })) return;
-    using zeros = Deno.openSync(path); // reads of one file would wait for each other
-    for (const part of pageSize.partsToWrite(memory)) await zeros.read(part);
-  },
   connect: ({ hostname, port }, signal) =>
     Deno.connect({ hostname, port, ...signal !== undefined && { signal } }),
   mayStartThreads: () => true,

@@ -8,9 +8,6 @@ import { assertEquals } from "@std/assert";
 import { connect, type ConnectionOptions, createServer, type TLSSocket } from "node:tls";
 import type { AddressInfo } from "node:net";
 import { freeIfNeverConnected, shownCertificates, tcpBelow } from "../transport/tls/node_internals.ts";
-import { directWrite } from "../transport/tls/direct_write.ts";
-import { Inbox } from "../transport/tls/inbox.ts";
-import { giveOnRead, shareEncrypted } from "../transport/tls/read_in_place.ts";
 import { isReadable } from "../security/x509/webpki.ts";
 import { parseCertificate } from "../security/x509/certificate.ts";
 import { claim, NULL, OddCa } from "../testing/pki/odd_certificates.ts";
@@ -213,16 +210,6 @@ Deno.test("Canary: node:tls has the handle by which reading is held back", async
     tell(
       "a node:tls socket has the TCP handle below that back-pressure needs",
       socket !== undefined && tcpBelow(socket) !== undefined,
-      true,
-    );
-    tell(
-      "a node:tls socket can be made to read into memory of ours",
-      socket !== undefined && shareEncrypted(socket) && giveOnRead(socket, new Inbox().onRead),
-      true,
-    );
-    tell(
-      "a node:tls socket can be written to past its Writable",
-      socket !== undefined && directWrite(socket, () => {}) !== undefined,
       true,
     );
     tell(

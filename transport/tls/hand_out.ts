@@ -24,7 +24,6 @@ import { peerChain, shownBytes, type ShownCertificates, withDoubt } from "../../
 import type { Inbox } from "./inbox.ts";
 import { shownCertificates, tcpBelow } from "./node_internals.ts";
 import { NodeStream } from "./node_stream.ts";
-import { shareEncrypted } from "./read_in_place.ts";
 import type { TlsDialOptions } from "./tls_transport.ts";
 
 /**
@@ -92,7 +91,6 @@ export function handOut(
   const checked = facts(socket, shown, context, peer);
   const { tls, chain } = admit(checked, shown, context, peer, expect);
   const stream = streamOf(socket, inbox, context, tls, peer);
-  if (runtime.name === "Deno") shareEncrypted(socket);
   const forget = context.links.add({
     peer,
     chain,

@@ -1,18 +1,18 @@
 /**
  * Buffers chunks of a socket for a reader.
  *
- * A socket writes into buffers that it is given (`onread`): where the bytes belong, if the reader said that,
- * else into buffers of ours, which are used again once the reader is done with them. One that has no `onread`
- * gives chunks of its own (`data`). Either way the socket is told to stop when the reader is behind.
+ * A dialled socket writes into buffers of the inbox (the option `onread`), which are reused once the reader is
+ * done with them. An accepted socket has no such option and allocates its own chunks (`data` events). Either
+ * way the socket is told to stop when the reader is behind.
+ *
+ * A socket never gets the reader's memory. That memory may be a `SharedArrayBuffer`, and with one of those the
+ * `onread` of Deno 2.9.10 reports bytes that it has not written.
  *
  * @module
  */
 
 /** A socket's buffers. Larger ones gain nothing: a TLS record has at most 16 KiB. */
 const BUFFER_BYTES = 64 * 1024;
-
-/** A smaller rest of the reader's room is not worth a read of its own. */
-const ROOM_BYTES_MIN = 16 * 1024;
 
 /** Number of waiting chunks from which on the socket has to stop. */
 const QUEUE_LIMIT = 2;
@@ -30,8 +30,6 @@ export class Inbox {
   readonly #free: ArrayBufferLike[] = [];
   /** Our buffers that are not free. */
   readonly #used = new Set<ArrayBufferLike>();
-  /** Where the bytes belong that the socket is to write next, as far as the reader said it. */
-  #room: Uint8Array | undefined;
   #chunks: Uint8Array[] = [];
   #waiting: PromiseWithResolvers<Uint8Array | null> | undefined;
   /** The chunk that the reader uses until its next call. */
@@ -44,8 +42,6 @@ export class Inbox {
 
   /** Returns memory for the socket to fill from its beginning. */
   readonly buffer = (): Uint8Array => {
-    const room = this.#room;
-    if (room !== undefined && room.length >= ROOM_BYTES_MIN) return room;
     const own = this.#free.pop() ?? new ArrayBuffer(BUFFER_BYTES);
     this.#used.add(own);
     return new Uint8Array(own);
@@ -68,7 +64,6 @@ export class Inbox {
   /** Takes a chunk from the socket. Those that were under way when it was told to stop are taken as well. */
   push(chunk: Uint8Array): void {
     if (this.#discarding) return this.#reuse(chunk);
-    this.#room = behind(this.#room, chunk.length);
     const waiting = this.#waiting;
     if (waiting !== undefined) {
       this.#waiting = undefined;
@@ -82,20 +77,12 @@ export class Inbox {
     this.#flow(false);
   }
 
-  /**
-   * Next chunk, valid until the next call; `null` at the end.
-   *
-   * @param room Where the chunk belongs, and what follows it.
-   */
-  read(room?: Uint8Array): Promise<Uint8Array | null> {
+  /** Next chunk, valid until the next call; `null` at the end. */
+  read(): Promise<Uint8Array | null> {
     if (this.#waiting !== undefined) {
       return Promise.reject(new TypeError("Two reads of a link at the same time"));
     }
     this.#release();
-    this.#room = room;
-    for (let i = 0; i < this.#chunks.length; i++) {
-      this.#room = behind(this.#room, this.#chunks[i]?.length ?? 0);
-    }
     const chunk = this.#chunks.shift();
     if (chunk !== undefined) {
       this.#lent = chunk;
@@ -126,7 +113,6 @@ export class Inbox {
   discard(error: Error): void {
     this.#discarding = true;
     this.#chunks = [];
-    this.#room = undefined;
     this.#ended = false;
     this.fail(error);
     this.#wake();
@@ -154,9 +140,4 @@ export class Inbox {
     this.#waiting = undefined;
     if (waiting !== undefined) settle(waiting);
   }
-}
-
-/** Returns what is left of `room` behind the next bytes. */
-function behind(room: Uint8Array | undefined, length: number): Uint8Array | undefined {
-  return room === undefined || room.length <= length ? undefined : room.subarray(length);
 }

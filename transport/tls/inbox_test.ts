@@ -70,43 +70,6 @@ Deno.test("Inbox hands no buffer to the socket that the reader or the queue hold
   }
 });
 
-Deno.test("Inbox has the socket write to where the reader wants the bytes, and what follows behind them", async () => {
-  const inbox = new Inbox();
-  const frame = new Uint8Array(100_000);
-  // The socket's side: fills at most `most` bytes of the buffer that it got after the last chunk.
-  let buffer = inbox.buffer();
-  let sent = 0;
-  const receive = (most: number): void => {
-    const chunk = buffer.subarray(0, most);
-    for (let i = 0; i < chunk.length; i++) chunk[i] = sent++ % 251;
-    inbox.push(chunk);
-    buffer = inbox.buffer();
-  };
-  let filled = 0;
-  let inPlace = 0;
-  const read = async (): Promise<void> => {
-    const chunk = await inbox.read(frame.subarray(filled)) ?? frame.subarray(0, 0);
-    if (chunk.buffer === frame.buffer) {
-      assertEquals(chunk.byteOffset, filled);
-      inPlace += chunk.length;
-    } else frame.set(chunk.subarray(0, frame.length - filled), filled);
-    filled += chunk.length;
-  };
-  const first = read(); // the socket has a buffer already
-  receive(10_000);
-  receive(20_000);
-  receive(20_000);
-  await first;
-  for (let i = 0; i < 2; i++) await read();
-  const next = read();
-  receive(40_000);
-  receive(30_000); // only 10,000 belong to the frame
-  await next;
-  await read();
-  assertEquals([filled, inPlace], [120_000, 80_000]);
-  assertEquals(frame, Uint8Array.from(frame, (_, i) => i % 251));
-});
-
 Deno.test("Inbox.discard drops what is there and comes, and lets the socket go on", async () => {
   const inbox = new Inbox();
   const flow: boolean[] = [];

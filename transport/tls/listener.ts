@@ -30,7 +30,6 @@ import {
   tlsAbove,
 } from "./node_internals.ts";
 import type { NodeStream } from "./node_stream.ts";
-import { giveOnRead } from "./read_in_place.ts";
 import type { TlsListener, TlsListenOptions } from "./tls_transport.ts";
 
 /** Time a peer has for the TLS handshake unless the listener says otherwise. */
@@ -186,7 +185,6 @@ class NodeListener implements TlsListener {
     // What came with the end of the handshake must not be overtaken.
     for (let early; (early = socket.read()) !== null;) inbox.push(early);
     socket.on("data", (chunk: Uint8Array) => inbox.push(chunk));
-    if (!this.#isForStrangers) giveOnRead(socket, inbox.onRead);
     onConnection(stream);
   }
 

@@ -7,7 +7,6 @@
 import type { TLSSocket } from "node:tls";
 import type { ByteStream, SocketAddress } from "../byte_stream.ts";
 import type { TlsInfo } from "../../security/peer.ts";
-import { directWrite, type Write } from "./direct_write.ts";
 import type { Inbox } from "./inbox.ts";
 import { Slices } from "../slices.ts";
 import { asRefusal, type TlsPeer } from "../../security/verdict.ts";
@@ -26,7 +25,6 @@ export class NodeStream implements ByteStream {
   sentBytes = 0;
   readonly #socket: TLSSocket;
   readonly #inbox: Inbox;
-  readonly #write: Write;
   readonly #closed: Promise<void>;
   readonly #slices = new Slices<PromiseWithResolvers<void>>();
   /** The slice that the socket has. One at a time: for a second one, Deno would drop the rest of it. */
@@ -51,8 +49,6 @@ export class NodeStream implements ByteStream {
     socket.allowHalfOpen = true; // else writes fail once the peer ends its side, and its last words are lost
     this.#keepsAlive = keepsAlive;
     this.#inbox = inbox;
-    const onWritten = (error?: Error | null) => this.#written(error);
-    this.#write = directWrite(socket, onWritten) ?? ((bytes) => void socket.write(bytes, onWritten));
     if (tls !== undefined) this.tls = tls;
     this.localAddr = { hostname: socket.localAddress ?? "", port: socket.localPort ?? 0 };
     this.remoteAddr = { hostname: socket.remoteAddress ?? "", port: socket.remotePort ?? 0 };
@@ -72,8 +68,8 @@ export class NodeStream implements ByteStream {
     });
   }
 
-  read(room?: Uint8Array): Promise<Uint8Array | null> {
-    return this.#inbox.read(room);
+  read(): Promise<Uint8Array | null> {
+    return this.#inbox.read();
   }
 
   // hot: per batch
@@ -98,17 +94,17 @@ export class NodeStream implements ByteStream {
     } catch (error) {
       return this.abort(error as TypeError); // the peer can't find the next message
     }
-    if (this.#sending !== undefined) this.#write(this.#sending);
+    if (this.#sending !== undefined) this.#socket.write(this.#sending, this.#written);
     else if (this.#endsWhenSent) this.#end();
   }
 
-  #written(error: Error | null | undefined): void { // hot: per batch
+  readonly #written = (error: Error | null | undefined): void => { // hot: per batch
     // `#sending` stays set, so nothing more is sent. The socket's error follows, and ends the link.
     if (error !== undefined && error !== null) return this.#failWrites(error);
     this.sentBytes += this.#sending?.length ?? 0;
     for (const { resolve } of this.#slices.sent()) resolve();
     this.#sendNext();
-  }
+  };
 
   #end(): void {
     this.#endsWhenSent = false;

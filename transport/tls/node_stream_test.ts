@@ -310,33 +310,19 @@ Deno.test("NodeStream keeps the bytes of links apart that are read at the same t
   for (let i = 0; i < 4; i++) ways.push(...directions(stack.use(await StreamPair.make(security))));
   await Promise.all(ways.map(async ([way, from, to], i) => {
     const sent = all.subarray(1000 * i);
-    const [, got] = await Promise.all([from.write([sent]), readInto(to, sent.length)]);
-    assertEquals(sha(got.bytes), sha(sent), way);
+    const [, got] = await Promise.all([from.write([sent]), readBytes(to, sent.length)]);
+    assertEquals(sha(got), sha(sent), way);
   }));
 });
 
-Deno.test("NodeStream writes most of a large message where the reader wants it, at both ends", async () => {
-  await using pair = await StreamPair.make(security);
-  const sent = pattern(8 * 1024 * 1024);
-  for (const [way, from, to] of directions(pair)) {
-    const [, { bytes, copied }] = await Promise.all([from.write([sent]), readInto(to, sent.length)]);
-    assertEquals(sha(bytes), sha(sent), way);
-    assert(copied <= sent.length / 8, `${copied} bytes were copied on the way ${way}`);
-  }
-});
-
-/** Reads so many bytes into one piece of memory. Counts those that came in other memory first. */
-async function readInto(stream: ByteStream, length: number): Promise<{ bytes: Uint8Array; copied: number }> {
+/** Reads `length` bytes into one array. */
+async function readBytes(stream: ByteStream, length: number): Promise<Uint8Array> {
   const bytes = new Uint8Array(length);
-  let copied = 0;
   for (let at = 0; at < length;) {
-    const chunk = await stream.read(bytes.subarray(at));
+    const chunk = await stream.read();
     assert(chunk !== null);
-    if (chunk.buffer !== bytes.buffer) {
-      bytes.set(chunk, at);
-      copied += chunk.length;
-    }
+    bytes.set(chunk, at);
     at += chunk.length;
   }
-  return { bytes, copied };
+  return bytes;
 }
