@@ -6,6 +6,7 @@
  * @module
  */
 
+import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { root } from "./package.ts";
 import { run, say, TIME_LIMIT } from "./run.ts";
@@ -34,6 +35,10 @@ export async function pythonWithDask(file = "requirements.txt"): Promise<string>
   if (version.code !== 0) throw new Error(`"${base}" can't be run, and the tests need Python 3.10 or later`);
   const home = `${cacheFolder()}/dask-distributed/interop-${await digest(requirements, version.output)}`;
   const python = Deno.build.os === "windows" ? `${home}/Scripts/python.exe` : `${home}/bin/python`;
+  // Another process may be creating the same environment, and `venv --clear` would delete its files.
+  await Deno.mkdir(dirname(home), { recursive: true });
+  using lock = await Deno.open(`${home}.lock`, { create: true, write: true });
+  await lock.lock(true);
   const ready = await run([python, "-c", "import distributed"], { quiet: true }).catch(() => undefined);
   if (ready?.code === 0) return python;
   say(`making ${home}`);
