@@ -125,7 +125,6 @@ export class ExecutorThread {
   /** Entries that are to end. */
   readonly #stopped = new Set<Entry>();
   #isClosing = false;
-  /** Whether asynchronous tasks overlap in it. */
   readonly #keepsState: boolean;
   #error: unknown = undefined;
   #isOutOfMemory = false;
