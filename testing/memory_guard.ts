@@ -25,7 +25,6 @@ export function guardWith(
     results: () => ({ nbytes: 0, mayLeave: false }),
     onScarce: () => {},
     trim: () => {},
-    onWait: () => {},
     onPause: () => {},
     ...parts,
   });

@@ -113,7 +113,7 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
   readonly #transfers: Transfers;
   readonly #heartbeats: Heartbeats;
   readonly #runThreads: RunThreads;
-  readonly #status = new Status((status) => this.#tellStatus(status), (may) => this.#allowTasks(may));
+  readonly #status = new Status((status) => this.#changeStatus(status));
   #closing: Promise<void> | undefined;
   /** Whether a client wants to know what tasks write to their console. */
   #isConsoleWanted = false;
@@ -426,7 +426,6 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
       isBusy: () => Object.keys(this.#performer.executing()).length > 0,
       onScarce: () => [this.#executor, this.#actors].forEach((threads) => threads.collectGarbage()),
       onPause: (isPaused) => this.#status.setShort(isPaused),
-      onWait: (isWaiting) => this.#status.setWaiting(isWaiting),
     });
   }
 
@@ -464,10 +463,11 @@ export class WorkerShell implements ServedWorker, AsyncDisposable {
     this.#stream.send({ op: "worker-status-change", status, stimulus_id });
   }
 
-  /** Lets tasks begin, or stops that. */
-  #allowTasks(mayBegin: boolean): void {
-    const op = mayBegin ? "unpause" : "pause";
+  /** Pauses or resumes tasks, and reports the new status. */
+  #changeStatus(status: WorkerStatus): void {
+    const op = status === "running" ? "unpause" : "pause";
     this.#performer.handle([{ op, stimulus_id: this.#performer.stimulusId(op) }]);
+    this.#tellStatus(status);
   }
 
   /** A task has written to its console. */

@@ -4,7 +4,7 @@ import { Status } from "./status.ts";
 
 Deno.test("Status: a worker that lacks memory goes on only if the scheduler wants it to", () => {
   const told: WorkerStatus[] = [];
-  const status = new Status((name) => told.push(name), () => {});
+  const status = new Status((name) => told.push(name));
   const after = (change: () => void): WorkerStatus[] => {
     change();
     return told.splice(0);
@@ -17,17 +17,4 @@ Deno.test("Status: a worker that lacks memory goes on only if the scheduler want
   assertEquals(after(() => status.setShort(true)), []);
   assertEquals(after(() => status.setShort(false)), []);
   assertEquals(after(() => status.setWished("running")), ["running"]);
-});
-
-Deno.test("Status: a worker that waits begins no tasks, and tells nobody", () => {
-  const seen: (WorkerStatus | boolean)[] = [];
-  const status = new Status((name) => seen.push(name), (mayBegin) => seen.push(mayBegin));
-  status.setWaiting(true);
-  status.setWished("running");
-  status.setWaiting(false);
-  assertEquals(seen.splice(0), [false, false, "running", true]);
-  status.setWaiting(true);
-  status.setShort(true);
-  status.setWaiting(false);
-  assertEquals(seen, [false, false, "paused", false]);
 });

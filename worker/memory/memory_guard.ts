@@ -9,10 +9,8 @@ import type { Clock } from "../../internal/clock.ts";
 import { onCollected } from "../../internal/garbage.ts";
 import { addToProcessLimit, processMemoryLimit } from "../../internal/process_limit.ts";
 import { bytesText } from "../../internal/units.ts";
-import { Circulation } from "./circulation.ts";
 import { type MemoryThresholds, reliefFor } from "./memory_pressure.ts";
 import { ReadGate } from "./read_gate.ts";
-import type { SpareCounts } from "./spare_buffers.ts";
 
 const logger = getLogger("distributed.worker.memory");
 
@@ -39,16 +37,6 @@ export interface ResultsInMemory {
   readonly mayLeave: boolean;
 }
 
-/** A store in which memory can circulate (`circulation.ts`). */
-export interface CirculatingStore {
-  /** Has the buffers of results that have left memory. */
-  readonly recycler: { readonly spares: SpareCounts } | undefined;
-  /** Whether results are on their way to disk. */
-  readonly isWriting: boolean;
-  /** Keeps at most so many bytes of results in memory, from the next result on, until it is called again. */
-  capTarget(nbytes: number): void;
-}
-
 /** What a {@linkcode MemoryGuard} is made with. */
 export interface MemoryGuardParts {
   /** Time. */
@@ -67,8 +55,6 @@ export interface MemoryGuardParts {
   readonly collect: (isPaused: boolean) => void;
   /** Writes results to disk; absent if there is none. */
   readonly evict: ((nbytes: number) => void) | undefined;
-  /** The store that `evict` writes from. Default: memory does not circulate. */
-  readonly store?: CirculatingStore | undefined;
   /** Whether tasks run. */
   readonly isBusy: () => boolean;
   /** What is in memory now. */
@@ -79,8 +65,6 @@ export interface MemoryGuardParts {
   readonly trim: (room: number) => void;
   /** Stops beginning tasks, or goes on. */
   readonly onPause: (isPaused: boolean) => void;
-  /** As `onPause`, while memory circulates. The scheduler is not told, or it would send tasks elsewhere. */
-  readonly onWait: (isWaiting: boolean) => void;
 }
 
 /** Looks at the memory again and again, until it is disposed. */
@@ -88,12 +72,10 @@ export class MemoryGuard implements Disposable {
   /** Has reads from disk wait while memory is so scarce that the worker pauses. */
   readonly reads: ReadGate;
   readonly #parts: MemoryGuardParts;
-  readonly #circulation: Circulation;
   readonly #stops: readonly (() => void)[];
   /** Bytes until a nanny ends the process; undefined if there is no reason to trim. */
   #trimRoom: number | undefined = undefined;
-  /** Why no tasks begin: see `onPause` and `onWait`. */
-  #halt: "pause" | "wait" | undefined = undefined;
+  #isPaused = false;
   /** Looks since nothing was left that could be freed. */
   #idleLooks = 0;
   /**
@@ -113,7 +95,6 @@ export class MemoryGuard implements Disposable {
   /** Begins to look. */
   constructor(parts: MemoryGuardParts) {
     this.#parts = parts;
-    this.#circulation = new Circulation(parts.limit, parts.thresholds);
     this.reads = new ReadGate((reading) => !this.#wouldPauseWith(reading), parts.intervalMs);
     this.#stops = [
       addToProcessLimit(parts.limit),
@@ -125,20 +106,14 @@ export class MemoryGuard implements Disposable {
   /** Notes bytes of new results, and pauses at once if that is due: threads can make a GB a second each. */
   noteResults(nbytes: number): void { // hot: per batch
     const { limit } = this.#parts;
-    if (this.#isHalted || (this.#unseen += nbytes) < limit * UNSEEN_SHARE) return;
+    if (this.#isPaused || (this.#unseen += nbytes) < limit * UNSEEN_SHARE) return;
     this.#unseen = 0;
     if (this.#wouldPauseWith(0)) this.#look();
   }
 
   #wouldPauseWith(moreBytes: number): boolean {
     const { limit, thresholds } = this.#parts;
-    const share = this.#share() + moreBytes;
-    return reliefFor(share, limit, thresholds, this.#stuck).isPaused || this.#isDiskBehind(share);
-  }
-
-  #isDiskBehind(share: number): boolean {
-    const { store, dropped } = this.#parts;
-    return store?.isWriting === true && this.#circulation.isTooFull(share - this.#share(dropped()));
+    return reliefFor(this.#share() + moreBytes, limit, thresholds, this.#stuck).isPaused;
   }
 
   /** Returns this worker's part of bytes of the whole process, by default of those that it uses. */
@@ -147,18 +122,18 @@ export class MemoryGuard implements Disposable {
   }
 
   #look(): void {
-    const { limit, thresholds, evict, dropped, onScarce } = this.#parts;
+    const { limit, thresholds, evict, dropped, onScarce, onPause } = this.#parts;
     const share = this.#share();
-    this.#lookAtCirculation(share);
-    if (share > limit * thresholds.pause) this.#countIdleLook(share);
+    const isHigh = share > limit * thresholds.pause;
+    if (isHigh) this.#countIdleLook(share);
     else this.#stuck = Math.min(this.#stuck, share); // not 0, or a short dip would cost another pause
     const relief = reliefFor(share, limit, thresholds, this.#stuck, this.#growthTo(share));
     // What was dropped goes with the next collection. In a pause there is no time to wait and see.
     const excess = relief.isPaused ? relief.evict : relief.evict - Math.floor(this.#share(dropped()));
     if (excess > 0) evict?.(excess);
     const isScarce = relief.evict > 0 || relief.isPaused;
-    const maySkip = this.#circulation.skipsCollection(++this.#looksSinceCollection);
-    if (!isScarce || (maySkip && !relief.isPaused)) this.#quiet.looks = 0;
+    this.#looksSinceCollection++;
+    if (!isScarce) this.#quiet.looks = 0;
     else if (this.#countScarceLook(share)) {
       if (relief.evict === 0 || !this.#mayDelayCollection(share)) this.#collect(relief.isPaused);
       onScarce();
@@ -166,42 +141,14 @@ export class MemoryGuard implements Disposable {
     const mayTrim = isScarce && this.#quiet.looks <= QUIET_LOOKS;
     this.#trimRoom = mayTrim ? limit * thresholds.terminate - share : undefined;
     this.reads.look();
-    this.#setHalted(relief.isPaused || this.#isDiskBehind(share), share);
-  }
-
-  #lookAtCirculation(used: number): void {
-    const { store, results, dropped } = this.#parts;
-    if (store?.recycler === undefined) return;
-    const { nbytes: spares, taken: reused } = store.recycler.spares;
-    const garbage = this.#share(dropped() - spares);
-    this.#circulation.look({ used, results: results().nbytes, spares, garbage, reused });
-    store.capTarget(this.#circulation.target);
-  }
-
-  get #isHalted(): boolean {
-    return this.#halt !== undefined;
-  }
-
-  #setHalted(isHalted: boolean, share: number): void {
-    const before = this.#halt;
-    if (!isHalted) this.#halt = undefined;
-    else if (before !== "pause") this.#halt = this.#circulation.isOn ? "wait" : "pause";
-    const now = this.#halt;
-    if (now === before) return;
-    // In this order no task begins when a wait becomes a pause.
-    if (now === "pause" || before === "pause") this.#tellPause(now === "pause", share);
-    if (now === "wait" || before === "wait") this.#parts.onWait(now === "wait");
-  }
-
-  #tellPause(isPaused: boolean, share: number): void {
-    const { limit, thresholds, evict, onPause } = this.#parts;
-    const isHigh = share > limit * thresholds.pause;
+    if (relief.isPaused === this.#isPaused) return;
+    this.#isPaused = relief.isPaused;
     const at = `Worker is at ${Math.round(100 * share / limit)}% memory usage`;
     const sizes = `Process memory: ${bytesText(share)} -- Worker memory limit: ${bytesText(limit)}`;
-    if (isPaused) {
+    if (relief.isPaused) {
       logger.warning(`${at}. Pausing worker.  ${sizes}${evict === undefined ? NO_DISK : ""}`);
     } else logger.warning(`${at}${isHigh ? NOTHING_TO_FREE : ""}. Resuming worker. ${sizes}`);
-    onPause(isPaused);
+    onPause(relief.isPaused);
   }
 
   /** Returns the bytes by which memory has grown since the last look; 0 for a single jump. */
@@ -209,7 +156,7 @@ export class MemoryGuard implements Disposable {
     const { share: before, wasGrowing } = this.#last;
     const growth = Math.max(share - before, 0);
     // A pause does not end the trend: it only interrupts it.
-    const isGrowing = growth > this.#parts.limit * QUIET_GROWTH || (wasGrowing && this.#isHalted);
+    const isGrowing = growth > this.#parts.limit * QUIET_GROWTH || (wasGrowing && this.#isPaused);
     this.#last = { share, wasGrowing: isGrowing };
     return wasGrowing ? growth : 0;
   }
@@ -227,13 +174,12 @@ export class MemoryGuard implements Disposable {
 
   #collect(isPaused: boolean): void {
     this.#looksSinceCollection = 0;
-    this.#circulation.noteCollection();
     this.#parts.collect(isPaused);
   }
 
   #countIdleLook(share: number): void {
     const { isBusy, results } = this.#parts;
-    if (!this.#isHalted || isBusy() || results().mayLeave) this.#idleLooks = 0;
+    if (!this.#isPaused || isBusy() || results().mayLeave) this.#idleLooks = 0;
     else if (++this.#idleLooks >= PATIENCE) this.#stuck = share;
   }
 

@@ -16,7 +16,7 @@ import { noteDropped, RECYCLED_BYTES_MIN, sharedMemory } from "../../internal/sh
 import { sum } from "../../internal/sum.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
-import { SpareBuffers, type SpareCounts } from "./spare_buffers.ts";
+import { SpareBuffers } from "./spare_buffers.ts";
 
 /** Maximum number of functions of which sizes of results are remembered. */
 const FUNCTIONS_MAX = 256;
@@ -48,9 +48,9 @@ export class Recycler {
     this.#room = mostBytes;
   }
 
-  /** The buffers that {@linkcode Recycler.clear} would give up. */
-  get spares(): SpareCounts {
-    return this.#spares;
+  /** Bytes of the buffers that {@linkcode Recycler.clear} would give up. */
+  get spareBytes(): number {
+    return this.#spares.nbytes;
   }
 
   /** The store hands a result to anybody: a task, a link or the disk. */

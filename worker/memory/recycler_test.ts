@@ -62,22 +62,21 @@ Deno.test("Recycler does not reuse a result that is being written to disk", () =
 });
 
 /** Returns a store whose only result, X, is on disk, and the memory that it had. */
-async function withSpilled(stack: AsyncDisposableStack) {
+async function withSpilled(stack: AsyncDisposableStack, target = 1e9) {
   const parent = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
   const [scope, clock] = [new Scope(), new ManualClock()];
   const recycler = new Recycler(clock, Infinity);
   const parts = { openFolder: () => SpillFolder.create(parent), recycler, scope, clock, onLost() {} };
-  const store = stack.use(new SpillingStore({ ...parts, target: 1e9, maxSpill: 1e9 }));
+  const store = stack.use(new SpillingStore({ ...parts, target, maxSpill: 1e9 }));
   stack.use(scope);
   const memory = sharedMemory(SIZE + 8).fill(1);
   const result = bytesPayload(memory.subarray(0, SIZE));
   recycler.learn(MAKE, result);
   recycler.begin(X, MAKE, []);
   recycler.end(X, result);
-  store.capTarget(0);
   store.set(X, result);
+  store.evict(SIZE);
   await scope.idle();
-  store.capTarget(Infinity);
   return { store, recycler, scope, memory };
 }
 
@@ -93,14 +92,13 @@ Deno.test("Recycler gives the memory of a result that is on disk to a read", asy
 Deno.test("Recycler reuses a result that was read back only when all who waited for it are done", async () => {
   for (const [target, done, isSpare] of [[1e9, 2, true], [1e9, 1, false], [0, 0, false]] as const) {
     await using stack = new AsyncDisposableStack();
-    const { store, recycler } = await withSpilled(stack);
-    store.capTarget(target);
+    const { store, recycler } = await withSpilled(stack, target);
     for (const { values } of (await Promise.all([store.take([X]), store.take([X])])).slice(0, done)) {
       recycler.begin(Y, USE, values);
       recycler.end(Y, SMALL);
     }
     store.evict(SIZE);
-    assertEquals([store.nbytes.memory, recycler.spares.nbytes > 0], [0, isSpare], `${done} are done`);
+    assertEquals([store.nbytes.memory, recycler.spareBytes > 0], [0, isSpare], `${done} are done`);
   }
 });
 
@@ -112,7 +110,7 @@ Deno.test("Recycler reuses a result that was read for a task that was withdrawn 
   operands.withdraw(Y);
   await scope.idle();
   store.evict(SIZE);
-  assertEquals(recycler.spares.nbytes, memory.length);
+  assertEquals(recycler.spareBytes, memory.length);
 });
 
 Deno.test("Recycler makes memory with room to spare for a read that a buffer is a little too small for", async () => {

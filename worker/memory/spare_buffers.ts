@@ -14,18 +14,8 @@ const KEPT_MS = 500;
 /** Maximum number of buffers. */
 const COUNT_MAX = 256;
 
-/** What others may know of {@linkcode SpareBuffers}. */
-export interface SpareCounts {
-  /** Bytes of all that it keeps. */
-  readonly nbytes: number;
-  /** Bytes of all that it has ever handed out. */
-  readonly taken: number;
-}
-
 /** Buffers that nobody reads. What it does not keep or hand out, it notes as garbage. */
-export class SpareBuffers implements SpareCounts {
-  /** See {@linkcode SpareCounts.taken}. */
-  taken = 0;
+export class SpareBuffers {
   readonly #clock: Pick<Clock, "timer">;
   readonly #mostBytes: number;
   /** The oldest first. */
@@ -66,7 +56,6 @@ export class SpareBuffers implements SpareCounts {
     if (index < this.#old) this.#old--;
     const [buffer] = this.#buffers.splice(index, 1) as [Uint8Array];
     this.#nbytes -= buffer.length;
-    this.taken += buffer.length;
     return buffer;
   }
 

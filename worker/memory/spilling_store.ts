@@ -92,8 +92,6 @@ export class SpillingStore implements Store {
   };
   #memory = 0;
   #disk = 0;
-  /** Bytes of results that stay in memory now. */
-  #target: number;
   /** Bytes that are to leave memory although there are no more than `target`. */
   #excess = 0;
   #isWriting = false;
@@ -105,7 +103,6 @@ export class SpillingStore implements Store {
   /** Creates an empty store. */
   constructor(parts: SpillingStoreParts) {
     this.#parts = parts;
-    this.#target = parts.target;
     this.recycler = parts.recycler;
     this.#retries = new ReadRetries(parts.clock, parts.scope.signal);
   }
@@ -118,16 +115,6 @@ export class SpillingStore implements Store {
   /** Whether there are results in memory that are large enough for the disk. */
   get mayEvict(): boolean {
     return this.#large.size > 0;
-  }
-
-  /** Whether results are on their way to disk. */
-  get isWriting(): boolean {
-    return this.#isWriting;
-  }
-
-  /** Keeps fewer bytes in memory than it was made for, from the next result on. `Infinity` ends that. */
-  capTarget(nbytes: number): void {
-    this.#target = Math.min(nbytes, this.#parts.target);
   }
 
   /** See {@linkcode Store.size}. */
@@ -162,7 +149,7 @@ export class SpillingStore implements Store {
     this.delete(key);
     (value.nbytes < SMALLEST ? this.#small : this.#large).set(key, value);
     this.#memory += value.nbytes;
-    if (this.#memory > this.#target) this.evict(0);
+    if (this.#memory > this.#parts.target) this.evict(0);
   }
 
   /** See {@linkcode Store.catchUp}. */
@@ -182,7 +169,7 @@ export class SpillingStore implements Store {
 
   /** Bytes that have yet to leave memory. */
   get #backlog(): number {
-    return Math.max(this.#memory - this.#target, this.#excess);
+    return Math.max(this.#memory - this.#parts.target, this.#excess);
   }
 
   /** See {@linkcode Store.delete}. */
@@ -229,7 +216,7 @@ export class SpillingStore implements Store {
   #use(key: Key): Serialized | undefined {
     const value = this.#large.get(key);
     // The order matters only if some have to leave soon.
-    if (value !== undefined && 2 * this.#memory > this.#target) {
+    if (value !== undefined && 2 * this.#memory > this.#parts.target) {
       this.#large.delete(key);
       this.#large.set(key, value);
     }
@@ -258,7 +245,7 @@ export class SpillingStore implements Store {
       this.#readBack.set(key, value);
       this.#memory += value.nbytes;
       this.#disk -= value.nbytes;
-      if (this.#memory > this.#target) this.evict(0);
+      if (this.#memory > this.#parts.target) this.evict(0);
       return value;
     }).catch((error) => {
       if (this.#reading.get(key) === reading) this.#lose(key, error);
@@ -297,7 +284,7 @@ export class SpillingStore implements Store {
   /** While nothing can be written, those results can still leave that were read from the disk. */
   #dropWritten(): void {
     for (const [key, value] of this.#readBack) {
-      if (this.#memory <= this.#target && this.#excess === 0) break;
+      if (this.#memory <= this.#parts.target && this.#excess === 0) break;
       assert(this.#large.has(key), "A result was read back, and is not in memory");
       this.#drop(key, value);
     }

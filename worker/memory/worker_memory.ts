@@ -135,7 +135,7 @@ export class WorkerMemory implements AsyncDisposable {
 
   /** Begins to look at the process. */
   watch(
-    { hasNanny, ...does }: Pick<MemoryGuardParts, "used" | "isBusy" | "onScarce" | "onPause" | "onWait"> & {
+    { hasNanny, ...does }: Pick<MemoryGuardParts, "used" | "isBusy" | "onScarce" | "onPause"> & {
       readonly hasNanny: boolean;
     },
   ): void {
@@ -149,7 +149,7 @@ export class WorkerMemory implements AsyncDisposable {
       thresholds: { ...this.#settings, terminate },
       intervalMs: this.#settings.intervalMs,
       ...does,
-      dropped: () => droppedBytes() + (store.recycler?.spares.nbytes ?? 0),
+      dropped: () => droppedBytes() + (store.recycler?.spareBytes ?? 0),
       collect: (isPaused) => {
         store.recycler?.clear();
         makeRoom(isPaused);
@@ -160,7 +160,6 @@ export class WorkerMemory implements AsyncDisposable {
         return { nbytes, mayLeave: spilling?.mayEvict ?? nbytes > 0 };
       },
       evict: spilling && ((nbytes) => spilling.evict(nbytes)),
-      store: spilling,
     });
   }
 
