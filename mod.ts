@@ -131,6 +131,7 @@ export type {
   IsTuple,
   MapArgs,
   MapStreamArgs,
+  Opaque,
   Resolved,
   ResolvedIfFinished,
   RowOf,
@@ -169,8 +170,8 @@ export type {
   WorkerStart,
 } from "./deploy/roles/spec.ts";
 export type { SSHConnectOptions } from "./deploy/roles/ssh.ts";
-export type { CamelCased, CamelName } from "./messages/camel_case.ts";
-export type { Address, ClientId, Key, WorkerStatus } from "./messages/common.ts";
+export type { CamelCased, CamelName, DeprecatedFields, WithDeprecatedFields } from "./messages/camel_case.ts";
+export type { Address, Brand, ClientId, Key, WorkerStatus } from "./messages/common.ts";
 export type {
   CertificateFacts,
   LinkFacts,

@@ -13,7 +13,7 @@ import { BOOLEAN, type Kind, listOf, TEXT, whole } from "../internal/kinds.ts";
 import { checkArgument, checkOptions, type Kinds } from "../internal/options.ts";
 import { ownVersions } from "../internal/versions.ts";
 import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
-import { type CamelCased, camelCased } from "../messages/camel_case.ts";
+import { type CamelCased, camelCased, type WithDeprecatedFields } from "../messages/camel_case.ts";
 import type { Address, Key } from "../messages/common.ts";
 import type { TaskRecord } from "../messages/diagnostics.ts";
 import type { LinkFacts, SchedulerIdentity, TaskExplanation, Versions } from "../messages/facts.ts";
@@ -191,7 +191,7 @@ export abstract class ClusterView {
   }
 
   /** Returns what the scheduler tells about itself and its workers. */
-  async schedulerInfo(options?: WaitOptions): Promise<SchedulerInfo> {
+  async schedulerInfo(options?: WaitOptions): Promise<WithDeprecatedFields<SchedulerIdentity>> {
     const { identity } = SCHEDULER_OPERATIONS;
     return camelCased(await this.#ask("schedulerInfo", identity, { n_workers: -1 }, options));
   }

@@ -15,6 +15,13 @@ import { parseTimedelta } from "../internal/units.ts";
 import { canonicalForm } from "../protocol/keys.ts";
 import { KEY_MAX, keyedFromWire, keyFromWire, keysFromWire } from "./keys.ts";
 
+/**
+ * A `Base` that the type checker keeps apart from other values of that type.
+ *
+ * @deprecated Write `Base & { readonly __brand: Name }`.
+ */
+export type Brand<Base, Name extends string> = Base & { readonly __brand: Name };
+
 // The brands keep these apart, and from texts that no parse function has checked. At run time there are none.
 
 /** Name of a task, unique in the cluster. */

@@ -10,7 +10,7 @@ import { BOOLEAN, FINITE } from "../internal/kinds.ts";
 import { checkOptions, type Kinds } from "../internal/options.ts";
 import { needsDeno } from "../internal/runtime.ts";
 import type { Address } from "../messages/common.ts";
-import { type CamelCased, camelCased } from "../messages/camel_case.ts";
+import { camelCased, type WithDeprecatedFields } from "../messages/camel_case.ts";
 import type { LinkFacts, SchedulerIdentity, WorkerIdentity } from "../messages/facts.ts";
 import { ANY_PLACES, REASON, WORKER_COUNT } from "../messages/names.ts";
 import { whileSeeding } from "../security/live/seeding.ts";
@@ -89,7 +89,7 @@ export class Scheduler implements AsyncDisposable {
   }
 
   /** Returns facts about the scheduler and its workers, as the operation `identity` does. */
-  identity(): CamelCased<SchedulerIdentity> {
+  identity(): WithDeprecatedFields<SchedulerIdentity> {
     return camelCased(this.#shell.identity());
   }
 
@@ -105,7 +105,9 @@ export class Scheduler implements AsyncDisposable {
    * running.
    * @throws {TypeError} If the options contradict each other.
    */
-  async retireWorkers(options: RetireOptions): Promise<Record<Address, CamelCased<WorkerIdentity>>> {
+  async retireWorkers(
+    options: RetireOptions,
+  ): Promise<Record<Address, WithDeprecatedFields<WorkerIdentity>>> {
     checkOptions("Scheduler.retireWorkers", options, RETIRE_OPTIONS);
     const retired = Object.entries(identities(await this.#shell.retireWorkers(options)));
     return Object.fromEntries(retired.map(([address, worker]) => [address, camelCased(worker)]));

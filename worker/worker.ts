@@ -4,16 +4,17 @@
  * @module
  */
 
-import { wrongArgument } from "../internal/errors.ts";
+import { messageOf, wrongArgument } from "../internal/errors.ts";
 import { showAs } from "../internal/inspect.ts";
 import { applyErrorLength } from "../comm/settings.ts";
 import { announceConfig, currentConfig } from "../config/load.ts";
+import { getLogger } from "../config/logging.ts";
 import type { DeadlineOptions } from "../internal/deadline.ts";
 import { SIGNAL, TIMEOUT } from "../internal/kinds.ts";
 import { checkArgument, checkOptions, described, type Kinds, listFrom } from "../internal/options.ts";
 import { needsDeno } from "../internal/runtime.ts";
 import type { Address } from "../messages/common.ts";
-import { type CamelCased, camelCased } from "../messages/camel_case.ts";
+import { camelCased, type WithDeprecatedFields } from "../messages/camel_case.ts";
 import type { LinkFacts, SecurityFacts } from "../messages/facts.ts";
 import { whileSeeding } from "../security/live/seeding.ts";
 import type { Security } from "../security/security.ts";
@@ -127,7 +128,7 @@ export class Worker implements AsyncDisposable {
    * Facts about its certificates and those of its peers, and the number of refused peers; nothing without
    * TLS.
    */
-  security(): CamelCased<SecurityFacts> | undefined {
+  security(): WithDeprecatedFields<SecurityFacts> | undefined {
     return camelCased(this.#worker.shell.security());
   }
 
@@ -147,6 +148,17 @@ export class Worker implements AsyncDisposable {
   /** Leaves the cluster and ends, without waiting for running tasks. Idempotent. */
   close(): Promise<void> {
     return this.#worker.close();
+  }
+
+  /**
+   * Starts {@linkcode Worker.close} and returns at once. A failure is logged.
+   *
+   * @deprecated Use {@linkcode Worker.close}.
+   */
+  closeSoon(): void {
+    this.close().catch((error) =>
+      getLogger("distributed.worker").error(`Closing failed: ${messageOf(error)}`)
+    );
   }
 
   /** Same as {@linkcode Worker.close}. */

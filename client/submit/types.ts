@@ -25,6 +25,13 @@ export type WholeValue =
   | ArrayBufferView
   | ((...args: never[]) => unknown);
 
+/**
+ * Values that tasks get as a whole.
+ *
+ * @deprecated Use {@linkcode WholeValue}.
+ */
+export type Opaque = WholeValue;
+
 // Below, an array that is no tuple has a case of its own: TypeScript takes `X[]` apart only as far as it has
 // to. Else types that contain themselves, such as that of all JSON, would have no end.
 
