@@ -31,7 +31,7 @@ const started = ["deploy/state", "nanny", "scheduler", ...nanny];
 const deploy = ["client", "deploy/roles", ...started];
 const cli = ["deploy", "http", ...deploy];
 const state = ["messages", ...messages];
-const futures = ["client/functions", "client/hash", "client/state", ...roles];
+const futures = ["client/functions", "client/state", ...roles];
 const submit = ["client/futures", ...futures];
 const fetching = ["client/submit", ...submit];
 
@@ -81,9 +81,8 @@ const rules: Rules = {
     { folder: "client/futures", imports: futures },
     {
       folder: "client/functions",
-      imports: ["internal/syntax", "client/hash", "client/state", "config", ...state],
+      imports: ["internal/syntax", "client/state", "config", ...state],
     },
-    { folder: "client/hash", imports: ["internal"], pure: true },
     { folder: "client/state", imports: state, pure: true },
     {
       folder: "scheduler",

@@ -6,9 +6,8 @@
 
 import { createHash } from "node:crypto";
 import type { FunctionHash } from "../../messages/common.ts";
-import { shortBodyHash } from "../hash/short_hash.ts";
 
 /** Returns the SHA-256 of a body in hexadecimal. */
 export function bodyHash(body: Uint8Array): FunctionHash {
-  return (shortBodyHash(body) ?? createHash("sha256").update(body).digest("hex")) as FunctionHash;
+  return createHash("sha256").update(body).digest("hex") as FunctionHash;
 }

@@ -4,8 +4,7 @@
  * A pure task's token is the first half of a SHA-256 of the function's hash and of the arguments as they are
  * sent, so it is the same in every process. The order of properties, of entries in a `Map` and of elements in
  * a `Set` matters, because a function can observe it. A view of memory is hashed with its whole buffer. A
- * Future is hashed by its key. A long frame counts by the hashes of its pieces, which are faster to make.
- * Only these differ in a process without WebAssembly.
+ * Future is hashed by its key.
  *
  * @module
  */
@@ -20,11 +19,9 @@ import { keyKind } from "../../messages/names.ts";
 import type { Reference } from "../../messages/run_spec.ts";
 import { splitFrame } from "../../protocol/payload.ts";
 import type { Serialized } from "../../protocol/serialized.ts";
-import { BLAKE3_BYTES_MAX, compileBlake3 } from "../hash/blake3.ts";
-import { shortHash } from "../hash/short_hash.ts";
 
-/** Frames of more bytes are long. To change it changes keys (`docs/wire.md`). */
-const LONG_BYTES = 64 * 1024;
+/** Bytes that are hashed in one call. This bounds the time between pauses, and does not affect keys. */
+const PIECE_BYTES = 256 * 1024;
 
 /**
  * Token of a pure task.
@@ -38,11 +35,9 @@ export function taskToken(
   permissions = "",
 ): string { // hot: per task
   const rest = references.length === 0 ? permissions : JSON.stringify(references) + permissions;
-  const short = args instanceof Uint8Array ? shortHash(fn, args, rest) : undefined;
-  if (short !== undefined) return short;
-  if (!(args instanceof Uint8Array)) return tokenOf(fn + shapeOf(args), args.frames, rest);
-  // The length keeps the hashes of long arguments from colliding with short arguments.
-  return tokenOf(args.length > LONG_BYTES ? `${args.length}:${fn}` : fn, [args], rest);
+  return args instanceof Uint8Array
+    ? tokenOf(fn, [args], rest)
+    : tokenOf(fn + shapeOf(args), args.frames, rest);
 }
 
 /** Token of a scattered value. */
@@ -54,8 +49,8 @@ export function valueToken(value: Serialized): string {
 export async function valueTokenInTurns(value: Serialized, signal: AbortSignal | undefined): Promise<string> {
   const began = performance.now();
   const hash = createHash("sha256").update(shapeOf(value));
-  for (const part of partsOf(value.frames)) {
-    hash.update(part);
+  for (const piece of value.frames.flatMap((frame) => splitFrame(frame, PIECE_BYTES))) {
+    hash.update(piece);
     await pauseIfBusy("go on", began);
     signal?.throwIfAborted();
   }
@@ -73,31 +68,9 @@ export function keyOf(name: string, token?: string): Key { // hot: per task
 
 function tokenOf(head: string, frames: readonly Uint8Array[], tail: string): string {
   const hash = createHash("sha256").update(head);
-  for (const part of partsOf(frames)) hash.update(part);
-  return hash.update(tail).digest("hex").slice(0, TOKEN_LENGTH);
-}
-
-let hashPiece: ((piece: Uint8Array) => Uint8Array) | undefined;
-
-/** Yields short frames as they are, and of long ones the hash of each piece. */
-function* partsOf(frames: readonly Uint8Array[]): Generator<Uint8Array> {
-  for (const frame of frames) {
-    if (frame.length <= LONG_BYTES) {
-      yield frame;
-      continue;
-    }
-    hashPiece ??= blake3OrFallback();
-    for (const piece of splitFrame(frame, BLAKE3_BYTES_MAX)) yield hashPiece(piece);
-  }
-}
-
-function blake3OrFallback(): (piece: Uint8Array) => Uint8Array {
-  try {
-    return compileBlake3();
-  } catch {
-    // As with `--jitless`. Such a program makes other keys than the rest, so it shares less work with them.
-    return (piece) => createHash("sha256").update(piece).digest();
-  }
+  for (const frame of frames) for (const piece of splitFrame(frame, PIECE_BYTES)) hash.update(piece);
+  if (tail !== "") hash.update(tail);
+  return hash.digest("hex").slice(0, TOKEN_LENGTH);
 }
 
 /** Has the lengths, too, so that the same bytes with other boundaries have another hash. */

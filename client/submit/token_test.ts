@@ -1,10 +1,8 @@
-import { assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import type { FunctionHash, Key } from "../../messages/common.ts";
 import type { Reference } from "../../messages/run_spec.ts";
 import { toInline } from "../../protocol/payload_kinds.ts";
 import { serializeArguments, serializeValue } from "../../protocol/values.ts";
-import { runToEnd } from "../../testing/processes.ts";
-import { BLAKE3_BYTES_MAX, compileBlake3 } from "../hash/blake3.ts";
 import { keyOf, taskToken, valueToken, valueTokenInTurns } from "./token.ts";
 
 const F = "f".repeat(64) as FunctionHash;
@@ -70,20 +68,16 @@ Deno.test("keyOf joins a name and a token as Dask does", () => {
   assertEquals([keyOf("inc", "00ff"), keyOf("total")] as string[], ["inc-00ff", "total"]);
 });
 
-Deno.test("taskToken takes long arguments by the BLAKE3 of their pieces", () => {
+Deno.test("taskToken of long arguments is their plain SHA-256", () => {
   const args = Uint8Array.from({ length: 600_000 }, (_, i) => i % 251);
-  assertEquals(taskToken(F, args, []), "9a5a2b75deb890ef1b46a1543aba6530"); // made in Python, by docs/wire.md
-});
-
-Deno.test("taskToken tells long arguments from short ones that are their hash", () => {
-  const long = new Uint8Array(100_000);
-  assertNotEquals(taskToken(F, long, []), taskToken(F, compileBlake3()(long), []));
+  assertEquals(taskToken(F, args, []), "1658734f8f4d9cfb7ae7e8a456de619a"); // made in Python, by docs/wire.md
 });
 
 Deno.test("valueTokenInTurns tells values apart by any piece, as valueToken does", async () => {
-  const length = 5 * BLAKE3_BYTES_MAX + 8;
+  const piece = 256 * 1024;
+  const length = 5 * piece + 8;
   const marked = (at: number) => new Uint8Array(length).fill(1, at, at + 1);
-  const places = [0, BLAKE3_BYTES_MAX - 1, BLAKE3_BYTES_MAX, length - 1, length];
+  const places = [0, piece - 1, piece, length - 1, length];
   const values = [...places.map(marked), new Float64Array(marked(0).buffer)].map((one) =>
     serializeValue(one)
   );
@@ -97,13 +91,4 @@ Deno.test("valueTokenInTurns lets timers run, and ends when it is aborted", asyn
   const controller = new AbortController();
   setTimeout(() => controller.abort(new RangeError("enough")));
   await assertRejects(() => valueTokenInTurns(value, controller.signal), RangeError, "enough");
-});
-
-Deno.test("taskToken tells long arguments apart without WebAssembly", async () => {
-  const program = `import { taskToken } from ${JSON.stringify(import.meta.resolve("./token.ts"))};
-    const [a, b, c] = [0, 0, 1].map((last) => taskToken("", new Uint8Array(1e6).fill(last, -1), []));
-    console.log(JSON.stringify([typeof WebAssembly, a === b, a === c]));`;
-  const command = [Deno.execPath(), "eval", "--v8-flags=--jitless", program] as const;
-  const { stdout } = await runToEnd({ command, name: "program" });
-  assertEquals(JSON.parse(stdout), ["undefined", true, false]);
 });
