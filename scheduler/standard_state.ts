@@ -39,7 +39,7 @@ const MEMORY_MANAGER: MemoryManagerOptions = { start: true, interval: 2, reduces
  * Tasks of a chain that a worker is given ahead. If they take a millisecond or more, that covers the round
  * trips within a cluster.
  */
-export const FOLLOWERS = 16;
+const FOLLOWERS = 16;
 
 const TASK_STREAM_LENGTH = 100_000;
 
@@ -61,7 +61,18 @@ export interface StandardOptions extends SchedulerStateOptions {
 
 /** Makes a state machine with the extensions of this package. */
 export function standardState(options: StandardOptions): SchedulerState {
-  return new SchedulerState({ followersMax: FOLLOWERS, ...options }, standardExtensions(options));
+  return new SchedulerState(...standardArguments(options));
+}
+
+/**
+ * Returns the arguments with which {@linkcode standardState} constructs its state machine, for subclasses.
+ * `functions` is the extension that stores function bodies; by default a new one.
+ */
+export function standardArguments(
+  options: StandardOptions,
+  functions?: FunctionBodies,
+): [options: SchedulerStateOptions, extensions: Extension[]] {
+  return [{ followersMax: FOLLOWERS, ...options }, standardExtensions(options, functions)];
 }
 
 /** Makes the extensions of this package. */

@@ -18,6 +18,7 @@ import { machineOf, type SchedulerState } from "../scheduler/state/scheduler_sta
 import type { ExtensionRequest } from "../scheduler/state/requests.ts";
 import type { WorkerInfo } from "../scheduler/state/worker_state.ts";
 import type { ClientMessage, SchedulerStimulus } from "../scheduler/state/stimulus.ts";
+import { SHIPPED_OPTIONS } from "./scheduler_driver.ts";
 import { A, ALICE, B, BOB } from "./scheduler_fixture.ts";
 import { taskFinished, updateGraph } from "./scheduler_simulation.ts";
 
@@ -37,7 +38,7 @@ export class ExtensionFixture {
 
   /** Makes a scheduler with clients Alice and Bob and two workers. */
   constructor(options: StandardOptions = {}) {
-    this.state = standardState({ validate: true, ...options });
+    this.state = standardState({ ...SHIPPED_OPTIONS, validate: true, ...options });
     for (const client of [ALICE, BOB]) this.handle({ op: "add-client", ask: this.#asks++, client });
     for (const address of [A, B]) this.addWorker(address);
   }

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { Config } from "../config/config.ts";
 import { assert } from "../internal/assert.ts";
 import type { ClientStreamMessage } from "../messages/client_scheduler.ts";
 import type { ClientReport } from "../messages/scheduler_client.ts";
@@ -15,12 +16,17 @@ import type { WorkerCommand } from "../messages/scheduler_worker.ts";
 import type { WorkerStreamMessage } from "../messages/worker_scheduler.ts";
 import type { Answer, AnswerTo, Effects, SchedulerEvent } from "../scheduler/state/effects.ts";
 import { FunctionBodies } from "../scheduler/extensions/functions/function_bodies.ts";
-import type { SchedulerMachine, SchedulerStateOptions } from "../scheduler/state/machine.ts";
+import { schedulerSettings } from "../scheduler/options.ts";
+import { standardArguments, type StandardOptions } from "../scheduler/standard_state.ts";
+import type { SchedulerMachine } from "../scheduler/state/machine.ts";
 import type { WorkerLoss } from "../scheduler/state/effects.ts";
 import type { RetireOptions } from "../scheduler/state/retirement.ts";
 import { machineOf, SchedulerState } from "../scheduler/state/scheduler_state.ts";
 import type { SchedulerStimulus } from "../scheduler/state/stimulus.ts";
 import type { WorkerInfo } from "../scheduler/state/worker_state.ts";
+
+/** The options of the state machine of a scheduler that is started without any setting. */
+export const SHIPPED_OPTIONS: StandardOptions = schedulerSettings({}, new Config()).state;
 
 /** Messages by receiver. */
 interface Outbox {
@@ -38,13 +44,15 @@ export class SchedulerDriver extends SchedulerState {
   readonly answers: Map<number, Answer> = new Map();
   /** Bodies of functions that it has. */
   readonly functions: FunctionBodies;
+  /** Number of workers that were removed because they sent no heartbeat. */
+  silentWorkers = 0;
   #asks = 0;
   #outbox: Outbox = { toWorker: new Map(), toClient: new Map() };
 
-  /** Makes a scheduler with all extensions. */
-  constructor(options: SchedulerStateOptions = {}) {
+  /** Makes the state machine that a scheduler runs by default. `overrides` replace single settings. */
+  constructor(overrides: StandardOptions = {}) {
     const functions = new FunctionBodies();
-    super(options, [functions]);
+    super(...standardArguments({ ...SHIPPED_OPTIONS, ...overrides }, functions));
     this.functions = functions;
   }
 
@@ -79,6 +87,7 @@ export class SchedulerDriver extends SchedulerState {
     for (const [address, messages] of effects.toWorker) append(this.#outbox.toWorker, address, messages);
     for (const [id, messages] of effects.toClient) append(this.#outbox.toClient, id, messages);
     for (const [ask, answer] of effects.answers) this.answers.set(ask, answer);
+    for (const { event } of effects.events) if (event === "worker-silent") this.silentWorkers++;
     this.events.push(...effects.events);
     this.nextDeadline = effects.nextDeadline;
     return effects;

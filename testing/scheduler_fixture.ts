@@ -9,7 +9,7 @@ import type { ClientStreamMessage } from "../messages/client_scheduler.ts";
 import type { Address, ClientId, Key, WorkerStatus } from "../messages/common.ts";
 import type { WorkerMetrics } from "../messages/facts.ts";
 import type { WorkerStreamMessage } from "../messages/worker_scheduler.ts";
-import type { SchedulerStateOptions } from "../scheduler/state/machine.ts";
+import type { StandardOptions } from "../scheduler/standard_state.ts";
 import { addReplica } from "../scheduler/state/replicas.ts";
 import { SchedulerDriver } from "./scheduler_driver.ts";
 import { taskErred, taskFinished } from "./scheduler_simulation.ts";
@@ -41,9 +41,11 @@ export class SchedulerFixture {
   readonly state: SchedulerDriver;
   /** Time; every stimulus makes it go on. */
   now = 1000;
+  readonly #setsWorkerTtl: boolean;
 
-  /** Makes a scheduler that checks itself. */
-  constructor(options: SchedulerStateOptions = {}) {
+  /** Makes a scheduler that checks itself. `options` replace single settings of the shipped configuration. */
+  constructor(options: StandardOptions = {}) {
+    this.#setsWorkerTtl = options.workerTtl !== undefined;
     this.state = new SchedulerDriver({ validate: true, ...options });
     this.state.addClient(ALICE, this.now++);
     this.state.addClient(BOB, this.now++);
@@ -107,6 +109,21 @@ export class SchedulerFixture {
     return this.worker(ts.processingOn.address, taskErred(key, ts.runId, text));
   }
 
+  /**
+   * Lets `seconds` pass, and ticks the scheduler only at the deadlines that it asks for, as its timer does.
+   * Returns the number of ticks.
+   */
+  advance(seconds: number): number {
+    const end = this.now + seconds;
+    let ticks = 0;
+    for (let due = this.state.nextDeadline; due !== null && due <= end; due = this.state.nextDeadline) {
+      assert(++ticks <= 10_000, "The scheduler's timer never stops firing");
+      this.state.tick(this.now = Math.max(this.now, due));
+    }
+    this.now = end;
+    return ticks;
+  }
+
   /** State of a task. */
   stateOf(key: string): string {
     return this.state.tasks.get(key as Key)?.stateName ?? "unknown";
@@ -115,6 +132,10 @@ export class SchedulerFixture {
   /** Messages as short lines, such as `"tls://10.0.0.1:1001 compute-task x"`. */
   flush(): string[] {
     this.state.validateState();
+    assert(
+      this.#setsWorkerTtl || this.state.silentWorkers === 0,
+      "The test outlasts the workers' time-to-live and lost a worker: send heartbeats, or set workerTtl",
+    );
     const { toWorker, toClient } = this.state.takeOutbox();
     const lines: string[] = [];
     for (const [to, messages] of [...toWorker, ...toClient]) {
@@ -137,6 +158,17 @@ function about(message: object): string {
 
 function reason(message: object): string {
   return "reason" in message ? `: ${String(message.reason)}` : "";
+}
+
+/** Returns the keys that `lines` of {@linkcode SchedulerFixture.flush} tell a worker to free, sorted. */
+export function freed(lines: readonly string[], worker: Address): string[] {
+  const orders = lines.filter((line) => line.startsWith(`${worker} free-keys `));
+  return orders.flatMap((line) => line.split(" ").slice(2)).sort();
+}
+
+/** Returns those `lines` of {@linkcode SchedulerFixture.flush} that are sent to clients. */
+export function toClients(lines: readonly string[]): string[] {
+  return lines.filter((line) => !/^\w+:\/\//.test(line));
 }
 
 /** Keys of names. */

@@ -174,7 +174,7 @@ Deno.test("Clients that are away cost the others no time", () => {
 });
 
 Deno.test("A client goes away, comes back or is let go of without a look at all that are away", () => {
-  const carol = new Carol();
+  const carol = new Carol({ workerTtl: Infinity }); // the worker sends no heartbeats for 1,500 s
   const others = Array.from({ length: 500 }, (_, i) => `client-${i}` as ClientId);
   let looks = 0;
   for (const [i, client] of others.entries()) {

@@ -89,9 +89,12 @@ Deno.test("An order to free a value is remembered as long as ever although the c
   fixture.give(A, ...keys);
   fixture.client(ALICE, { op: "client-releases-keys", keys });
   const ask = state.nextAsk();
-  const now = fixture.now + 3600;
+  const now = fixture.now += 3600;
   state.handle([{ op: "clock-ahead", seconds: 3600 }], now);
   state.heartbeat(A, METRICS, {}, now);
   state.handle([{ op: "wait-until-freed", ask, worker: A, keys }], now);
-  assertEquals([state.answers.has(ask), state.nextDeadline], [false, now + 30]);
+  fixture.advance(29);
+  assertEquals(state.answers.has(ask), false);
+  fixture.advance(1);
+  assertEquals(state.answers.has(ask), true);
 });

@@ -30,14 +30,15 @@ Deno.test("A wait for workers is answered as soon as enough run, with all that r
   const fixture = new SchedulerFixture();
   fixture.addWorker(B, 1, "paused");
   const { ask, effects } = wait(fixture, 2, {}, 1000);
-  assertEquals([running(effects, ask), effects.nextDeadline], [undefined, null]);
+  assertEquals(running(effects, ask), undefined);
+  fixture.advance(100); // it has no time-out
   fixture.addWorker(A);
   assertEquals(fixture.state.answers.has(ask), false);
   fixture.worker(B, status("running"));
   assertEquals(fixture.state.answers.get(ask), { op: "wait-for-workers", workers: [A, B] });
-  const again = wait(fixture, 2, {}, 1001);
+  const again = wait(fixture, 2, {}, fixture.now);
   assertEquals(running(again.effects, again.ask), [A, B]);
-  const none = wait(fixture, 0, {}, 1002);
+  const none = wait(fixture, 0, {}, fixture.now);
   assertEquals(running(none.effects, none.ask), [A, B]);
 });
 
@@ -83,11 +84,14 @@ Deno.test("A scheduler without work says so once, when that was so for long enou
   fixture.client(ALICE, updateGraph([["x"]]));
   assertEquals(fixture.state.nextDeadline, 5003, "then Alice is told that there is no worker");
   fixture.addWorker(A);
-  assertEquals([idle(6000), fixture.state.nextDeadline], [[], null]);
-  fixture.now = 7000;
-  fixture.finish("x");
-  assertEquals(fixture.state.nextDeadline, 7060);
-  assertEquals([idle(7059), idle(7060)], [[], [60]]);
+  const idleWithin = (seconds: number): number[] => {
+    fixture.state.takeEvents();
+    fixture.advance(seconds);
+    return fixture.state.takeEvents().flatMap((event) => event.event === "idle" ? [event.seconds] : []);
+  };
+  assertEquals(idleWithin(200), [], "a task runs");
+  fixture.finish("x"); // takes a second
+  assertEquals([idleWithin(58), idleWithin(1)], [[], [60]]);
 });
 
 Deno.test("A scheduler is never idle for too long by default", () => {
@@ -109,7 +113,8 @@ Deno.test("A scheduler looks for silent workers ten times in their time-to-live,
   assertEquals(fixture.state.workers.has(A), true);
   const events = fixture.state.tick(6033).events;
   assertEquals(events[0], { event: "worker-silent", worker: A, nanny: null, seconds: 32 });
-  assertEquals([fixture.state.workers.has(A), fixture.state.nextDeadline], [false, null]);
+  fixture.now = 6033;
+  assertEquals([fixture.state.workers.has(A), fixture.advance(600)], [false, 0]);
 });
 
 Deno.test("Whatever a worker says on its stream tells that it lives", () => {

@@ -1,7 +1,16 @@
 import { assertEquals } from "@std/assert";
 import type { UpdateGraph } from "../../messages/client_scheduler.ts";
 import type { FunctionHash, Key } from "../../messages/common.ts";
-import { A, ALICE, B, keys, METRICS, SchedulerFixture, status } from "../../testing/scheduler_fixture.ts";
+import {
+  A,
+  ALICE,
+  B,
+  keys,
+  METRICS,
+  SchedulerFixture,
+  status,
+  toClients,
+} from "../../testing/scheduler_fixture.ts";
 import { taskErred, taskFinished, updateGraph } from "../../testing/scheduler_simulation.ts";
 
 /** Says what was sent ahead, such as `"b c"`. */
@@ -167,7 +176,11 @@ Deno.test("Tasks of a chain are sent ahead with further inputs, which their work
   const fixture = fold();
   assertEquals(ahead(fixture), "b c");
   assertEquals(fixture.worker(A, { op: "add-keys", keys: keys("y"), stimulus_id: "fetched" }), []);
-  for (const key of ["a", "b", "c"]) assertEquals(fixture.finish(key), [`${ALICE} key-in-memory ${key}`]);
+  for (const key of ["a", "b", "c"]) {
+    const sent = fixture.finish(key);
+    assertEquals(toClients(sent), [`${ALICE} key-in-memory ${key}`]);
+    assertEquals(sent.filter((line) => line.startsWith(A)), [], "the worker needs no further message");
+  }
 });
 
 Deno.test("A task with a large further input is sent ahead only to a worker that has it", () => {

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import type { GraphAnnotations } from "../../messages/client_scheduler.ts";
 import type { ClientId, FunctionHash, Key } from "../../messages/common.ts";
-import { A, ALICE, BOB, keys, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
+import { A, ALICE, BOB, freed, keys, SchedulerFixture, toClients } from "../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../testing/scheduler_simulation.ts";
 import { comparePriority } from "./task_state.ts";
 
@@ -253,7 +253,8 @@ Deno.test("SchedulerState leaves a result alone when its input is computed again
   fixture.client(ALICE, { op: "client-releases-keys", keys: keys("x", "y") });
   for (const key of ["x", "y", "z"]) fixture.finish(key);
   fixture.client(BOB, updateGraph([["other", ["y"]]]));
-  assertEquals(fixture.fail("x"), ["bob task-erred other"]);
+  const sent = fixture.fail("x");
+  assertEquals([toClients(sent), freed(sent, A).includes("z")], [["bob task-erred other"], false]);
   assertEquals(["x", "y", "z", "other"].map((key) => fixture.stateOf(key)), [
     "erred",
     "erred",

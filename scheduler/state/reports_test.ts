@@ -46,9 +46,13 @@ Deno.test("A worker is told all holders of an input only if it has to fetch it",
   for (const address of [...holders, B]) fixture.addWorker(address);
   const x = "x" as Key;
   fixture.client(ALICE, { op: "update-data", who_has: { [x]: holders }, nbytes: { [x]: 1 }, client: ALICE });
-  const told = [A, B].map((worker, i) => {
-    const messages = [updateGraph([[`y${i}`, ["x"]]], { workers: [worker] })];
-    const { toWorker } = fixture.state.handle([{ op: "client-messages", client: ALICE, messages }], 5000);
+  // In one batch, before the memory manager drops the spare copies.
+  const messages = [A, B].map((worker, i) => updateGraph([[`y${i}`, ["x"]]], { workers: [worker] }));
+  const { toWorker } = fixture.state.handle(
+    [{ op: "client-messages", client: ALICE, messages }],
+    fixture.now,
+  );
+  const told = [A, B].map((worker) => {
     const task = Object.fromEntries(toWorker)[worker]?.find((command) => command.op === "compute-task");
     return task && inputsOf(task)[0]?.[2];
   });

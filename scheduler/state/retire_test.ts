@@ -1,4 +1,4 @@
-import { assertEquals, assertThrows } from "@std/assert";
+import { assert, assertEquals, assertThrows } from "@std/assert";
 import type { Address, Key } from "../../messages/common.ts";
 import { CLOSES_ANYWAY } from "../../messages/membership.ts";
 import type { AcquireReplicas } from "../../messages/scheduler_worker.ts";
@@ -128,7 +128,8 @@ Deno.test("retire looks at copies when there is news of them, but not with every
   fixture.state.handleWorkerMessage(B, copied, asked + 0.001);
   assertEquals([retired(fixture, ask), fixture.state.nextDeadline], [undefined, asked + 0.01]);
   fixture.state.tick(asked + 0.01);
-  assertEquals([retired(fixture, ask), fixture.state.nextDeadline], [[A], null]);
+  assertEquals(retired(fixture, ask), [A]);
+  assert(fixture.advance(10) <= 1, "The scheduler still polls");
 });
 
 Deno.test("retire spreads results by the bytes that receivers hold and will hold", () => {
@@ -559,6 +560,9 @@ Deno.test("retire gives up on a receiver that pauses again and again, and takes 
   const [fixture, ask] = retiringA(B);
   for (let i = 0; i < 1000; i++) {
     if (i % 50 === 0) fixture.worker(B, status(i % 100 === 0 ? "paused" : "running"));
+    if (i % 50 === 0) {
+      for (const worker of [A, B]) fixture.state.heartbeat(worker, METRICS, {}, fixture.now);
+    }
     fixture.state.tick(fixture.now++);
   }
   assertEquals(retired(fixture, ask), []);

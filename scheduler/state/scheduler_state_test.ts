@@ -2,7 +2,17 @@ import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { AssertionError } from "../../internal/assert.ts";
 import type { Address, ClientId, FunctionHash, Key } from "../../messages/common.ts";
 import type { WorkerStreamMessage } from "../../messages/worker_scheduler.ts";
-import { A, ALICE, B, BOB, keys, METRICS, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
+import {
+  A,
+  ALICE,
+  B,
+  BOB,
+  freed,
+  keys,
+  METRICS,
+  SchedulerFixture,
+  toClients,
+} from "../../testing/scheduler_fixture.ts";
 import { taskErred, taskFinished, updateGraph } from "../../testing/scheduler_simulation.ts";
 import { State } from "./task_state.ts";
 
@@ -103,8 +113,9 @@ Deno.test("SchedulerState cancels a key and what depends on it, and tells who wa
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]], ["z", ["y"]]]));
   fixture.client(ALICE, { op: "client-releases-keys", keys: keys("y") });
   const cancel = { op: "cancel-keys", keys: keys("x"), force: false, reason: "no more", msg: null } as const;
-  assertEquals(fixture.client(ALICE, cancel), [
-    `${A} free-keys x`,
+  const sent = fixture.client(ALICE, cancel);
+  assertEquals(freed(sent, A), ["x", "y", "z"], "the worker was sent the whole chain");
+  assertEquals(toClients(sent), [
     "alice cancelled-keys x: no more",
     'alice cancelled-keys z: its input "x" was cancelled',
   ]);

@@ -96,7 +96,7 @@ Deno.test("Siblings do not join a worker that is full", () => {
 });
 
 Deno.test("All workers have their turn at short siblings, so that results are spread", () => {
-  const fixture = new Fixture(100, [0]);
+  const fixture = new Fixture(100, [0], { workerTtl: Infinity }); // workers send no heartbeats for 600 s
   const used = new Set<string>();
   for (let i = 0; i < 5; i++) {
     for (const worker of fixture.map(100).keys()) used.add(worker);

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { Address, Key } from "../../messages/common.ts";
 import type { WorkerStreamMessage } from "../../messages/worker_scheduler.ts";
 import { A, ALICE, B, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
@@ -58,7 +58,8 @@ Deno.test("A worker is asked once for a task, and keeps one that it has begun", 
   assertEquals([wait(fixture), wait(fixture)], [[], []], "y may be on its way");
   assertEquals(wait(fixture), [`${A} recall-tasks x`], "y has begun");
   for (let looks = 0; looks < 3; looks++) assertEquals(wait(fixture), []);
-  assertEquals(fixture.state.nextDeadline, null);
+  assert(fixture.advance(10) <= 1, "The scheduler still polls");
+  assertEquals(fixture.flush(), []);
 });
 
 Deno.test("A Python worker keeps a task that it has begun, and one that it does not have is placed anew", () => {

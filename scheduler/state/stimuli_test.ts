@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import type { Address, Key } from "../../messages/common.ts";
 import type { CoordinationRequest } from "../../messages/coordination.ts";
-import { A, ALICE, B, BOB, keys, METRICS, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
+import { A, ALICE, B, BOB, freed, keys, METRICS, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../testing/scheduler_simulation.ts";
 import type { SchedulerStimulus } from "./stimulus.ts";
 
@@ -45,7 +45,7 @@ Deno.test("A restart takes everything from all clients, and tells them", () => {
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]]]));
   fixture.client(BOB, { op: "client-desires-keys", keys: keys("x") });
   const { toWorker, toClient } = fixture.state.handle([{ op: "cancel-all", stimulusId: "again" }], 2000);
-  assertEquals([...toWorker], [[A, [{ op: "free-keys", keys: keys("x"), stimulus_id: "again" }]]]);
+  assertEquals([Array.from(toWorker, ([worker]) => worker), freed(fixture.flush(), A)], [[A], ["x", "y"]]);
   const reason = "the cluster was restarted";
   assertEquals([...toClient], [
     [ALICE, [{ op: "cancelled-keys", keys: keys("x", "y"), reason }, { op: "restart" }]],

@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assert, assertEquals } from "@std/assert";
 import type { ClientId, Key } from "../../messages/common.ts";
 import { A, ALICE, B, BOB, SchedulerFixture } from "../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../testing/scheduler_simulation.ts";
@@ -31,7 +31,8 @@ Deno.test("A client is told once, after three seconds, that nobody can run its t
   fixture.client(BOB, updateGraph([["late"]]));
   assertEquals([fixture.pass(), fixture.pass()], [[[BOB, text.replace("x", "late")]], []]);
   fixture.addWorker(A);
-  assertEquals([fixture.waiting, fixture.pass(), fixture.state.nextDeadline], [[], [], null]);
+  assertEquals([fixture.waiting, fixture.pass()], [[], []]);
+  assert(fixture.advance(10) <= 1, "The scheduler still polls");
 });
 
 Deno.test("Nobody is told of tasks that found a worker in time", () => {

@@ -93,7 +93,9 @@ Deno.test("A wait until values are freed ends when the worker confirms all of th
   fixture.removeWorker(B);
   free(A);
   const silent = untilFreed(A);
-  assertEquals([left(), silent(), state.nextDeadline], [true, false, fixture.now + 30]);
-  state.tick(fixture.now += 30);
+  assertEquals([left(), silent()], [true, false]);
+  fixture.advance(29);
+  assertEquals(silent(), false);
+  fixture.advance(1);
   assertEquals(silent(), true);
 });

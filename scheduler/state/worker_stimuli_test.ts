@@ -2,7 +2,16 @@ import { assert, assertEquals } from "@std/assert";
 import type { Key } from "../../messages/common.ts";
 import type { WorkerStreamMessage } from "../../messages/worker_scheduler.ts";
 import { Serialized } from "../../protocol/serialized.ts";
-import { A, ALICE, B, keys, SchedulerFixture, status } from "../../testing/scheduler_fixture.ts";
+import {
+  A,
+  ALICE,
+  B,
+  freed,
+  keys,
+  SchedulerFixture,
+  status,
+  toClients,
+} from "../../testing/scheduler_fixture.ts";
 import { taskErred, taskFinished, updateGraph } from "../../testing/scheduler_simulation.ts";
 
 function started(...graph: Parameters<typeof updateGraph>): SchedulerFixture {
@@ -67,7 +76,9 @@ Deno.test("An error fails a task of this run alone, with what the worker said of
   const fixture = started([["x"], ["y", ["x"]]]);
   const { runId } = task(fixture, "x");
   assertEquals(fixture.worker(B, taskErred("x", runId)), []);
-  assertEquals(fixture.worker(A, taskErred("x", runId - 1)), [`${A} free-keys x`, `${A} compute-task x`]);
+  const stale = fixture.worker(A, taskErred("x", runId - 1));
+  assertEquals([toClients(stale), freed(stale, A)], [[], ["x", "y"]]);
+  assert(stale.indexOf(`${A} compute-task x`) > 0, "x is freed, and then sent again");
   const exception = new Serialized({ text: "boom" }, []);
   const erred = { ...taskErred("x", task(fixture, "x").runId), exception, traceback: "trace" };
   fixture.state.handleWorkerMessage(A, erred as WorkerStreamMessage, fixture.now++);
@@ -82,7 +93,7 @@ Deno.test("An error fails a task of this run alone, with what the worker said of
   assertEquals(task(fixture, "y").failure?.culprit, "x" as Key);
   assertEquals(task(fixture, "x").erredOn, [A]);
   fixture.state.retry(keys("x"), fixture.now++);
-  assertEquals(commands(fixture, A).map(({ op }) => op), ["free-keys", "compute-task"]);
+  assertEquals(fixture.flush().slice(0, 2), [`${A} free-keys x`, `${A} compute-task x`]);
   assertEquals(task(fixture, "x").erredOn, null);
 });
 

@@ -6,7 +6,7 @@
 
 import type { Address, Key } from "../../messages/common.ts";
 import type { WorkerStreamMessage } from "../../messages/worker_scheduler.ts";
-import { FOLLOWERS, standardExtensions } from "../../scheduler/standard_state.ts";
+import { standardArguments } from "../../scheduler/standard_state.ts";
 import { FunctionBodies } from "../../scheduler/extensions/functions/function_bodies.ts";
 import { SchedulerShell } from "../../scheduler/shell.ts";
 import type { Effects } from "../../scheduler/state/effects.ts";
@@ -78,13 +78,8 @@ export class SchedulerMember {
       platform: this.role.platform,
       ...onRecord !== undefined && { onRecord },
       makeState: (options) => {
-        const checked = {
-          followersMax: FOLLOWERS,
-          ...options,
-          validate: true,
-          transitionCounterMax: 1_000_000,
-        };
-        const state = parts.makeScheduler(checked, standardExtensions(options, this.functions));
+        const checked = { ...options, validate: true, transitionCounterMax: 1_000_000 };
+        const state = parts.makeScheduler(...standardArguments(checked, this.functions));
         this.#watch(state);
         this.#state = state;
         return state;

@@ -5,7 +5,7 @@ import { captureLog } from "../../testing/logs.ts";
 import { dumpMachine } from "../../testing/machine_dump.ts";
 import { runToEnd } from "../../testing/processes.ts";
 import { Random } from "../../internal/random.ts";
-import { SchedulerDriver } from "../../testing/scheduler_driver.ts";
+import { SchedulerDriver, SHIPPED_OPTIONS } from "../../testing/scheduler_driver.ts";
 import { A } from "../../testing/scheduler_fixture.ts";
 import { Parts } from "../../testing/simulation/setting.ts";
 import { runSimulation } from "../../testing/simulation/simulation.ts";
@@ -16,8 +16,7 @@ import type { WorkerMetrics } from "../../messages/facts.ts";
 import { EnumMember, Float, Pickled, Serialized } from "../../protocol/serialized.ts";
 import { DIGEST_EVERY, JournalFile, Recorder } from "../../scheduler/recorder.ts";
 import type { SchedulerSnapshot } from "../../scheduler/state/snapshot.ts";
-import { FunctionBodies } from "../../scheduler/extensions/functions/function_bodies.ts";
-import { standardState } from "../../scheduler/standard_state.ts";
+import { standardArguments, standardState } from "../../scheduler/standard_state.ts";
 import { replay, ReplayError } from "./replay.ts";
 import type { Effects } from "../../scheduler/state/effects.ts";
 import type { Extension } from "../../scheduler/state/extension.ts";
@@ -66,7 +65,7 @@ class RecordingParts extends Parts {
 function recordedRun(seed: number): Recording {
   const random = new Random(seed);
   const driver = new SchedulerDriver({ validate: true });
-  const recording = new Recording(driver, { validate: true });
+  const recording = new Recording(driver, { ...SHIPPED_OPTIONS, validate: true });
   const cluster = new SimulatedCluster(driver);
   cluster.addWorker(2);
   const client = cluster.addClient("client");
@@ -98,13 +97,10 @@ function recordedRun(seed: number): Recording {
   return recording;
 }
 
-/** The state of a {@linkcode SchedulerDriver}. */
-const sameState = (options: SchedulerStateOptions) => new SchedulerState(options, [new FunctionBodies()]);
-
 Deno.test("replay of recorded runs makes the same state at every hundredth stimulus", async () => {
   for (let seed = 1; seed <= 5; seed++) {
     const run = recordedRun(seed);
-    const { stimuli, digests, transitions } = await replay(run.lines, sameState);
+    const { stimuli, digests, transitions } = await replay(run.lines, standardState);
     assert(stimuli > 300 && transitions > 1000, `${stimuli} stimuli, ${transitions} transitions`);
     assertEquals(digests, Math.ceil(stimuli / 100) - 1);
     assertEquals(await compareDumps(run), Math.floor(stimuli / 100));
@@ -133,7 +129,7 @@ Deno.test("replay names the stimulus that broke an invariant", async () => {
     }
   }
   const error = await assertRejects(
-    () => replay(recordedRun(2).lines, (options) => new BrokenState(options, [new FunctionBodies()])),
+    () => replay(recordedRun(2).lines, (options) => new BrokenState(...standardArguments(options))),
     ReplayError,
   );
   assertEquals(error.stimulus, 321, error.message);
@@ -154,7 +150,7 @@ Deno.test("replay names the stimulus that broke what no transition checks", asyn
       }
     }
     const error = await assertRejects(
-      () => replay(lines, (options) => new MiscountingState(options, [new FunctionBodies()])),
+      () => replay(lines, (options) => new MiscountingState(...standardArguments(options))),
       ReplayError,
     );
     assertEquals(error.stimulus, wrong, error.message);
@@ -164,12 +160,11 @@ Deno.test("replay names the stimulus that broke what no transition checks", asyn
 /** Replays a run, and compares everything in the machine at every hundredth stimulus. Returns how often. */
 async function compareDumps(
   { lines, dumps, encodeError }: Recording,
-  make: (options: SchedulerStateOptions) => SchedulerState = sameState,
 ): Promise<number> {
   const replayed: Recording[] = [];
   await replay(lines, (recorded) => {
     const options = { ...recorded, ...encodeError !== undefined && { encodeError } };
-    const state = make(options);
+    const state = standardState(options);
     replayed.push(new Recording(state, options));
     return state;
   });
@@ -190,7 +185,7 @@ Deno.test("replay makes everything in the machine of simulated clusters again", 
     const parts = new RecordingParts();
     await runSimulation({ seed, steps: 200, parts });
     assert(parts.recording !== undefined);
-    compared += await compareDumps(parts.recording, standardState);
+    compared += await compareDumps(parts.recording);
   }
   assert(compared >= 16, `Only ${compared} dumps were compared`);
 });

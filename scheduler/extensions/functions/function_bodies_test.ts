@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { A, ALICE, B, BOB, keys, SchedulerFixture } from "../../../testing/scheduler_fixture.ts";
+import { A, ALICE, B, BOB, freed, keys, SchedulerFixture } from "../../../testing/scheduler_fixture.ts";
 import { updateGraph } from "../../../testing/scheduler_simulation.ts";
 
 Deno.test("SchedulerState sends a function's body once to a worker, ahead of the first task that names it", () => {
@@ -48,7 +48,8 @@ Deno.test("SchedulerState drops what a lost client wanted, and its functions", (
   fixture.addWorker(A);
   fixture.client(ALICE, updateGraph([["x"], ["y", ["x"]]]));
   fixture.state.removeClient(ALICE, fixture.now++);
-  assertEquals(fixture.flush(), [`${A} free-keys x`, `${A} free-functions f`]);
+  const sent = fixture.flush();
+  assertEquals([freed(sent, A), sent.at(-1)], [["x", "y"], `${A} free-functions f`]);
   assertEquals([fixture.state.tasks.size, fixture.state.functions.bodies.size, fixture.state.clients.size], [
     0,
     0,
