@@ -29,8 +29,10 @@ export interface HandshakeInfo {
 export interface JavascriptHandshake {
   /** Always 1: version 0.1.0 takes a peer with another number for Python's. */
   readonly protocol: 1;
-  /** Version of the additions in `docs/wire.md`. Roles work with those of the same version only. */
+  /** Version of the additions in `docs/wire.md`: 22. Version 0.1.0 counts as 1, and is refused. */
   readonly wire: number;
+  /** Names of the protocol extensions that the role supports; see `sharedFeatures`. Absent: none. */
+  readonly features?: readonly string[];
   /** Limits on messages to this side. Absent: none. */
   readonly limits?: LinkMessageLimits;
   /** Id of the event loop that the role runs in (`internal/event_loop.ts`). */

@@ -18,10 +18,16 @@ import { parseMessageLimits } from "./message_limits.ts";
 export const PICKLE_PROTOCOL = 5;
 
 /**
- * Version of the additions in `docs/wire.md`. It grows whenever a role that has the previous one would
- * misunderstand this one.
+ * Version of the additions in `docs/wire.md`. It must not change, because existing peers refuse any other
+ * number. To extend the protocol, add a name to {@linkcode FEATURES}.
  */
 export const WIRE_VERSION = 22;
+
+/**
+ * Names of the extensions of wire version 22 that this package supports. A role uses an extension only with
+ * peers for which {@linkcode sharedFeatures} has its name.
+ */
+export const FEATURES: readonly string[] = [];
 
 /** The agreed options. They apply to what this side writes. */
 export interface Negotiated {
@@ -70,13 +76,13 @@ export function handshakeInfo(
   localAddress: string,
   peerAddress: string,
   compression: string | null,
-  more: Omit<JavascriptHandshake, "protocol" | "wire"> = {},
+  more: Omit<JavascriptHandshake, "protocol" | "wire" | "features"> = {},
 ): HandshakeInfo {
   return {
     compression: compression === null || sameHost(localAddress, peerAddress) ? null : compression,
     python: [0, 0, 0],
     "pickle-protocol": PICKLE_PROTOCOL,
-    javascript: { protocol: 1, wire: WIRE_VERSION, loop: EVENT_LOOP, ...more },
+    javascript: { protocol: 1, wire: WIRE_VERSION, features: FEATURES, loop: EVENT_LOOP, ...more },
   };
 }
 
@@ -114,10 +120,12 @@ export function parseHandshake(message: unknown): HandshakeInfo {
 
 function parseJavascript(javascript: RawMessage): JavascriptHandshake {
   const { wire, loop, silence } = javascript as { readonly [field in "wire" | "loop" | "silence"]?: unknown };
+  const features = javascript["features"];
   const limits = parseMessageLimits(javascript["limits"]);
   return {
     protocol: 1,
     wire: typeof wire === "number" ? wire : 1, // version 0.1.0 does not tell it
+    ...Array.isArray(features) && { features: features.filter((name) => typeof name === "string") },
     ...limits !== undefined && { limits },
     ...typeof loop === "string" && { loop },
     ...typeof silence === "number" && silence > 0 && { silence },
@@ -130,6 +138,16 @@ export function wireFault({ javascript }: HandshakeInfo): string | undefined {
   if (javascript === undefined || javascript.wire === WIRE_VERSION) return undefined;
   return `the other end speaks version ${javascript.wire} of the wire protocol, and this one version ${WIRE_VERSION}: ` +
     `run the same release of @dask/distributed at both`;
+}
+
+/**
+ * Returns the features that may be used with a peer, in both directions: those that both sides announced.
+ *
+ * @param peer The `peerInfo` of a comm.
+ * @param own The features that this side announced. Default: {@linkcode FEATURES}.
+ */
+export function sharedFeatures(peer: HandshakeInfo, own: readonly string[] = FEATURES): ReadonlySet<string> {
+  return new Set(own.filter((name) => peer.javascript?.features?.includes(name)));
 }
 
 /** Returns the short forms of messages that a peer knows. */

@@ -5,7 +5,18 @@ import { encodeMessage } from "../protocol/message.ts";
 import { Serialized } from "../protocol/serialized.ts";
 import { LinkPair } from "../testing/links.ts";
 import type { HandshakeInfo } from "./comm.ts";
-import { HandshakeError, handshakeInfo, negotiate, parseHandshake, WIRE_VERSION } from "./handshake.ts";
+import { connect } from "./connect.ts";
+import {
+  FEATURES,
+  HandshakeError,
+  handshakeInfo,
+  negotiate,
+  parseHandshake,
+  sharedFeatures,
+  WIRE_VERSION,
+  wireFault,
+} from "./handshake.ts";
+import { listen } from "./listen.ts";
 
 interface Vector {
   readonly id: string;
@@ -36,7 +47,11 @@ Deno.test("handshakeInfo offers compression as Dask does: never on one host", ()
     const info = handshakeInfo(local, peer, setting(config_compression));
     assertEquals(info.compression, message?.compression ?? null, id);
     assertEquals(info["pickle-protocol"], 5, id);
-    assertEquals(info.javascript, { protocol: 1, wire: WIRE_VERSION, loop: EVENT_LOOP }, id);
+    assertEquals(
+      info.javascript,
+      { protocol: 1, wire: WIRE_VERSION, features: FEATURES, loop: EVENT_LOOP },
+      id,
+    );
   }
 });
 
@@ -107,7 +122,42 @@ Deno.test("compression that both sides ask for is used, also against the same-ho
   await pair[Symbol.asyncDispose]();
 });
 
-Deno.test("WIRE_VERSION is the one that docs/wire.md describes", async () => {
+Deno.test("docs/wire.md describes the wire version and every feature", async () => {
   const page = await Deno.readTextFile(new URL("../docs/wire.md", import.meta.url));
   assertEquals(page.match(/"wire": (\d+)/)?.[1], String(WIRE_VERSION));
+  assertEquals(FEATURES.filter((name) => !page.includes(`\`${name}\``)), []);
+});
+
+/** The handshake option of a role that supports these features. */
+function announcing(features: readonly string[]): Partial<HandshakeInfo> {
+  return { javascript: { protocol: 1, wire: WIRE_VERSION, features } };
+}
+
+Deno.test("both ends of a connection agree on the features that both announce", async () => {
+  const [ofServer, ofClient] = [["common", "server-only"], ["client-only", "common"]];
+  const accepted = Promise.withResolvers<Comm>();
+  await using listener = await listen("tcp://127.0.0.1:0", {
+    onComm: accepted.resolve,
+    handshake: announcing(ofServer),
+  });
+  await using client = await connect(listener.contactAddress, { handshake: announcing(ofClient) });
+  await using server = await accepted.promise;
+  assertEquals(sharedFeatures(client.peerInfo, ofClient), new Set(["common"]));
+  assertEquals(sharedFeatures(server.peerInfo, ofServer), new Set(["common"]));
+  assertEquals(sharedFeatures(server.peerInfo), new Set()); // this version knows none of these names
+});
+
+Deno.test("a peer with missing, unknown or malformed features is accepted, and shares none", () => {
+  const ours = [undefined, [], ["unknown"], "known", [7, null], { known: true }]
+    .map((features) => ({ protocol: 1, wire: 22, features }));
+  const python = undefined;
+  for (const javascript of [...ours, python]) {
+    const peer = parseHandshake({ compression: null, "pickle-protocol": 5, javascript });
+    assertEquals(wireFault(peer), undefined);
+    assertEquals(sharedFeatures(peer, ["known"]), new Set());
+  }
+});
+
+Deno.test("the wire version stays 22, because released peers refuse any other", () => {
+  assertEquals(handshakeInfo("tcp://a", "tcp://b", null).javascript?.wire, 22);
 });

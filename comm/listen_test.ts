@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { WIRE_VERSION } from "./handshake.ts";
+import { FEATURES, WIRE_VERSION } from "./handshake.ts";
 import { EVENT_LOOP } from "../internal/event_loop.ts";
 import { pauseIfBusy } from "../internal/turns.ts";
 import { loadTlsContext } from "../security/live/context.ts";
@@ -182,7 +182,7 @@ Deno.test("listen speaks first, as Dask's does", async () => {
     compression: null,
     python: [0, 0, 0],
     "pickle-protocol": 5,
-    javascript: { protocol: 1, wire: WIRE_VERSION, limits, loop: EVENT_LOOP },
+    javascript: { protocol: 1, wire: WIRE_VERSION, features: FEATURES, limits, loop: EVENT_LOOP },
   });
 });
 

@@ -140,7 +140,7 @@ const releaseWorkerData: ShortForm<ReleaseWorkerData> = { // hot: per task
   read: (from) => ({ op: "release-worker-data", key: from.next(), stimulus_id: from.repeated() }),
 };
 
-/** All short forms. A change of their order or their values raises `WIRE_VERSION`. */
+/** All short forms. Peers rely on their order and values: a new form needs a feature (`docs/wire.md`). */
 export const SHORT_FORMS: ShortForms = new ShortForms(
   [computeTask, taskFinished, keyInMemory, releaseWorkerData],
   { graphs: ["update-graph"] },

@@ -19,7 +19,7 @@ const HASH_BITS = 22;
 
 /**
  * Returns a number that is the same for equal long texts, and never for those of different lengths. A change
- * of it raises `WIRE_VERSION`.
+ * of it needs a feature (`docs/wire.md`).
  */
 export function signatureOf(text: string): number {
   const { length } = text;
