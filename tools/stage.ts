@@ -19,6 +19,8 @@ export interface PublishResult {
   readonly problems: readonly string[];
   /** Output of the dry run. */
   readonly output: string;
+  /** Why the dry run could not start: Deno failed to download its publishing tool. Otherwise undefined. */
+  readonly downloadFailure: string | undefined;
 }
 
 /**
@@ -38,15 +40,31 @@ export async function checkPublish(inEarnest = false): Promise<PublishResult> {
     }).output();
     const decoder = new TextDecoder();
     const output = decoder.decode(stdout) + decoder.decode(stderr);
-    const problems = warnings(output).filter((problem) => !isTaskLoading(problem));
-    if (code !== 0) problems.push(`deno publish ended with ${code}`);
+    const downloadFailure = code === 0 || inEarnest ? undefined : failedDownload(output);
+    const problems: string[] = [];
+    if (downloadFailure === undefined) {
+      problems.push(...warnings(output).filter((problem) => !isTaskLoading(problem)));
+      if (code !== 0) problems.push(`deno publish ended with ${code}`);
+    }
     for (const path of ["LICENSE", "README.md", "deno.json"]) {
       if (!files.includes(path)) problems.push(`${path} is missing from what would be published`);
     }
-    return { files, problems, output };
+    return { files, problems, output, downloadFailure };
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
+}
+
+/**
+ * Returns the reason, on one line, if the output of `deno publish` says that Deno could not download the jsr
+ * CLI, which newer versions run to publish. Returns undefined for every other failure.
+ */
+export function failedDownload(output: string): string | undefined {
+  const found = /^error: (Failed (?:resolving|downloading) the jsr CLI.*)(?:\s+Caused by:\s+(?:0: )?(.+))?/m
+    .exec(output);
+  if (found === null) return undefined;
+  const [, what, cause] = found;
+  return cause === undefined ? what : `${what}: ${cause}`;
 }
 
 /** Returns the warnings and errors in the output of `deno publish`, without their explanations. */
@@ -67,7 +85,9 @@ function isTaskLoading(problem: string): boolean {
 
 if (import.meta.main) {
   const inEarnest = Deno.args.includes("--publish");
-  const { files, problems, output } = await checkPublish(inEarnest);
+  const { files, problems: found, output, downloadFailure } = await checkPublish(inEarnest);
+  // This command is run before a release, so a dry run that did not happen is a problem.
+  const problems = downloadFailure === undefined ? found : [...found, `No dry run: ${downloadFailure}`];
   if (problems.length > 0 || inEarnest) say(output.trimEnd());
   for (const problem of problems) say(problem);
   say(

@@ -69,8 +69,12 @@ async function examples(): Promise<Counts> {
 }
 
 async function publish(): Promise<Counts> {
-  const { problems, output } = await checkPublish();
+  const { problems, output, downloadFailure } = await checkPublish();
   if (problems.length > 0) say(output.trimEnd());
+  else if (downloadFailure !== undefined) {
+    say(`skipped: publish: ${downloadFailure}`);
+    return { ...none, skipped: 1 };
+  }
   return found(problems);
 }
 
