@@ -22,7 +22,8 @@ import { type Certificate, certificateName } from "../../security/x509/certifica
 import { diagnose } from "../../security/x509/diagnosis.ts";
 import { peerChain, shownBytes, type ShownCertificates, withDoubt } from "../../security/x509/peer_chain.ts";
 import type { Inbox } from "./inbox.ts";
-import { shownCertificates, tcpBelow } from "./node_internals.ts";
+import { checkSocketInternals } from "./missing_internals.ts";
+import { field, shownCertificates, tcpBelow } from "./node_internals.ts";
 import { NodeStream } from "./node_stream.ts";
 import type { TlsDialOptions } from "./tls_transport.ts";
 
@@ -88,6 +89,7 @@ export function handOut(
 ): NodeStream {
   if (runtime.name !== "Deno") checkCompleted(socket, peer);
   const shown = shownBy(socket, context);
+  checkSocketInternals(socket, shown, peer.way === "accept");
   const checked = facts(socket, shown, context, peer);
   const { tls, chain } = admit(checked, shown, context, peer, expect);
   const stream = streamOf(socket, inbox, context, tls, peer);
@@ -188,7 +190,7 @@ function facts(
   context: TlsContext,
   peer: TlsPeer,
 ): TlsInfo {
-  const raw: unknown = sent?.[0] ?? (linked instanceof Object && "raw" in linked ? linked.raw : undefined);
+  const raw = sent?.[0] ?? field(linked, "raw");
   return checkPeer(
     {
       authorized: socket.authorized,
@@ -204,8 +206,8 @@ function facts(
 /**
  * Lets bytes come in, or not. `socket.pause()` is no way: in Deno 2.9.6 it goes on receiving without a limit,
  * and may lose the end of the stream (decision 0001). What holds the peer back is to stop reading the TCP
- * socket below, for which there is no public name. Without that name nothing is held back;
- * `tests/canary_test.ts` tells.
+ * socket below, for which there is no public name. Without that name nothing is held back, and
+ * `missing_internals.ts` warns.
  */
 function flow(socket: TLSSocket, on: boolean): void {
   if (runtime.name !== "Deno") return void (on ? socket.resume() : socket.pause());

@@ -18,6 +18,7 @@ import type { SocketAddress } from "../byte_stream.ts";
 import { found, handOut, handOutStranger, hostPort, own, tlsOptions } from "./hand_out.ts";
 import { HandshakeCost } from "./handshake_cost.ts";
 import { Inbox } from "./inbox.ts";
+import { checkServerInternals } from "./missing_internals.ts";
 import {
   acceptAgain,
   aroundReceiving,
@@ -118,6 +119,7 @@ class NodeListener implements TlsListener {
     const { address, port } = this.#gate.address() as AddressInfo;
     this.#addr = { hostname: address, port };
     this.#gate.on("error", (error: Error) => this.#refuse(error, "unknown")); // the listener goes on
+    checkServerInternals(this.#gate);
     this.#stopWaking = systemClock.every(ACCEPT_AGAIN_MS, () => acceptAgain(this.#gate, BACKLOG));
     const { context } = this.#options;
     this.#unsubscribe = context.onChange(() => this.#tls.setSecureContext(tlsOptions(context)));

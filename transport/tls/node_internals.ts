@@ -1,6 +1,7 @@
 /**
- * Internals of `node:tls` without a public name. Other versions of Deno may not have them; each function says
- * what is lost then. `tests/canary_test.ts` notices it.
+ * Private names of `node:tls`, used for certificate checks, back-pressure and the handling of failed
+ * connections. Payload bytes must never pass through one: a private name can keep existing and change its
+ * behaviour. Each function says what is lost without its name, and `missing_internals.ts` warns about that.
  *
  * @module
  */
