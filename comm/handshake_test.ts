@@ -4,7 +4,7 @@ import { encodeFrames } from "../protocol/frames.ts";
 import { encodeMessage } from "../protocol/message.ts";
 import { Serialized } from "../protocol/serialized.ts";
 import { LinkPair } from "../testing/links.ts";
-import type { HandshakeInfo } from "./comm.ts";
+import type { Comm, HandshakeInfo } from "./comm.ts";
 import { connect } from "./connect.ts";
 import {
   FEATURES,
