@@ -426,8 +426,11 @@ function threadError(what: string, end: ThreadEnd | undefined): ThreadEndedError
 
 function describeEnd(end: ThreadEnd, heapMib: number): string {
   if (end.isOutOfMemory) {
-    return `its thread ran out of memory: "distributed.worker.thread-heap" is ${heapMib} MiB. Let it keep less at a ` +
-      `time, use typed arrays, which don't count, or raise it by --thread-heap`;
+    // Deno reports a full heap and a failed allocation of a buffer in the same way.
+    return `its thread ran out of memory: "distributed.worker.thread-heap" is ${heapMib} MiB. If the task ` +
+      `filled that heap, keep fewer objects at a time, or raise the limit with --thread-heap. Deno also ends ` +
+      `the thread when a typed array or buffer could not be allocated: check the sizes that the task asks ` +
+      `for, or use executor: "processes" (--executor processes), where the task gets a RangeError instead`;
   }
   if (end.reason !== undefined) return end.reason;
   const failure = failureOf(end);

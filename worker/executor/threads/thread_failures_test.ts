@@ -146,6 +146,26 @@ Deno.test("ThreadExecutor fails a task that runs out of memory alone", async () 
   assertEquals(await harness.run(hog, [10]), 10);
 });
 
+/** A task that asks for 200 TB, which no system grants. */
+function allocateTooMuch(kind: "Float64Array" | "ArrayBuffer"): string {
+  try {
+    return `${new globalThis[kind](25e12 * (kind === "ArrayBuffer" ? 8 : 1)).byteLength} bytes`;
+  } catch (error) {
+    return (error as Error).name;
+  }
+}
+
+Deno.test("A failed allocation ends a thread with advice that names it, and is a RangeError in a process", async () => {
+  await using threads = await Harness.start();
+  await using processes = await Harness.startProcesses();
+  for (const kind of ["Float64Array", "ArrayBuffer"]) {
+    const { message } = decodeError((await threads.fail(allocateTooMuch, [kind])).error);
+    assertMatch(message, /typed array or buffer could not be allocated.*executor: "processes".*RangeError/);
+    assertEquals(await threads.run((n: number) => new Float64Array(n).length, [10]), 10);
+    assertEquals(await processes.run(allocateTooMuch, [kind]), "RangeError");
+  }
+});
+
 Deno.test("ThreadExecutor has loops that make arrays call a function from time to time, for V8 to end them", async () => {
   await using harness = await Harness.start();
   const wait = () => {
