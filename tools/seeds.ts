@@ -1,5 +1,7 @@
 /**
- * Simulates the seeds that `deno task test` leaves out: `deno task test:seeds [--minutes N]`.
+ * Simulates the seeds that `deno task test` leaves out: `deno task test:seeds [--minutes N]`. First come a
+ * few seeds that are derived from the hash of the current commit, whatever the time limit is. Then come the
+ * extra seeds of each series, while there is time.
  *
  * @module
  */
@@ -8,43 +10,85 @@ import { constants, setPriority } from "node:os";
 import { wholeNumber } from "../cli/flags.ts";
 import { SimulationFailure } from "../simulation/world/world.ts";
 import { SERIES, type Series, USUAL } from "../testing/simulation/seeds.ts";
-import { runSimulation } from "../testing/simulation/simulation.ts";
+import { repeatCommand, runSimulation } from "../testing/simulation/simulation.ts";
 import { toolFlags } from "./flags.ts";
-import { say } from "./run.ts";
-import { closingLine, type Counts, none } from "./summary.ts";
+import { root } from "./package.ts";
+import { run, say } from "./run.ts";
+import { closingLine, type Counts, none, skipLine } from "./summary.ts";
+
+/** Number of seeds of each series that are derived from the commit. */
+const COMMIT_SEEDS = 3;
+
+/** Returns the seeds of a commit: consecutive numbers that begin at the first 7 digits of its hash. */
+export function seedsOfCommit(hash: string): number[] {
+  const first = Number.parseInt(hash.slice(0, 7), 16);
+  return Array.from({ length: COMMIT_SEEDS }, (_, i) => first + i);
+}
+
+/** Runs one seed of a series. Returns the message of its failure, or undefined if it passes. */
+async function failureOf({ options }: Series, seed: number): Promise<string | undefined> {
+  try {
+    await runSimulation({ ...options, seed });
+    return undefined;
+  } catch (error) {
+    if (error instanceof SimulationFailure) return error.message;
+    throw error;
+  }
+}
+
+async function currentCommit(): Promise<string> {
+  const { output } = await run(["git", "rev-parse", "HEAD"], { cwd: root, quiet: true });
+  const [hash] = /^[0-9a-f]{40,}$/m.exec(output) ?? [];
+  if (hash === undefined) throw new Error(`The seeds need a git checkout, but git says: ${output.trim()}`);
+  return hash;
+}
 
 /** Runs the rest of a series while there is time. Returns how it counts, and why. */
 export async function runRest(
-  { options, tested, last }: Series,
+  series: Series,
   hasTime: () => boolean,
 ): Promise<readonly [keyof Counts, string]> {
+  const { tested, last } = series;
   for (let seed = tested + 1; seed <= last; seed++) {
     if (!hasTime()) return ["skipped", `no time for the seeds ${seed} to ${last}`];
-    try {
-      await runSimulation({ ...options, seed });
-    } catch (error) {
-      if (error instanceof SimulationFailure) return ["failed", error.message];
-      throw error;
-    }
+    const failure = await failureOf(series, seed);
+    if (failure !== undefined) return ["failed", failure];
   }
   return ["passed", `seeds ${tested + 1} to ${last}`];
 }
 
 if (import.meta.main) {
   const { text } = toolFlags(Deno.args, {
-    minutes: { type: "string", value: "N", help: "Skip what has not begun by then [no limit]" },
+    minutes: {
+      type: "string",
+      value: "N",
+      help: "Skip the extra seeds that have not begun by then [no limit]",
+    },
   });
   const minutes = text["minutes"] === undefined ? Infinity : wholeNumber("minutes", text["minutes"], 0, 1e6);
+  const counts = { ...none };
+  const failures: string[] = [];
+  const report = (name: string, result: keyof Counts, why: string): void => {
+    say(result === "skipped" ? skipLine(name, why) : `${name} ... ${result}: ${why}`);
+    counts[result]++;
+    if (result === "failed") failures.push(...why.split("\nLast events:", 1));
+  };
+  const all = [...SERIES, USUAL];
+  for (const seed of seedsOfCommit(await currentCommit())) {
+    for (const series of all) {
+      const failure = await failureOf(series, seed);
+      const why = failure ?? repeatCommand({ ...series.options, seed });
+      report(`seed of this commit ${series.what}`, failure === undefined ? "passed" : "failed", why);
+    }
+  }
   // Beside other tests this thread gets only the time that they leave. Not by `nice`: while Deno loads
   // modules, it holds locks of caches that they need.
   setPriority(constants.priority.PRIORITY_LOW);
-  const counts = { ...none };
-  const failures: string[] = [];
-  for (const series of [...SERIES, USUAL]) {
-    const [result, why] = await runRest(series, () => performance.now() < minutes * 60_000);
-    say(`Simulation finds nothing wrong ${series.what} ... ${result}: ${why}`);
-    counts[result]++;
-    if (result === "failed") failures.push(...why.split("\nLast events:", 1));
+  for (const series of all) {
+    report(
+      `extra seeds ${series.what}`,
+      ...await runRest(series, () => performance.now() < minutes * 60_000),
+    );
   }
   for (const failure of failures) say(failure); // once more, as CI repeats the last lines
   say(`\n${closingLine(counts)}`);

@@ -65,3 +65,13 @@ export function closingLine(counts: Counts): string {
   const skipped = counts.skipped > 0 ? `, ${counts.skipped} skipped` : "";
   return `${counts.passed} passed, ${counts.failed} failed${skipped}`;
 }
+
+/** Returns the line that names one skip of a closing line. `.ci/run` fails on a skip without such a line. */
+export function skipLine(name: string, reason: string): string {
+  return `skipped: ${name}: ${reason}`;
+}
+
+/** Returns a line that is no failure but deserves attention. `.ci/run` repeats it at its end. */
+export function noteLine(text: string): string {
+  return `note: ${text}`;
+}

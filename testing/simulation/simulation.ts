@@ -69,6 +69,14 @@ export interface SimulationReport {
   readonly transitions: number;
 }
 
+/** Returns the command line that repeats a run. */
+export function repeatCommand({ seed, steps, workers, profile: chosen }: SimulationOptions): string {
+  const profile = Object.entries(chosen ?? {}).map((pair) => pair.join("=")).join() || undefined;
+  const given = { seed, runs: 1, steps, workers, profile };
+  const flags = Object.entries(given).filter(([, value]) => value !== undefined);
+  return `deno task simulate ${flags.map(([name, value]) => `--${name} ${value}`).join(" ")}`;
+}
+
 /**
  * Runs a seed.
  *
@@ -80,11 +88,8 @@ export async function runSimulation(options: SimulationOptions): Promise<Simulat
   try {
     return await simulation.run();
   } catch (cause) {
-    const { seed, steps, workers } = options;
-    const profile = Object.entries(options.profile ?? {}).map((pair) => pair.join("=")).join() || undefined;
-    const given = { seed, runs: 1, steps, workers, profile };
-    const flags = Object.entries(given).filter(([, value]) => value !== undefined);
-    const again = `deno task simulate ${flags.map(([name, value]) => `--${name} ${value}`).join(" ")}`;
+    const { seed } = options;
+    const again = repeatCommand(options);
     const lines = simulation.lines.slice(-LINES_SHOWN).join("\n");
     const what = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
     throw new SimulationFailure(`Seed ${seed} fails: ${what}\nAgain: ${again}\nLast events:\n${lines}`, {
