@@ -10,14 +10,17 @@
 import { CHROMIUM, findChromium } from "./chromium.ts";
 import { root } from "./package.ts";
 import { run, say, TIME_LIMIT } from "./run.ts";
-import { closingLine, type Counts, denoCounts, none } from "./summary.ts";
+import { closingLine, type Counts, denoCounts, none, skipLine } from "./summary.ts";
 
 /** What they are: no other run takes them for tests. */
-const TESTS = ["tests/browser/dashboard.ts", "tests/browser/pictures.ts"];
+const TESTS = ["tests/browser/dashboard.ts"];
 
 async function main(args: readonly string[]): Promise<Counts> {
   const chromium = await findChromium();
-  if (chromium === undefined) return { ...none, skipped: 1 };
+  if (chromium === undefined) {
+    say(skipLine("browser tests", "Chromium is not installed"));
+    return { ...none, skipped: 1 };
+  }
   const { code, output } = await run([Deno.execPath(), "test", "-A", ...TIME_LIMIT, ...args, ...TESTS], {
     cwd: root,
     env: { [CHROMIUM]: chromium, NO_COLOR: "1" },

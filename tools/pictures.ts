@@ -20,7 +20,7 @@ import { toolFlags } from "./flags.ts";
 import { say } from "./run.ts";
 
 /** How pictures are made. */
-export interface PictureOptions {
+interface PictureOptions {
   /** Number of simulated workers. */
   readonly workers: number;
   /** Seconds of work before the pictures. */
@@ -30,7 +30,7 @@ export interface PictureOptions {
 }
 
 /** Folder of the pictures in the guide. */
-export const GUIDE_PICTURES: string = new URL("docs/guides/pictures", root).pathname;
+const GUIDE_PICTURES: string = new URL("docs/guides/pictures", root).pathname;
 
 /** Seconds and bytes of the program's tasks, by the names of its functions. */
 const COSTS: Readonly<Record<string, readonly [seconds: number, bytes: number]>> = {
@@ -82,7 +82,7 @@ const smaller = `async (png) => {
 const sleep = (time: number) => new Promise((resolve) => setTimeout(resolve, time * 1000));
 
 /** Makes all pictures of the guide. */
-export async function takePictures({ workers, seconds, folder }: PictureOptions): Promise<void> {
+async function takePictures({ workers, seconds, folder }: PictureOptions): Promise<void> {
   await Deno.mkdir(folder, { recursive: true });
   await using scheduler = await Scheduler.start({
     host: "127.0.0.1",

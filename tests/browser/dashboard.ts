@@ -66,6 +66,30 @@ async function unaccessible(page: Page): Promise<string[]> {
   return found as string[];
 }
 
+/** Waits until the canvas at `selector` is visible and has painted pixels. */
+async function drawn(page: Page, selector: string): Promise<void> {
+  await page.locator(selector).waitFor({ timeout: PATIENCE });
+  const hasPaint = (canvas: { width: number; height: number; getContext(kind: string): Pixels }) =>
+    canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height).data.some((value) => value > 0);
+  const deadline = performance.now() + PATIENCE;
+  while (!await page.locator(selector).evaluate(hasPaint)) {
+    assert(performance.now() < deadline, `${selector} is blank`);
+    await page.evaluate("new Promise(requestAnimationFrame)");
+  }
+}
+
+/** The part of a canvas context that {@linkcode drawn} uses. */
+interface Pixels {
+  getImageData(x: number, y: number, width: number, height: number): { data: Uint8ClampedArray };
+}
+
+/** Returns the mean of red, green and blue (0 to 255) of a colour property of the page's body. */
+async function brightness(page: Page, property: "color" | "backgroundColor"): Promise<number> {
+  const colour = await page.evaluate(`getComputedStyle(document.body).${property}`) as string;
+  const [, red, green, blue] = /^rgb\((\d+), (\d+), (\d+)\)$/.exec(colour) ?? [];
+  return (Number(red) + Number(green) + Number(blue)) / 3;
+}
+
 const test = (name: string, run: (t: Deno.TestContext) => Promise<void>) => {
   // The browser's library keeps connections of its own.
   Deno.test({ name, fn: run, sanitizeOps: false, sanitizeResources: false });
@@ -182,6 +206,32 @@ test("The dashboard shows what the scheduler knows", async (t) => {
     await page.getByRole("link", { name: "Links" }).click();
     await page.getByRole("cell", { name: "trusted authority" }).waitFor();
     assert(await page.getByRole("cell", { name: "peer" }).count() >= 2);
+  });
+  await t.step("each view that the guide has a picture of, in light, in dark and on a phone", async () => {
+    const views = [
+      {
+        place: "overview",
+        texts: ["#progress li a", ["double", "total", "refuse"]],
+        charts: ["#stream canvas", "#memory canvas", "#processing canvas"],
+      },
+      { place: "workers", texts: ["#workers tbody td:nth-child(1)", ["alice", "bob"]], charts: [] },
+      { place: "graph", texts: ["#graph h2", ["Graph"]], charts: ["#graph canvas"] },
+      { place: `task/${refused.key}`, texts: ["#task .answer", ["erred it failed"]], charts: [] },
+    ] as const;
+    for (const [colorScheme, width] of [["dark", 1280], ["light", 390], ["light", 1280]] as const) {
+      await page.emulateMedia({ colorScheme });
+      await page.setViewportSize({ width, height: 800 });
+      for (const { place, texts: [selector, texts], charts } of views) {
+        await page.goto(`${url}#${place}`);
+        await shows(page, `${selector}:visible`, texts);
+        const shown = await page.locator("main:visible").evaluateAll((all) => all.map(({ id }) => id));
+        assertEquals(shown, place.split("/", 1));
+        for (const chart of charts) await drawn(page, chart);
+      }
+      const [text, background] = [await brightness(page, "color"), await brightness(page, "backgroundColor")];
+      const contrast = colorScheme === "dark" ? text - background : background - text;
+      assert(contrast > 128, `In ${colorScheme}, text has brightness ${text} on ${background}`);
+    }
   });
   await t.step("for everybody: axe finds nothing, in light and in dark", async () => {
     for (const colorScheme of ["light", "dark"] as const) {
