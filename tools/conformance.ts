@@ -5,6 +5,9 @@
  * repository, in whose folder `distributed/tests` is. Without it, the tests that Debian packages, which are
  * older and fewer. `--write` writes `docs/conformance.md`.
  *
+ * The run fails if the tests cannot be downloaded, if a test fails that `failures.tsv` does not list, or if
+ * it needs more retries than its budget.
+ *
  * @module
  */
 
@@ -15,27 +18,22 @@ import { root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
 import { run, say } from "./run.ts";
 import { wrapped } from "./wrapped.ts";
-import { closingLine } from "./summary.ts";
+import { judge, type Result, type Results, runWithRetries } from "./conformance_results.ts";
+import { download } from "./download.ts";
+import { closingLine, type Counts, none } from "./summary.ts";
 
 const FOLDER = new URL("tests/conformance/", root);
 /** Processes that run tests; each has a cluster at a time. */
 const LANES = 2;
-/** Most seconds of a test. It is tried again, alone, if it fails: machines can be busy. */
+/** Time limit of a test, in seconds. */
 const SECONDS = 20;
-/** How often. Many of Dask's tests count on something to happen within a fraction of a second. */
-const RETRIES = 3;
 
 /** Dask's tests as Debian packages them. */
 const DEBIAN = {
+  archive: "https://deb.debian.org/debian",
   path: "pool/main/d/dask.distributed/dask.distributed_2024.12.1+ds.orig.tar.xz",
   sha256: "e9c010426e74c79b4cbb01dc0b7eb0046dc152453447e0c2631750105dbcea24",
 };
-
-interface Result {
-  readonly id: string;
-  readonly outcome: string;
-  readonly reason: string;
-}
 
 /** Tests in a folder from which Python can import them, and the list of those that count. */
 interface Suite {
@@ -69,7 +67,7 @@ async function fromRepository(checkout: string, work: string): Promise<Suite> {
   return { folder: work, list: new URL("repository.txt", FOLDER), name: "Dask's repository" };
 }
 
-/** Downloads the tests from the archive that this machine gets its packages from. */
+/** Downloads the tests from the Debian mirror of this machine, or else from Debian's main archive. */
 async function fromDebian(work: string): Promise<Suite> {
   const sources = await run(
     ["bash", "-c", "cat /etc/apt/sources.list /etc/apt/sources.list.d/* 2>/dev/null"],
@@ -77,13 +75,8 @@ async function fromDebian(work: string): Promise<Suite> {
       quiet: true,
     },
   );
-  const [archive] = /https?:\/\/\S+\/debian(?=\/?\s)/.exec(sources.output) ?? [];
-  if (archive === undefined) throw new Error("this machine gets no packages of Debian");
-  const response = await fetch(`${archive}/${DEBIAN.path}`, { signal: AbortSignal.timeout(60_000) });
-  if (!response.ok) throw new Error(`the archive answers ${response.status}`);
-  const packed = new Uint8Array(await response.arrayBuffer());
-  const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", packed)).toHex();
-  if (digest !== DEBIAN.sha256) throw new Error(`the archive gives another file, of SHA-256 ${digest}`);
+  const [archive = DEBIAN.archive] = /https?:\/\/\S+\/debian(?=\/?\s)/.exec(sources.output) ?? [];
+  const packed = await download(`${archive}/${DEBIAN.path}`, DEBIAN.sha256);
   await Deno.writeFile(`${work}/tests.tar.xz`, packed);
   const unpack = `cd "$1" && tar xJf tests.tar.xz && set -- distributed-* . && ${COPY}`;
   const { code } = await run(["bash", "-c", unpack, "unpack", work]);
@@ -167,19 +160,15 @@ async function runAll(
   python: string,
   known: ReadonlyMap<string, string>,
   only: string,
-): Promise<Result[]> {
+): Promise<Results> {
   const ids = (await lines(suite.list)).filter((id) => id.includes(only));
   await writeCertificates(`${suite.folder}/certificates`);
-  // Dealt out in turn, so that the slow files are shared.
-  const lanes = Array.from({ length: LANES }, (_, lane) => ids.filter((_, i) => i % LANES === lane));
-  const results = (await Promise.all(lanes.map((some, i) => runLane(some, suite, python, `${i}`)))).flat();
-  const seen = new Map(results.map((result) => [result.id, result]));
-  for (let retry = 0; retry < RETRIES; retry++) {
-    const again = ids.filter((id) => seen.get(id)?.outcome !== "passed" && !known.has(id));
-    for (const id of again) say(`tried again: ${id}`);
-    for (const result of await runLane(again, suite, python, "again")) seen.set(result.id, result);
-  }
-  return ids.map((id) => seen.get(id) ?? { id, outcome: "failed", reason: "it did not run" });
+  return await runWithRetries(ids, known, async (some, isRetry) => {
+    if (isRetry) return await runLane(some, suite, python, "again");
+    // Dealt out in turn, so that the slow files are shared.
+    const lanes = Array.from({ length: LANES }, (_, lane) => some.filter((_, i) => i % LANES === lane));
+    return (await Promise.all(lanes.map((its, i) => runLane(its, suite, python, `${i}`)))).flat();
+  });
 }
 
 /** The page about the results. */
@@ -213,44 +202,38 @@ function report(results: readonly Result[], { name }: Suite, known: ReadonlyMap<
   ].join("\n");
 }
 
-async function main(args: readonly string[]): Promise<number> {
+async function main(args: readonly string[]): Promise<Counts> {
   const { text, on } = toolFlags(args, {
     tests: { type: "string", value: "FOLDER", help: "Checkout of Dask's repository" },
     only: { type: "string", value: "TEXT", help: "Run only the tests with this in their names" },
     write: { type: "boolean", help: "Write docs/conformance.md" },
   });
   if (on["write"] === true && text["only"] !== undefined) {
-    say("--write needs the results of all tests: leave out --only");
-    return 2;
+    throw new Error("--write needs the results of all tests: leave out --only");
   }
   const work = await Deno.makeTempDir({ prefix: "conformance-" });
   try {
-    let suite: Suite;
-    try {
-      suite = text["tests"] === undefined
-        ? await fromDebian(work)
-        : await fromRepository(text["tests"], work);
-    } catch (error) {
-      if (text["tests"] !== undefined) throw error;
-      say(`Dask's tests can't be had: ${error instanceof Error ? error.message : String(error)}`);
-      say(`\n0 passed, 0 failed, ${(await lines(new URL("debian.txt", FOLDER))).length} skipped`);
-      return 0;
-    }
+    const suite = text["tests"] === undefined
+      ? await fromDebian(work)
+      : await fromRepository(text["tests"], work);
     const known = await knownFailures();
-    const results = await runAll(suite, await pythonWithDask(), known, text["only"] ?? "");
-    const failed = results.filter(({ id, outcome }) => outcome !== "passed" && !known.has(id));
-    for (const { id, outcome, reason } of failed) say(`${outcome}: ${id}: ${reason}`);
-    const expected = results.filter(({ id, outcome }) => outcome !== "passed" && known.has(id));
-    for (const { id } of expected) say(`fails as before: ${id}: ${known.get(id)}`);
+    const ran = await runAll(suite, await pythonWithDask(), known, text["only"] ?? "");
+    const { counts, lines } = judge(ran, known);
+    for (const line of lines) say(line);
     if (on["write"] === true) {
-      await Deno.writeTextFile(new URL("docs/conformance.md", root), report(results, suite, known));
+      await Deno.writeTextFile(new URL("docs/conformance.md", root), report(ran.results, suite, known));
     }
-    const passed = results.length - failed.length - expected.length;
-    say(`\n${closingLine({ passed, failed: failed.length, skipped: expected.length })}`);
-    return failed.length === 0 ? 0 : 1;
+    return counts;
   } finally {
     await Deno.remove(work, { recursive: true });
   }
 }
 
-if (import.meta.main) Deno.exit(await main(Deno.args));
+if (import.meta.main) {
+  const counts = await main(Deno.args).catch((error) => {
+    say(error instanceof Error ? error.message : String(error));
+    return { ...none, failed: 1 };
+  });
+  say(`\n${closingLine(counts)}`);
+  Deno.exit(counts.failed === 0 ? 0 : 1);
+}
