@@ -68,11 +68,30 @@ export interface Change {
   readonly isRepaired: boolean;
 }
 
+const ITERATOR: typeof Symbol.iterator = Symbol.iterator;
+const arrayPrototype = Array.prototype;
+const arrayValues = arrayPrototype[ITERATOR];
+const arrayIteratorPrototype = getPrototypeOf([].values()) as Iterator<unknown>;
+const arrayIteratorNext = arrayIteratorPrototype.next;
+
+/**
+ * Whether arrays iterate as they did when this module was loaded. Unlike {@linkcode Builtins.isIntact}, this is
+ * cheap enough to ask after every task. It must be asked that often: the arguments of the next task, and every
+ * message that the runtime sends, pass through array iteration.
+ */
+export function isArrayIterationIntact(): boolean { // hot: per task
+  try {
+    return arrayPrototype[ITERATOR] === arrayValues && arrayIteratorPrototype.next === arrayIteratorNext;
+  } catch { // a task's getter
+    return false;
+  }
+}
+
 /** Built-ins as they are when it is made. */
 export class Builtins {
   readonly #owners: readonly Owner[];
   readonly #slots: readonly Slot[];
-  /** `Object.prototype` is first. */
+  /** `Object.prototype` is first, then the prototypes of typed arrays. */
   readonly #watched: readonly Watched[];
   readonly #isIntact: () => boolean;
 
@@ -90,8 +109,9 @@ export class Builtins {
   }
 
   /**
-   * Restores changed built-ins. Returns `undefined` if there are none. Before that is done it uses nothing
-   * that a task can change.
+   * Restores changed built-ins. Returns `undefined` if there are none. This method and the functions that it
+   * calls must use nothing that a task can change: no methods of built-ins, and no iteration (`for…of`, spread,
+   * or destructuring of arrays).
    */
   repair(): Change | undefined {
     if (this.#isIntact()) return undefined;
@@ -99,8 +119,7 @@ export class Builtins {
     const inherited = restorePrototypes(this.#owners);
     if (!inherited.isRepaired) return inherited;
     // Next: descriptors, as all objects, seem to have what `Object.prototype` has.
-    const [all, ...arrays] = this.#watched;
-    let { name, isRepaired } = strip(all as Watched);
+    let { name, isRepaired } = strip(this.#watched[0] as Watched);
     if (!isRepaired) return { name, isRepaired };
     name ||= inherited.name;
     for (let i = 0; 0 in []; i++) {
@@ -115,8 +134,8 @@ export class Builtins {
       name ||= slot.name;
       isRepaired &&= isBack;
     }
-    for (const one of arrays) {
-      const stripped = strip(one);
+    for (let i = 1; i < this.#watched.length; i++) {
+      const stripped = strip(this.#watched[i] as Watched);
       name ||= stripped.name;
       isRepaired &&= stripped.isRepaired;
     }
@@ -206,8 +225,13 @@ function slotsOf({ owner, name }: Owner): Slot[] {
   return keys.flatMap((key) => {
     const before = getOwnPropertyDescriptor(owner, key) ?? ABSENT;
     const isFixed = before.configurable === false && before.writable !== true;
-    return isFixed ? [] : [{ owner, key, before, name: `${name}.${String(key)}` }];
+    return isFixed ? [] : [{ owner, key, before, name: nameOf(name, key) }];
   });
+}
+
+/** Returns a property's name as source code writes it, such as `Array.prototype[Symbol.iterator]`. */
+function nameOf(owner: string, key: PropertyKey): string {
+  return typeof key === "symbol" ? `${owner}[${key.description}]` : `${owner}.${key}`;
 }
 
 /** A property that can't be absent again, but has no effect. */
@@ -234,7 +258,7 @@ function isAsBefore({ owner, key, before }: Slot): boolean {
 
 /**
  * A check of everything. It is generated code with one property access per slot: a loop over the slots takes
- * ten times as long.
+ * ten times as long. An access throws only if a task has put a getter there, which is a change, too.
  */
 function makeCheck(
   owners: readonly Owner[],
@@ -267,7 +291,13 @@ function makeCheck(
     const isSame = ({ count, last }, keys) => keys.length === count && keys[count - 1] === last;
     const [${names}] = values;
     const [${keys}] = keys;
-    return () => ${checks.join(" && ")};`,
+    return () => {
+      try {
+        return ${checks.join(" && ")};
+      } catch {
+        return false;
+      }
+    };`,
   );
   const { __lookupGetter__ } = Object.prototype as unknown as Record<string, () => unknown>;
   return make(

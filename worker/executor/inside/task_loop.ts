@@ -13,7 +13,7 @@ import { sum } from "../../../internal/sum.ts";
 import type { ClientTask } from "../../../internal/task_place.ts";
 import type { FunctionHash } from "../../../messages/common.ts";
 import { serializeValue, serializeWithoutColumns, typenameOf } from "../../../protocol/values.ts";
-import type { Builtins, Change } from "./builtins.ts";
+import { type Builtins, type Change, isArrayIterationIntact } from "./builtins.ts";
 import type { CurrentTask } from "../current_task.ts";
 import { isReschedule } from "../reschedule.ts";
 import { DecodedLists } from "./decoded_lists.ts";
@@ -512,7 +512,7 @@ export class TaskLoop<Large> {
     const interval = this.#isDoubtful || this.#mayLeftoversHaveRun ? INSPECTION_MS : IDLE_INSPECTION_MS;
     const isDue = (isDoubtful && (job.fn === undefined || job.fn.longest > INSPECTION_MS)) ||
       (job.start - this.#inspectedAt > interval && this.#next < this.#queue.length);
-    if (isDue && this.#inspect(job)?.isRepaired === false) return;
+    if ((isDue || !isArrayIterationIntact()) && this.#inspect(job)?.isRepaired === false) return;
     const ended = now();
     this.#garbage.beforeResult(job.called - job.start);
     const isText = isLargeText(value) && this.#parts.sharesResults === true;
