@@ -2,6 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { deserializeValue } from "../../../protocol/values.ts";
 import { Harness, success } from "../../../testing/executor_harness.ts";
 import { LogWatch } from "../../../testing/logs.ts";
+import type { Executor } from "../executor.ts";
 
 /** A task. Changes a part of array iteration, unless `how` is `"keep"`, and returns `[42]`. */
 function changeIteration(part: string, how: string, when: string): unknown {
@@ -34,7 +35,7 @@ const NAMES = {
 };
 
 /** Runs the changing task between two others of the same batch, and checks all three results. */
-async function checkBatch(harness: Harness, args: readonly string[]): Promise<void> {
+async function checkBatch(harness: Harness<Executor>, args: readonly string[]): Promise<void> {
   const other = () => harness.request(total, [[1, 2], [3, 4]]);
   const requests = [other(), harness.request(changeIteration, args), other()];
   harness.executor.execute(requests);
