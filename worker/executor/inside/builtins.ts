@@ -75,9 +75,9 @@ const arrayIteratorPrototype = getPrototypeOf([].values()) as Iterator<unknown>;
 const arrayIteratorNext = arrayIteratorPrototype.next;
 
 /**
- * Whether arrays iterate as they did when this module was loaded. Unlike {@linkcode Builtins.isIntact}, this is
- * cheap enough to ask after every task. It must be asked that often: the arguments of the next task, and every
- * message that the runtime sends, pass through array iteration.
+ * Whether arrays iterate as they did when this module was loaded. Unlike {@linkcode Builtins.isIntact}, this
+ * is cheap enough to ask after every task. It must be asked that often: the arguments of the next task, and
+ * every message that the runtime sends, pass through array iteration.
  */
 export function isArrayIterationIntact(): boolean { // hot: per task
   try {
@@ -110,8 +110,8 @@ export class Builtins {
 
   /**
    * Restores changed built-ins. Returns `undefined` if there are none. This method and the functions that it
-   * calls must use nothing that a task can change: no methods of built-ins, and no iteration (`for…of`, spread,
-   * or destructuring of arrays).
+   * calls must use nothing that a task can change: no methods of built-ins, and no iteration (`for…of`,
+   * spread, or destructuring of arrays).
    */
   repair(): Change | undefined {
     if (this.#isIntact()) return undefined;
