@@ -9,7 +9,6 @@ import { classNameOf } from "../internal/short_names.ts";
 import type { Slab } from "../internal/slab.ts";
 import { codeAt } from "../internal/code_at.ts";
 import { mayBeFloatList } from "../internal/float_lists.ts";
-import { encoderMemory } from "./encoder_memory.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { MsgpackError } from "./msgpack_error.ts";
 import { NUMBER_BYTES, writeFloat, writeNumber } from "./msgpack_numbers.ts";
@@ -446,7 +445,7 @@ export class Encoder implements ValueWriter {
   }
 
   #allocate(bytes: number): void {
-    this.#bytes = encoderMemory(bytes);
+    this.#bytes = new Uint8Array(bytes);
     this.#view = new DataView(this.#bytes.buffer);
   }
 

@@ -89,11 +89,6 @@ export function kindOfArray(className: string): number | undefined {
   return index < 0 ? undefined : FIRST_ARRAY + index;
 }
 
-/** Whether payloads of a kind are typed arrays. */
-export function isArrayKind(kind: number): boolean {
-  return kind === PayloadKind.bytes || kind >= FIRST_ARRAY;
-}
-
 /** Returns the kind of a payload; undefined if it needs its header. */
 export function kindOf({ header, frames }: Serialized): number | undefined { // hot: per task
   if (frames.length !== 1) return undefined;

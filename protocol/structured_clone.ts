@@ -19,7 +19,7 @@ import {
   ERROR_FIELDS,
   isShape,
 } from "./clone_format.ts";
-import { isLent, memoryOf } from "./lent_arrays.ts";
+import { isStoredView } from "./stored_views.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { Encoder } from "./msgpack_encode.ts";
 import { areSameNames, isBareArray, isBareDate, isIndex, isPlainPrototype } from "./plain_data.ts";
@@ -295,15 +295,14 @@ class CloneWriter {
   }
 
   #newView(view: ArrayBufferView, id: number): CloneKind {
-    const lentMemory = isLent(view) ? memoryOf(view) : undefined;
-    if (lentMemory === undefined) this.#checkView(view, id);
+    if (!isStoredView(view)) this.#checkView(view, id);
     const name = nameOn(view);
     if (name !== undefined) throw this.#refused(withoutProperties(viewName(view)), id, name);
     const sent = mayBeInPool(view) ? new Uint8Array(view) : view;
     const { byteOffset, byteLength } = sent;
     this.#buffers ??= new CloneBuffers();
     this.#begin(CloneKind.View, isNodeBuffer(view) ? "Buffer" : viewName(view));
-    this.#out.value(this.#buffers.addView(lentMemory ?? sent.buffer, byteOffset, byteLength));
+    this.#out.value(this.#buffers.addView(sent.buffer, byteOffset, byteLength));
     this.#out.value(view instanceof DataView ? byteLength : (view as Uint8Array).length);
     return CloneKind.View;
   }

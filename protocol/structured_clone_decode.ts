@@ -16,7 +16,7 @@ import {
   ERROR_FIELDS,
   isShape,
 } from "./clone_format.ts";
-import { lend } from "./lent_arrays.ts";
+import { markStored } from "./stored_views.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { expectElements } from "./msgpack_containers.ts";
 import { define, isIndex } from "./plain_data.ts";
@@ -89,16 +89,16 @@ export function decodeClone(body: Uint8Array, buffers: readonly Uint8Array[], ac
 }
 
 /**
- * As {@linkcode decodeClone}, but typed arrays in shared memory are lent. All is copied if the value has such
- * memory in another form, too: an `ArrayBuffer`, `Buffer` or `DataView` can't be lent.
+ * As {@linkcode decodeClone}, but typed arrays in shared memory are not copied. Everything is copied if the
+ * value has such memory in another form, too: as an `ArrayBuffer`, a `Buffer` or a `DataView`.
  */
-export function decodeLentClone(body: Uint8Array, buffers: readonly Uint8Array[]): unknown {
-  const lent = decodeSeries(body, (input) => {
+export function decodeCloneWithViews(body: Uint8Array, buffers: readonly Uint8Array[]): unknown {
+  const decoded = decodeSeries(body, (input) => {
     const reader = new CloneReader(input, body.length);
     const value = reader.read(buffers, sharedBytes);
     return reader.exposesShared ? undefined : { value };
   });
-  return lent === undefined ? decodeClone(body, buffers) : lent.value;
+  return decoded === undefined ? decodeClone(body, buffers) : decoded.value;
 }
 
 /** Returns the bytes that a value gets for those of a frame. */
@@ -114,7 +114,7 @@ interface Shape {
 }
 
 class CloneReader {
-  /** Whether the value has shared memory other than in lent arrays. */
+  /** Whether the value has shared memory other than in typed arrays. */
   exposesShared = false;
   readonly #input: SeriesReader;
   readonly #actorAt: ActorAt | undefined;
@@ -263,7 +263,7 @@ class CloneReader {
     }
     if (view === undefined) throw damaged(`no views are called "${name}" here`);
     if (buffer instanceof ArrayBuffer) return view;
-    if (name !== "Buffer" && name !== "DataView") return lend(view);
+    if (name !== "Buffer" && name !== "DataView") return markStored(view);
     this.exposesShared = true;
     return view;
   }

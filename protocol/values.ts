@@ -11,7 +11,6 @@ import type { ActorAt, AddressOf } from "./clone_format.ts";
 import { decodeColumns } from "./columns_decode.ts";
 import { encodeColumns } from "./columns_encode.ts";
 import { isColumns } from "./columns_format.ts";
-import { isLent, lend, memoryOf } from "./lent_arrays.ts";
 import { decodeMsgpack } from "./msgpack_decode.ts";
 import { typedArrayOf } from "./numpy.ts";
 import { unpackerOf } from "./packed_data.ts";
@@ -21,8 +20,9 @@ import { decodePickle } from "./pickle.ts";
 import { encodePlain, encodeUnlessTable } from "./plain_encode.ts";
 import { type KnownObjects, plainFromPython } from "./python_values.ts";
 import { SerializationError, Serialized, type SerializedHeader } from "./serialized.ts";
+import { isStoredView, markStored } from "./stored_views.ts";
 import { encodeClone, isBuiltinView, viewName } from "./structured_clone.ts";
-import { decodeClone, decodeLentClone } from "./structured_clone_decode.ts";
+import { decodeClone, decodeCloneWithViews } from "./structured_clone_decode.ts";
 import { seemsToSuitColumns } from "./tables.ts";
 
 export { SerializationError };
@@ -66,7 +66,7 @@ function encodeData(value: unknown, isOwn: boolean): Uint8Array | Serialized | u
 }
 
 function viewPayload(view: ArrayBufferView): Serialized | undefined {
-  const buffer = isLent(view) ? memoryOf(view) : bufferIfUsual(view);
+  const buffer = isStoredView(view) ? view.buffer : bufferIfUsual(view);
   if (buffer === undefined || nameOn(view) !== undefined) return undefined;
   const bytes = new Uint8Array(buffer, view.byteOffset, view.byteLength);
   const kind = kindOfArray(viewName(view));
@@ -100,26 +100,21 @@ export function deserializeValue(payload: Serialized, known?: KnownObjects): unk
 }
 
 /**
- * Deserializes a value for somebody who changes no typed array in it: those in shared memory are lent
- * (`lent_arrays.ts`), unless they are pickled. Nothing else of the value is in shared memory.
+ * Deserializes a value for a function that only reads it. Its typed arrays in shared memory are not copied,
+ * unless they are pickled (`stored_views.ts`). Nothing else of the value is in shared memory.
  *
  * @throws {SerializationError} If JavaScript can't represent it.
  */
-export function deserializeLent(payload: Serialized): unknown {
-  return lentFromFrames(payload.header, joinFrames(payload), 0);
+export function deserializeWithViews(payload: Serialized): unknown {
+  return viewsFromFrames(payload.header, joinFrames(payload), 0);
 }
 
-function lentFromFrames(header: SerializedHeader, frames: readonly Uint8Array[], depth: number): unknown {
-  if (header["is-collection"] === true) return collectionOf(header, frames, depth, lentFromFrames);
-  if (header["serializer"] === "javascript") return fromJavascript(frames, decodeLentClone);
+function viewsFromFrames(header: SerializedHeader, frames: readonly Uint8Array[], depth: number): unknown {
+  if (header["is-collection"] === true) return collectionOf(header, frames, depth, viewsFromFrames);
+  if (header["serializer"] === "javascript") return fromJavascript(frames, decodeCloneWithViews);
   if (header["serializer"] !== "dask") return fromFrames(header, frames.map(ownBytes), undefined, depth);
   const array = daskValue(header, frames, sharedBytes);
-  return array.buffer instanceof ArrayBuffer ? array : lend(array);
-}
-
-/** Whether the value with this header is itself a typed array, if JavaScript can represent it. */
-export function isTypedArray(header: SerializedHeader): boolean {
-  return header["serializer"] === "dask" && header["is-collection"] !== true;
+  return array.buffer instanceof ArrayBuffer ? array : markStored(array);
 }
 
 /** Deserializes a value from the body of a message. It shares no memory with `inline`. */
@@ -167,7 +162,7 @@ function fromFrames(
 }
 
 /** Deserializes a value of the family `javascript`: columns, or else a clone. */
-function fromJavascript(frames: readonly Uint8Array[], fromClone: typeof decodeLentClone): unknown {
+function fromJavascript(frames: readonly Uint8Array[], fromClone: typeof decodeCloneWithViews): unknown {
   const body = frames[0] ?? missing();
   return isColumns(body) ? decodeColumns(body) : fromClone(body, frames.slice(1));
 }

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
 import { sharedCopy } from "../internal/shared_memory.ts";
-import { isLent, ownValue } from "./lent_arrays.ts";
+import { isStoredView } from "./stored_views.ts";
 import fc from "fast-check";
 import { decodeMessage, encodeMessage } from "./message.ts";
 import { encodeMsgpack } from "./msgpack.ts";
@@ -12,9 +12,8 @@ import { payloadForPython } from "./python_payloads.ts";
 import {
   deserializeArguments,
   deserializeFrame,
-  deserializeLent,
   deserializeValue,
-  isTypedArray,
+  deserializeWithViews,
   serializeArguments,
   serializeValue,
   typenameOf,
@@ -520,17 +519,18 @@ Deno.test("serializeValue says how many frames there are, and deserializeValue j
   assertEquals(deserializeValue(cut), ["text"]);
 });
 
-Deno.test("deserializeLent lends a typed array in shared memory, also in a collection of Python's", () => {
+Deno.test("deserializeWithViews makes no copy of a typed array in shared memory, also in a collection of Python's", () => {
   const { header, frames } = serializeValue(Float64Array.of(1, 2));
   const array = new Serialized(header, frames.map(sharedCopy));
   const list = new Serialized(
     { ...header, "is-collection": true, "sub-headers": [header], "frame-lengths": [1] },
     array.frames,
   );
-  for (const value of [deserializeLent(array), ...deserializeLent(list) as unknown[]]) {
-    assertEquals([isLent(value), ownValue(value)], [true, Float64Array.of(1, 2)]);
+  for (const value of [deserializeWithViews(array), ...deserializeWithViews(list) as unknown[]]) {
+    assertEquals([isStoredView(value as Float64Array), (value as Float64Array).slice()], [
+      true,
+      Float64Array.of(1, 2),
+    ]);
   }
-  assertEquals(deserializeLent(serializeValue("text")), "text");
-  const payloads = [array, list, serializeValue([Float64Array.of(1)])];
-  assertEquals(payloads.map(({ header }) => isTypedArray(header)), [true, false, false]);
+  assertEquals(deserializeWithViews(serializeValue("text")), "text");
 });

@@ -14,7 +14,7 @@ import { deserializeArguments, deserializeValue, serializeValue, typenameOf } fr
 import { ActorPlace } from "../worker/executor/inside/actor.ts";
 import { loadFunction, type TaskFunction } from "../worker/executor/inside/load_function.ts";
 import { cleanStack } from "../worker/executor/inside/positions.ts";
-import { placeAt, placeCarried } from "../worker/executor/inside/references.ts";
+import { placeCarried, placeInputs } from "../worker/executor/inside/references.ts";
 import { TaskActors } from "../worker/executor/inside/task_actors.ts";
 import { rulesOf } from "../worker/executor/inside/task_rules.ts";
 import type {
@@ -255,12 +255,11 @@ function argumentsOf(
 ): unknown[] {
   const values = deserializeArguments(isolated(args), actorAt);
   if (carried !== undefined) placeCarried(values, carried);
-  const results = new Map(dependencies.map(([name, value]) => [name, deserializeValue(isolated(value))]));
-  for (const [name, ...path] of references) {
-    if (!results.has(name)) {
-      throw new ReferenceError(`Cannot run task "${key}": the result of task "${name}" was not given`);
-    }
-    placeAt(values, path, results.get(name));
-  }
+  const results = new Map(dependencies);
+  placeInputs(values, references, (name) => {
+    const result = results.get(name);
+    if (result !== undefined) return deserializeValue(isolated(result));
+    throw new ReferenceError(`Cannot run task "${key}": the result of task "${name}" was not given`);
+  });
   return values;
 }

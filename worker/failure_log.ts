@@ -7,12 +7,12 @@
 import { getLogger } from "../config/logging.ts";
 import { sum } from "../internal/sum.ts";
 import { isRecord } from "../messages/common.ts";
-import { decodeSteps } from "../messages/fused_steps.ts";
+import { decodeSteps, type FusedStep } from "../messages/fused_steps.ts";
 import { isNative, type NativeSpec, type RunSpec } from "../messages/run_spec.ts";
 import { decodeMsgpack } from "../protocol/msgpack.ts";
-import type { Serialized } from "../protocol/serialized.ts";
 import { deserializeArguments, typenameOf } from "../protocol/values.ts";
 import type { ExecutionFailure, Executor } from "./executor/executor.ts";
+import { fillPlaces, placeAt } from "./executor/inside/references.ts";
 
 const logger = getLogger("distributed.worker");
 
@@ -87,8 +87,9 @@ function readable(bytes: Uint8Array): unknown {
   }
 }
 
-function argumentsText([, args, references, carried]: NativeSpec, hasSteps: boolean): string {
-  const text = describeArguments(args, hasSteps);
+function argumentsText(spec: NativeSpec, hasSteps: boolean): string {
+  const [, , references, carried] = spec;
+  const text = describeArguments(spec, hasSteps);
   const parts = [text.length > ARGUMENTS_MAX ? `${text.slice(0, ARGUMENTS_MAX)}…` : text];
   if (references.length > 0) {
     parts.push(`with the results of ${references.slice(0, 10).map(([name]) => name).join(", ")}`);
@@ -99,19 +100,26 @@ function argumentsText([, args, references, carried]: NativeSpec, hasSteps: bool
   return parts.join(", ");
 }
 
-function describeArguments(args: Uint8Array | Serialized, hasSteps: boolean): string {
+/** Shows null in place of each result: the number that stands there would look like an argument. */
+function describeArguments([, args, references, carried]: NativeSpec, hasSteps: boolean): string {
   const [body, all] = args instanceof Uint8Array ? [args, args.length] : [args.frames[0], args.nbytes];
   if ((body?.length ?? 0) > BYTES_MAX || all > BUFFER_BYTES_MAX) return `(${all} bytes)`;
   try {
     const seen = new Set<unknown>();
     const values = deserializeArguments(args, ({ key }) => ({ actor: key }));
-    const lists = hasSteps
-      ? [values[0], ...decodeSteps(values[1]).map(([, encoded]) => deserializeArguments(encoded))]
-      : [values];
+    for (const [, ...path] of references) placeAt(values, path, null);
+    fillPlaces(values, carried?.[1] ?? [], () => null);
+    const lists = hasSteps ? [values[0], ...decodeSteps(values[1]).map(argumentsOfStep)] : [values];
     return lists.map((list) => JSON.stringify(list, (_, value) => forJson(value, seen))).join(", then ");
   } catch {
     return "(unreadable)"; // that may be why the task failed
   }
+}
+
+function argumentsOfStep([, encoded, places]: FusedStep): unknown[] {
+  const values = deserializeArguments(encoded);
+  for (const path of places) placeAt(values, path, null);
+  return values;
 }
 
 /** Returns what JSON shows for a value. Each object is shown once, so the work is bounded by the bytes. */

@@ -118,10 +118,20 @@ export function shareSite(hash: string, known: string): void {
 
 /** Returns file, line and column of the program's call that runs now, if that can be told. It is slow. */
 export function currentCall(): string | undefined {
-  const stack: Stack = {};
-  withRawStacks(() => Error.captureStackTrace(stack, currentCall), REFUSAL_FRAMES_MAX);
-  const call = callOfProgram(stack);
+  const call = runningCall();
   return call && `${urlOf(call)}:${call.position}`;
+}
+
+/** Returns the URL of the module of that call, if that can be told. It is slow. */
+export function callingFile(): string | undefined {
+  const call = runningCall();
+  return call && urlOf(call);
+}
+
+function runningCall(): Call | undefined {
+  const stack: Stack = {};
+  withRawStacks(() => Error.captureStackTrace(stack, runningCall), REFUSAL_FRAMES_MAX);
+  return callOfProgram(stack);
 }
 
 function readStacks(): void {
@@ -188,15 +198,30 @@ function find({ text, before, calls, looked }: Site): Places | null {
   const files = calls.map(urlOf);
   // Later calls were not looked at, and can be anywhere in the program.
   if (looked === CALLS_MAX && files.length > 0) files.push(runtime.mainModule);
+  const [found, second] = occurrencesOf(text, files).take(2);
+  if (found === undefined || second !== undefined) return null;
+  const places = placesAt(found);
+  return (line, column) => places(line, line === 1 ? column - before : column);
+}
+
+/** A place where the text of a function stands. */
+export interface Occurrence {
+  /** URL of the module. */
+  readonly file: string;
+  /** The module as V8 has it, or as TypeScript if the runtime blanks out types. */
+  readonly code: string;
+  /** Offset of the function in `code`. */
+  readonly at: number;
+  /** Whether `code` was compiled, and so has a source map. */
+  readonly isCompiled: boolean;
+}
+
+/** Yields each place of a function's text in `files`, and in the local modules that these import. */
+export function* occurrencesOf(text: string, files: readonly string[]): Generator<Occurrence> {
   const words = wordsOf(text);
-  let found: Places | null = null;
   for (const [url, source] of localTexts(files, resolveOrSkip).take(FILES_MAX)) {
-    for (const places of findIn(url, source, text, words)) {
-      if (found !== null) return null;
-      found = (line, column) => places(line, line === 1 ? column - before : column);
-    }
+    yield* findIn(url, source, text, words);
   }
-  return found;
 }
 
 /** Resolves by the import map of this program. Names come from its modules, not from this one. */
@@ -213,7 +238,7 @@ function wordsOf(text: string): string[] {
   return [...words].sort((a, b) => b.length - a.length).slice(0, 8);
 }
 
-function findIn(file: string, source: string, text: string, words: readonly string[]): Places[] {
+function findIn(file: string, source: string, text: string, words: readonly string[]): Occurrence[] {
   if (file.endsWith(".json")) return [];
   if (!words.every((word) => source.includes(word))) return [];
   try {
@@ -221,7 +246,7 @@ function findIn(file: string, source: string, text: string, words: readonly stri
     const compiled = isTypeScript ? runtime.compile?.(source) : undefined;
     const code = compiled ?? source;
     const starts = isTypeScript && compiled === undefined ? blankedIn(code, text) : startsIn(code, text);
-    return Array.from(starts.take(2), (at) => placesAt(file, code, at, compiled !== undefined));
+    return Array.from(starts.take(2), (at) => ({ file, code, at, isCompiled: compiled !== undefined }));
   } catch {
     return []; // it can't be compiled here
   }
@@ -240,7 +265,7 @@ function* blankedIn(code: string, text: string): Generator<number> {
   }
 }
 
-function placesAt(file: string, code: string, at: number, isCompiled: boolean): Places {
+function placesAt({ file, code, at, isCompiled }: Occurrence): Places {
   const before = code.slice(0, at).split("\n");
   const [firstLine, firstColumn] = [before.length - 1, before.at(-1)?.length ?? 0];
   const original = isCompiled ? mapOf(code) : undefined;

@@ -8,25 +8,25 @@ import { DISTRIBUTED } from "../../internal/errors.ts";
 import { shortName } from "../../internal/short_names.ts";
 import type { SyntaxNode } from "../../internal/syntax/node.ts";
 import { type ParsedFunction, parseFunction } from "../../internal/syntax/parse_function.ts";
-import { findSpared, type Spared } from "../../internal/syntax/changes_nothing.ts";
 import {
   findOwnProperties,
   findStaticProperties,
   type PropertyTest,
 } from "../../internal/syntax/own_properties.ts";
+import { findSharing } from "../../internal/syntax/plain_reads.ts";
+import type { Sharing } from "../../messages/input_use.ts";
+import { findSelfAssignment } from "../../internal/syntax/writes.ts";
 import { findStrictDifference } from "../../internal/syntax/strict_mode.ts";
-import { findReadParameters } from "../../internal/syntax/read_parameters.ts";
 import { encodeMsgpack } from "../../protocol/msgpack.ts";
 import { bodyHash } from "./body_hash.ts";
 import { currentCall, type Later, rememberSite } from "./call_sites.ts";
 import { adviceForCompiled, isCompiledImport, noteOnMinified, withWrittenImports } from "./compiled_names.ts";
 import { findDependencies, type NameUse } from "../../internal/syntax/free_variables.ts";
-import { isHarmless } from "./harmless.ts";
-import { isImmediate } from "./immediate.ts";
 import { findImpurity } from "./impurity.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { NAME_KEEPER, withoutKeptNames } from "./kept_names.ts";
 import type { StopPoints } from "../../messages/stop_points.ts";
+import { findTestedVariable } from "./tested_names.ts";
 import { findStopPoints } from "./stop_points.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./thread_globals.ts";
 
@@ -91,6 +91,8 @@ export interface NamedFunctionBody extends FunctionBody {
   readonly usesProperty?: PropertyTest | undefined;
   /** Code in it whose meaning depends on strict mode, if there is any. */
   readonly strictDifference?: string | undefined;
+  /** Names that it uses only after `typeof`, without declaring them. They may be variables around it. */
+  readonly testedNames?: readonly string[] | undefined;
 }
 
 /** Name of functions without one, as in Dask (`dask.utils.funcname`). */
@@ -140,6 +142,7 @@ export function functionBody( // hot: per submit
       'begin the function or its file with "use strict"',
     );
   }
+  checkTestedNames(made, text);
   rememberSite(made.hash, text, functionBody, later);
   bodies.set(fn, made);
   return made;
@@ -163,6 +166,17 @@ function checkProperties(fn: (...args: never[]) => unknown, isUsed: PropertyTest
     `only its source is sent, and it would miss its property "${String(key)}"`,
     "pass the value as an argument, or keep it in a local variable",
   );
+}
+
+/** Refuses a function that asks for the type of a variable around it: a worker would say "undefined". */
+function checkTestedNames({ name, testedNames = [] }: NamedFunctionBody, text: string): void {
+  const use = testedNames.length === 0 ? undefined : findTestedVariable(text, testedNames);
+  if (use !== undefined) throw refuseFree(name, [placeIn(text, use.name, use.start)]);
+}
+
+function placeIn(source: string, name: string, offset: number): SourcePlace {
+  const line = source.slice(0, offset).split("\n").length;
+  return { name, line, text: (source.split("\n")[line - 1] ?? "").trim().slice(0, LINE_SHOWN) };
 }
 
 /** Whether a function is known not to be strict. Only a plain `function` tells: others throw here. */
@@ -197,6 +211,7 @@ export function makerOf(make: (...args: never[]) => unknown): (...args: never[])
   if (known === undefined) {
     const name = shortName(make.name, NAMELESS);
     const made = makeBody(name, `${MAKER}${text})(...args)`);
+    checkTestedNames(made, text);
     classes.set(make, known = { maker: () => {} });
     registerBody(known.maker, made);
     rememberSite(made.hash, text, makerOf, queueMicrotask, MAKER.length);
@@ -212,20 +227,16 @@ function staticPropertyTest(text: string): PropertyTest {
 
 function makeBody(name: string, text: string): NamedFunctionBody {
   const standalone = standaloneSource(name, text);
-  const { source, stops, reads, spared, isHarmless, isImmediate } = standalone;
+  const { source, stops, sharing } = standalone;
   const body = encodeMsgpack({ // what is undefined is left out
     kind: "source",
     name,
     source,
     stops: stops.length > 0 ? stops : undefined,
-    reads: reads.length > 0 ? reads : undefined,
-    changes_nothing: spared === "everything" || undefined,
-    changes_no_typed_array: spared === "typed arrays" || undefined,
-    harmless: isHarmless || undefined,
-    immediate: isImmediate || undefined,
+    shares: sharing === "none" ? undefined : sharing,
   });
-  const { impurity, usesProperty, strictDifference } = standalone;
-  return { hash: bodyHash(body), body, name, impurity, usesProperty, strictDifference };
+  const { impurity, usesProperty, strictDifference, testedNames } = standalone;
+  return { hash: bodyHash(body), body, name, impurity, usesProperty, strictDifference, testedNames };
 }
 
 /** Why a function of this package can't be a task, and what to do instead. */
@@ -247,19 +258,14 @@ export function registerBody(fn: (...args: never[]) => unknown, made: NamedFunct
   bodies.set(fn, made);
 }
 
-interface Standalone extends Pick<NamedFunctionBody, "impurity" | "usesProperty" | "strictDifference"> {
+interface Standalone
+  extends Pick<NamedFunctionBody, "impurity" | "usesProperty" | "strictDifference" | "testedNames"> {
   /** An expression that evaluates to the function in any module. */
   readonly source: string;
   /** Where tasks can be stopped in it. */
   readonly stops: StopPoints;
-  /** Indices of the parameters that it only reads. */
-  readonly reads: readonly number[];
-  /** Whether it leaves the built-ins alone. */
-  readonly isHarmless: boolean;
-  /** Whether it has done all that it does when it returns. */
-  readonly isImmediate: boolean;
-  /** What it leaves unchanged in its arguments. */
-  readonly spared: Spared;
+  /** What its tasks can share. */
+  readonly sharing: Sharing;
 }
 
 function standaloneSource(name: string, source: string): Standalone {
@@ -279,7 +285,7 @@ function standaloneSource(name: string, source: string): Standalone {
       "return an array instead",
     );
   }
-  const { bound, free } = findDependencies(node);
+  const { bound, free, tested } = findDependencies(node);
   if (free.some((use) => use.name === NAME_KEEPER)) {
     const text = withoutKeptNames(source, node, offset);
     if (text !== source) return standaloneSource(name, text);
@@ -288,10 +294,7 @@ function standaloneSource(name: string, source: string): Standalone {
     const text = withWrittenImports(source, node, offset, free);
     if (text !== source) return standaloneSource(name, text);
   }
-  const placeOf = ({ name, start }: NameUse): SourcePlace => {
-    const line = source.slice(0, start - offset).split("\n").length;
-    return { name, line, text: (source.split("\n")[line - 1] ?? "").trim().slice(0, LINE_SHOWN) };
-  };
+  const placeOf = ({ name, start }: NameUse) => placeIn(source, name, start - offset);
   for (const use of free) { // first, as `this` may be the compiler's, too
     const advice = adviceForCompiled(source.slice(use.start - offset));
     if (advice === undefined) continue;
@@ -302,8 +305,20 @@ function standaloneSource(name: string, source: string): Standalone {
   }
   const [use] = bound;
   if (use !== undefined) throw refuseBound(name, placeOf(use));
-  const unknown = free.filter((use) => !THREAD_GLOBALS.has(use.name) && !TASK_NAMES.has(use.name));
+  const isUnknown = (use: NameUse) => !THREAD_GLOBALS.has(use.name) && !TASK_NAMES.has(use.name);
+  const unknown = free.filter(isUnknown);
   if (unknown.length > 0) throw refuseFree(name, unknown.map(placeOf));
+  const assigned = findSelfAssignment(node);
+  if (assigned !== undefined) {
+    const place = placeOf({ name: String(assigned["name"]), start: assigned.start });
+    throw refusal(
+      `Cannot send function "${name}" to a worker: it assigns to its own name, ${
+        shown(`"${place.name}"`, place)
+      }, ` +
+        "which is a variable outside of it; put the function into a module, and use remoteModule()",
+      place,
+    );
+  }
   const globals = new Set(free.map((use) => use.name));
   const [sent, shift] = node.type === "ArrowFunctionExpression" || offset === 1
     ? [source, offset]
@@ -311,10 +326,8 @@ function standaloneSource(name: string, source: string): Standalone {
   return {
     source: sent,
     stops: findStopPoints(node, shift),
-    reads: findReadParameters(node, globals),
-    spared: findSpared(node, globals),
-    isHarmless: isHarmless(node),
-    isImmediate: isImmediate(source, globals),
+    sharing: findSharing(node),
+    testedNames: tested.filter(isUnknown).map((use) => use.name),
     impurity: findImpurity(node, globals),
     usesProperty: findOwnProperties(node),
     strictDifference: node.type === "FunctionExpression" ? findStrictDifference(node) : undefined,

@@ -26,7 +26,7 @@ Deno.test("functionBody makes a body of kind source and its SHA-256", () => {
   const { hash, body, name } = functionBody(add);
   assertEquals(name, "add");
   assertEquals(hash as string, createHash("sha256").update(body).digest("hex"));
-  const facts = { reads: [0, 1], changes_nothing: true, harmless: true, immediate: true };
+  const facts = { shares: "memory" };
   assertEquals(decodeMsgpack(body), { kind: "source", name: "add", source: add.toString(), ...facts });
 });
 

@@ -35,24 +35,37 @@ export const IN_ARGUMENTS: ReplaceOptions = { sets: false, root: "args" };
 /**
  * Extracts the Futures from `args`.
  *
- * @param placeholder Returns what takes the place of a Future. Default: null.
+ * @param placeholder Returns what takes the place of a Future. Default: see {@linkcode handleNumbers}.
  * @throws {TypeError} If a Future is refused, or is in a place that can't be filled; the message has key and
  * path.
  */
 export function extractFutures(
   args: readonly unknown[],
   refusal?: Refusal,
-  placeholder: () => unknown = () => null,
+  placeholder?: (future: Future<unknown>) => unknown,
 ): ExtractedArguments {
   if (isFlat(args)) return { args, references: NONE, futures: NONE }; // hot: plain arguments
+  placeholder ??= handleNumbers();
   const references: Reference[] = [];
   const futures: Future<unknown>[] = [];
   const copied = replaceFutures(args, (future, path) => {
     references.push(referenceTo(future, path, refusal));
     futures.push(future);
-    return placeholder();
+    return placeholder(future);
   }, IN_ARGUMENTS);
   return { args: copied as readonly unknown[], references, futures };
+}
+
+/**
+ * Returns a function that numbers the distinct Futures or delayed tasks of one call, from 0. The numbers are
+ * their placeholders: they tell the worker whether two places with one key are one value or two.
+ */
+export function handleNumbers(): (handle: object) => number {
+  const numbers = new Map<object, number>();
+  return (handle) => {
+    if (!numbers.has(handle)) numbers.set(handle, numbers.size);
+    return numbers.get(handle) as number;
+  };
 }
 
 /** Whether there is no object among arguments, and so nothing that stands for a result. */

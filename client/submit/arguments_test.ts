@@ -48,9 +48,9 @@ Deno.test("extractFutures finds Futures in arrays, objects and Maps, and notes t
   );
   assertEquals(args, [
     1,
-    null,
-    { rows: [0, { cell: null }], untouched },
-    new Map<unknown, unknown>([["x", 1], [2, null]]),
+    0,
+    { rows: [0, { cell: 1 }], untouched },
+    new Map<unknown, unknown>([["x", 1], [2, 2]]),
   ]);
   assertStrictEquals((args[2] as { untouched: unknown }).untouched, untouched);
   assertStrictEquals((given[2] as { rows: unknown[] }).rows.length, 2);

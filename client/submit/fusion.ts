@@ -1,6 +1,5 @@
 /**
- * Makes one task of each linear chain in a graph (`fuse_linear_task_spec` in `dask/_task_spec.py`). Why, and
- * why only on request: `docs/decisions/0160-chains-are-fused-on-request.md`.
+ * Makes one task of each linear chain in a graph (`fuse_linear_task_spec` in `dask/_task_spec.py`).
  *
  * @module
  */
@@ -8,7 +7,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { getLogger } from "../../config/logging.ts";
 import { encodeSteps, type FusedStep } from "../../messages/fused_steps.ts";
-import { mayBorrowArrays, mayShareOperands } from "../../messages/operand_use.ts";
+import { type InputUse, inputUseOf, sharesValues, useOfChain } from "../../messages/input_use.ts";
 import { decodeMsgpack } from "../../protocol/msgpack.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
 import { fusedStandIn } from "../functions/fused_body.ts";
@@ -72,7 +71,7 @@ function whyApart({ first, later, nbytes }: Chain, last: GraphNode, next: GraphN
   if (nbytes + (next.inlineArgs?.length ?? Infinity) > ARGUMENT_BYTES_MAX) {
     return "its arguments are too large, or contain an actor";
   }
-  const costsCopies = needsMoreCopies(first.body, next.body) && first.hasSharedInput();
+  const costsCopies = first.hasSharedInput() && endsSharing([first, ...later], next);
   return costsCopies
     ? "it may change its arguments, so the chain would need a copy of a shared result"
     : undefined;
@@ -83,19 +82,18 @@ function haveSameOptions(one: TaskOptions, other: TaskOptions): boolean {
   return one === other || (one.signal === other.signal && isDeepStrictEqual(rest(one), rest(other)));
 }
 
-/** Whether a worker would copy more of the operands of `first` if `next` were a later step of its task. */
-function needsMoreCopies(first: NamedFunctionBody, next: NamedFunctionBody): boolean {
-  const [had, has] = [operandUseOf(first), operandUseOf(next)];
-  return had.shares ? !has.shares : had.borrows && !has.borrows;
+/** Whether the tasks of a chain could share their inputs, but no longer with `next` as a further step. */
+function endsSharing(chain: readonly GraphNode[], next: GraphNode): boolean {
+  const uses = chain.map(({ body }) => useOf(body));
+  return sharesValues(useOfChain(uses)) && !sharesValues(useOfChain([...uses, useOf(next.body)]));
 }
 
-const operandUses = new WeakMap<NamedFunctionBody, { shares: boolean; borrows: boolean }>();
+const inputUses = new WeakMap<NamedFunctionBody, InputUse>();
 
-function operandUseOf(fn: NamedFunctionBody): { shares: boolean; borrows: boolean } {
-  let use = operandUses.get(fn);
+function useOf(fn: NamedFunctionBody): InputUse {
+  let use = inputUses.get(fn);
   if (use === undefined) {
-    const fields = decodeMsgpack(fn.body) as Readonly<Record<string, unknown>>;
-    operandUses.set(fn, use = { shares: mayShareOperands(fields), borrows: mayBorrowArrays(fields) });
+    inputUses.set(fn, use = inputUseOf(decodeMsgpack(fn.body) as Record<string, unknown>));
   }
   return use;
 }

@@ -80,12 +80,11 @@ Deno.test("fuseChains leaves a task alone whose shared input a later step would 
   };
   assertEquals(lengthsWith(change, 2), []);
   assertEquals(lengthsWith(change, 1), [3]);
-  assertEquals(lengthsWith(readOnly(change), 2), [2, 2]);
-  // These two are spared a copy in different ways, and one task can't have both.
-  const borrow = delayed((table: number[], i: number) => table.push(i));
-  const promised = delayed(readOnly((value: number) => structuredClone(value)));
+  assertEquals(lengthsWith((list) => list, 2), [2, 2]);
+  assertEquals(lengthsWith(readOnly(change), 2), [], "a mark must not reach what the first step shares");
+  const marked = delayed(readOnly((value: unknown, _?: number) => structuredClone(value)));
   const table = delayed(() => [0])();
-  assertEquals(lengthsOf([0, 1].map((i) => promised(borrow(table, i)))), []);
+  assertEquals(lengthsOf([0, 1].map((i) => marked(marked(table, i)))), [2, 2]);
 });
 
 Deno.test("fuseChains warns of a step that only seems pure, and refuses what can't be sent", () => {

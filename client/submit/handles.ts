@@ -5,7 +5,7 @@
  */
 
 import { type Future, isFuture } from "../futures/future.ts";
-import { IN_ARGUMENTS } from "./arguments.ts";
+import { handleNumbers, IN_ARGUMENTS } from "./arguments.ts";
 import { type Delayed, isDelayed } from "./delayed.ts";
 import { type PathStep, replaceHandles } from "./structure.ts";
 
@@ -22,7 +22,7 @@ export interface PlacedHandle {
 
 /** Arguments, and the handles that were taken out of them. */
 export interface HandlesAt {
-  /** With null in place of each handle. */
+  /** With a number in place of each handle; see {@linkcode handleNumbers}. */
   readonly args: readonly unknown[];
   /** Each with its place. */
   readonly handles: readonly PlacedHandle[];
@@ -31,9 +31,10 @@ export interface HandlesAt {
 /** @throws {TypeError} If a handle is in a place that can't be filled. */
 export function handlesIn(given: readonly unknown[]): HandlesAt { // hot: per task with inputs
   const handles: PlacedHandle[] = [];
+  const numberOf = handleNumbers();
   const args = replaceHandles(given, isHandle, (handle, path) => {
     handles.push({ handle, path });
-    return null;
+    return numberOf(handle);
   }, IN_ARGUMENTS) as readonly unknown[];
   return { args, handles };
 }

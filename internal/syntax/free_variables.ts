@@ -18,6 +18,8 @@ export interface NameUse {
 export interface Dependencies {
   /** Names that the function does not declare, each once, at its first use. Globals are among them. */
   readonly free: readonly NameUse[];
+  /** Undeclared names after `typeof`. That is no error, so they are in `free` only if they have other uses. */
+  readonly tested: readonly NameUse[];
   /** `this`, `super`, `import.meta` and relative imports, which can't work on a worker. */
   readonly bound: readonly NameUse[];
 }
@@ -26,7 +28,7 @@ export interface Dependencies {
 export function findDependencies(fn: SyntaxNode): Dependencies {
   const analysis = new Analysis();
   analysis.function(fn, undefined, false);
-  return { free: [...analysis.free.values()], bound: analysis.bound };
+  return { free: [...analysis.free.values()], tested: analysis.tested, bound: analysis.bound };
 }
 
 /** Returns the names that a statement uses, except those that a block or function within it declares. */
@@ -34,6 +36,13 @@ export function outerNamesOf(statement: SyntaxNode): ReadonlyMap<string, NameUse
   const analysis = new Analysis();
   analysis.visit(statement, new Scope(undefined));
   return analysis.free;
+}
+
+/** Returns the offsets of the names after `typeof` that no scope of a whole module declares. */
+export function globalsTestedIn(program: SyntaxNode): ReadonlySet<number> {
+  const analysis = new Analysis();
+  analysis.module(program);
+  return new Set(analysis.tested.map(({ start }) => start));
 }
 
 /** Returns for each name in a function, except globals, a text that is the same for the same variable. */
@@ -72,6 +81,7 @@ const FUNCTIONS: ReadonlySet<string> = new Set([
 
 class Analysis {
   readonly free = new Map<string, NameUse>();
+  readonly tested: NameUse[] = [];
   readonly bound: NameUse[] = [];
   readonly #onVariable: ((name: SyntaxNode, scope: Scope) => void) | undefined;
 
@@ -99,6 +109,18 @@ class Analysis {
     else if (body !== undefined) this.visit(body, scope);
   }
 
+  /** Analyses a module or script. */
+  module(program: SyntaxNode): void {
+    const scope = new Scope(undefined);
+    const statements = nodesOf(program["body"]);
+    for (const statement of statements) {
+      if (statement.type !== "ImportDeclaration") continue;
+      for (const { local } of nodesOf(statement["specifiers"])) declarePattern(asNode(local), scope);
+    }
+    declareStatements(statements.flatMap(({ declaration }) => asNode(declaration) ?? []), scope); // exports
+    this.#body(program, scope);
+  }
+
   /** Visits a node that is not a function. */
   visit(node: SyntaxNode, scope: Scope): void {
     if (FUNCTIONS.has(node.type)) return this.function(node, scope, true);
@@ -116,9 +138,8 @@ class Analysis {
         return;
       case "ImportExpression":
         return this.#import(node, scope);
-      case "UnaryExpression": // typeof may ask for any name
-        if (node["operator"] === "typeof" && asNode(node["argument"])?.type === "Identifier") return;
-        return this.#children(node, scope);
+      case "UnaryExpression":
+        return this.#unary(node, scope);
       case "MemberExpression":
         return this.#named(node, "object", "property", undefined, scope);
       case "Property":
@@ -161,6 +182,14 @@ class Analysis {
     const declaring = scope.find(name);
     if (declaring !== undefined) this.#onVariable?.(node, declaring);
     else if (!this.free.has(name)) this.free.set(name, { name, start: node.start });
+  }
+
+  #unary(node: SyntaxNode, scope: Scope): void {
+    const argument = asNode(node["argument"]) as SyntaxNode;
+    const name = String(argument["name"]);
+    const isTest = node["operator"] === "typeof" && argument.type === "Identifier";
+    if (isTest && scope.find(name) === undefined) this.tested.push({ name, start: argument.start });
+    else this.visit(argument, scope);
   }
 
   #bind(name: string, node: SyntaxNode): void {

@@ -15,7 +15,7 @@ import { startCluster } from "../../testing/clusters/cluster.ts";
 import { LogWatch } from "../../testing/logs.ts";
 
 const FUSED = { fuse: true };
-/** Arrays of this length are lent, and their memory is used again. */
+/** Arrays of this length are in shared memory, which is used again. */
 const LENGTH = 20_000;
 
 const split = delayed(function split(text: string, separator: string) {
@@ -185,7 +185,7 @@ Deno.test("A fused chain frees what its earlier steps took and returned", async 
 type Parts = { first: Float64Array; second?: Float64Array };
 type Value = Float64Array | Parts;
 
-/** Steps from an array to an array. The first ones keep nothing, so they get memory that was in use. */
+/** Steps from an array to an array. The first ones are on the allow-list. */
 const ARRAY_STEPS: readonly ((array: Float64Array) => Value | Promise<Value>)[] = [
   (array) => {
     const next = new Float64Array(array.length - 1); // often shorter than its memory

@@ -1,10 +1,10 @@
 /**
- * Gives the memory of results that were released or written to disk to tasks and to reads, for new results
- * (`docs/decisions/0147-memory-of-arrays-is-reused.md`).
+ * Gives the memory of results that were released or written to disk to tasks and to reads, for new results.
  *
  * Whoever still read that memory would get wrong numbers. So each reader of a result is counted. It is taken
- * off only if it is known to have kept nothing: a finished write, a task that never began, or one whose
- * source shows that. All other results become garbage.
+ * off only if it is known to have kept nothing: a finished write, a task that never began, or one that
+ * returned at its first attempt. Such a task had a copy, or its function is on the allow-list of
+ * `internal/syntax/plain_reads.ts`. All other results become garbage.
  *
  * @module
  */

@@ -12,8 +12,6 @@ import { keyText } from "../../../protocol/keys.ts";
 import { cleanMessagesBy, tracebackText } from "../../../protocol/remote_error.ts";
 import { cleanStacksBy } from "../../../protocol/structured_clone.ts";
 import { THREAD } from "./actor.ts";
-import { setLentMethods } from "../../../protocol/lent_arrays.ts";
-import { loopMethods } from "./array_loops.ts";
 import { Builtins } from "./builtins.ts";
 import { noteThrowers } from "./callbacks.ts";
 import { captureConsole } from "./console.ts";
@@ -23,7 +21,7 @@ import { CallSender } from "./packed_calls.ts";
 import type { ThreadCommand, ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
 import { LinkPauses } from "./link_pauses.ts";
-import { ReusedOperands } from "./reused_operands.ts";
+import { SharedInputs } from "./shared_inputs.ts";
 import type { Slots } from "./slots.ts";
 import { hideChecks, withoutChecks } from "./stop_checks.ts";
 import { TaskActors } from "./task_actors.ts";
@@ -47,8 +45,6 @@ export interface Surroundings<Large> extends Pick<TaskLoopParts<Large>, "sharesR
   readonly exit: () => void;
   /** Called when it begins or stops waiting for a promise. */
   readonly onAwait?: (isAwaiting: boolean) => void;
-  /** Stops the thread until a batch of tasks was handled, for at most `ms` milliseconds. */
-  readonly takeWithin?: ((ms: number) => void) | undefined;
 }
 
 /** Tasks run. */
@@ -65,8 +61,8 @@ function onExit(act: () => void): void {
   addEventListener("unload", act);
 }
 
-function freeMemory(operands: ReusedOperands): void {
-  operands.release();
+function freeMemory(inputs: SharedInputs): void {
+  inputs.clear();
   makeRoom();
 }
 
@@ -98,8 +94,9 @@ export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTas
   cleanMessagesBy(withoutChecks);
   if (rules.loopChecks) hideChecks();
   const builtins = new Builtins();
-  const operands = new ReusedOperands(
+  const inputs = new SharedInputs(
     rules,
+    builtins,
     (text, slot) => post({ op: "log", level: "warning", text, slot }),
   );
   const pauses = new LinkPauses();
@@ -108,10 +105,9 @@ export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTas
     send: (request, onPart) => calls.send(request, onPart),
     stopOfCaller: () => loop.caller() && loop.noteClient().stopped, // the same notice as for a client
   });
-  const parts = { ...surroundings, onAwait, pauses, operands, actorAt, builtins };
+  const parts = { ...surroundings, onAwait, pauses, inputs, actorAt, builtins };
   const loop: TaskLoop<Large> = new TaskLoop(parts);
-  setLentMethods((Builtin) => loopMethods(Builtin, () => loop.caller()));
-  hostFusedRuns(surroundings.slots, rules, () => loop.caller());
+  hostFusedRuns(surroundings.slots, () => loop.caller());
   announceTasks(() => loop.currentTask());
   const links = new TaskLinks((message) => post({ op: "link", message }), pauses);
   announcePlace({
@@ -147,7 +143,7 @@ export function beginTasks<Large>(surroundings: Surroundings<Large>): RunningTas
 
   const handle = (command: ThreadCommand): void => {
     if (command.op === "close") end();
-    else if (command.op === "collect-garbage") freeMemory(operands);
+    else if (command.op === "collect-garbage") freeMemory(inputs);
     else if (command.op === "interrupt") loop.interrupt(command.slot);
     else if (command.op === "link") links.handle(command.message);
     else if (command.op === "calls") calls.handle(command);

@@ -133,8 +133,6 @@ function final<A extends unknown[], R>(end: (...args: A) => R): (...args: A) => 
 Deno.exit = final(Deno.exit);
 globalThis.close = final(close);
 
-// Samples of stacks would take the wait for work.
-const takeWithin = rules.sampling === undefined ? line.takeWithin.bind(line) : undefined;
 const slots = new Slots(memory);
 const { handle, end } = beginTasks({
   slots,
@@ -146,7 +144,6 @@ const { handle, end } = beginTasks({
   largeArgument: toShared,
   exit,
   onAwait,
-  takeWithin,
 });
 line.listen(handle);
 void slots.onClosing(end);

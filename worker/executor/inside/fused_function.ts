@@ -1,68 +1,53 @@
 /**
- * Runs the steps of a fused task (`docs/decisions/0160-chains-are-fused-on-request.md`).
+ * Runs the steps of a fused task.
  *
- * Steps that keep nothing are as quick with arrays as tasks of their own: they are lent their input, and its
- * memory is used again. Such arrays are not quite usual ones, so any other step gets a copy.
+ * A step gets the result of the step before it without a copy, unless it could tell the difference:
+ *
+ * - A step that is not on the allow-list (`internal/syntax/plain_reads.ts`) may keep its result, as in a
+ *   module's cache. A later such step might change that, so it gets a copy.
+ * - A typed array that is only a part of its buffer fills its buffer when it comes from another task.
  *
  * @module
  */
 
-import { nameOn } from "../../../internal/named_properties.ts";
 import { isPromiseLike } from "../../../internal/promise_like.ts";
-import { RECYCLED_BYTES_MIN } from "../../../internal/shared_memory.ts";
 import { decodeSteps, type FusedStep } from "../../../messages/fused_steps.ts";
-import { isLent, lend, memoryOf } from "../../../protocol/lent_arrays.ts";
 import { isolated } from "../../../protocol/payload_copies.ts";
-import { isBuiltinView } from "../../../protocol/structured_clone.ts";
+import { SerializationError } from "../../../protocol/serialized.ts";
+import { isStoredView } from "../../../protocol/stored_views.ts";
 import { deserializeArguments, deserializeValue, serializeValue } from "../../../protocol/values.ts";
 import { currentTask } from "../current_task.ts";
 import type { Job } from "./job.ts";
-import { arraysMade, takeBack } from "./new_arrays.ts";
 import { placeAt } from "./references.ts";
 import type { Slots } from "./slots.ts";
-import type { TaskRules } from "./task_rules.ts";
 
 /** The function of one or more steps. */
 export interface StepFunction {
+  /** Calls it. */
   readonly call: (...args: unknown[]) => unknown;
-  /** Whether it is known to change no argument, and to be done with them when it returns. */
-  readonly keepsNothing: boolean;
+  /** Whether it is on the allow-list: it changes no argument, and keeps nothing. */
+  readonly onlyReads: boolean;
 }
 
-/** What a run needs from the task that it belongs to. */
-interface RunHost {
-  /** Throws if the task is to end. */
-  checkStop(): void;
-  /** Takes memory that no step refers to any more. */
-  reuse(frame: Uint8Array): void;
-}
-
-/** Returns the host of the task that runs. This default is for test clusters; threads replace it. */
-let findHost = (): RunHost => {
+/**
+ * Returns a function that throws if the running task is to end. This default is for test clusters; threads
+ * replace it.
+ */
+let findStopCheck = (): () => void => {
   const task = currentTask();
-  return { checkStop: () => task.signal.throwIfAborted(), reuse() {} };
+  return () => task.signal.throwIfAborted();
 };
 
 /**
- * Ties the runs in this thread to its tasks.
+ * Ties the fused runs in this thread to its tasks.
  *
- * @param caller Returns the task that runs.
+ * @param caller Returns the running task.
  */
-export function hostFusedRuns(
-  slots: Slots,
-  rules: Pick<TaskRules, "garbageBytes">,
-  caller: () => Job | undefined,
-): void {
-  findHost = () => {
-    const job = caller() as Job; // now: after an `await`, a function that counts as immediate has no context
-    return {
-      checkStop() { // unlike a loop, the next step gets no grace
-        if (job.isEnded || slots.isToEnd(job.slot)) throw job.stopError(slots.orderFor(job.slot));
-      },
-      reuse(frame) {
-        const mayBeAtActor = job.clientEnd !== undefined;
-        if (!mayBeAtActor) takeBack([frame], rules.garbageBytes || Infinity);
-      },
+export function hostFusedRuns(slots: Slots, caller: () => Job | undefined): void {
+  findStopCheck = () => {
+    const job = caller() as Job;
+    return () => { // unlike a loop, the next step gets no grace period
+      if (job.isEnded || slots.isToEnd(job.slot)) throw job.stopError(slots.orderFor(job.slot));
     };
   };
 }
@@ -74,13 +59,13 @@ export function fusedFunction(functions: readonly StepFunction[]): StepFunction[
 
 /** One run of a chain. It refers only to the last result. */
 class Run {
-  readonly #host = findHost();
+  readonly #checkStop = findStopCheck();
   readonly #functions: readonly StepFunction[];
   readonly #steps: readonly FusedStep[];
   #next = 0;
   #result: unknown = undefined;
-  /** Whether the result may have an array that is lent, or whose memory is used again. */
-  #mayHaveManagedArray = false;
+  /** Whether a step may still refer to a part of the result. */
+  #mayBeKept = false;
 
   constructor(functions: readonly StepFunction[], steps: readonly FusedStep[]) {
     this.#functions = functions;
@@ -98,7 +83,7 @@ class Run {
   #proceed(): unknown {
     while (this.#next < this.#steps.length) { // hot: per step
       if (isPromiseLike(this.#result)) return this.#proceedLater();
-      this.#host.checkStop();
+      this.#checkStop();
       this.#step(this.#steps[this.#next++] as FusedStep);
     }
     return this.#result;
@@ -112,40 +97,26 @@ class Run {
 
   #step([index, encoded, places]: FusedStep): void {
     const fn = this.#functionAt(index);
-    if (this.#needsCopyFor(fn)) this.#copyResult();
-    const array = fn.keepsNothing && isLargeArray(this.#result) ? this.#result : undefined;
-    if (array !== undefined) this.#lend(array);
+    if ((this.#mayBeKept && !fn.onlyReads) || isPartOfBuffer(this.#result)) this.#copyResult();
     const args = deserializeArguments(encoded);
     for (const path of places) placeAt(args, path, this.#result);
     this.#call(fn, args);
-    if (array === undefined || mayReferTo(this.#result, memoryOf(array))) return;
-    this.#host.reuse(new Uint8Array(memoryOf(array), array.byteOffset, array.byteLength));
   }
 
-  #call({ call }: StepFunction, args: unknown[]): void {
-    const before = arraysMade();
+  #call({ call, onlyReads }: StepFunction, args: unknown[]): void {
     this.#result = call(...args);
-    this.#mayHaveManagedArray = isObject(this.#result) &&
-      (this.#mayHaveManagedArray || arraysMade() > before);
+    const isObject = typeof this.#result === "object" && this.#result !== null;
+    this.#mayBeKept = isObject && (this.#mayBeKept || !onlyReads);
   }
 
-  #lend(array: ArrayBufferView): void {
-    if (isLent(array)) return;
-    this.#result = lend(array);
-    this.#mayHaveManagedArray = true;
-  }
-
-  /** Unfused, a typed array fills its buffer. A step that keeps nothing sees only its offset. */
-  #needsCopyFor({ keepsNothing }: StepFunction): boolean {
-    const view = ArrayBuffer.isView(this.#result) ? this.#result : undefined;
-    if (view !== undefined && view.byteOffset > 0) return true;
-    return !keepsNothing && (this.#mayHaveManagedArray || (view !== undefined && !isWholeBuffer(view)));
-  }
-
+  /** A result that can't be serialized, such as an instance of a class, is passed on as in a local call. */
   #copyResult(): void {
-    const payload = serializeValue(this.#result, `(result of step ${this.#next})`);
-    this.#result = deserializeValue(isolated(payload));
-    this.#mayHaveManagedArray = false;
+    try {
+      this.#result = deserializeValue(isolated(serializeValue(this.#result)));
+      this.#mayBeKept = false;
+    } catch (error) {
+      if (!(error instanceof SerializationError)) throw error;
+    }
   }
 
   #functionAt(index: number): StepFunction {
@@ -155,25 +126,8 @@ class Run {
   }
 }
 
-function isWholeBuffer(view: ArrayBufferView): boolean {
-  return view.byteLength === (isLent(view) ? memoryOf(view) : view.buffer).byteLength;
-}
-
-/** Not one in shared memory: that is lent already, or others may change it. */
-function isLargeArray(value: unknown): value is ArrayBufferView {
-  return ArrayBuffer.isView(value) && value.byteLength >= RECYCLED_BYTES_MIN && isBareTypedArray(value) &&
-    memoryOf(value) instanceof ArrayBuffer;
-}
-
-/** Whether a view is a typed array with nothing but its elements. */
-function isBareTypedArray(view: ArrayBufferView): boolean {
-  return (isLent(view) || isBuiltinView(view)) && !(view instanceof DataView) && nameOn(view) === undefined;
-}
-
-function mayReferTo(value: unknown, memory: ArrayBufferLike): boolean {
-  return ArrayBuffer.isView(value) ? !isBareTypedArray(value) || memoryOf(value) === memory : isObject(value);
-}
-
-function isObject(value: unknown): boolean {
-  return (typeof value === "object" && value !== null) || typeof value === "function";
+/** Steps that get views of stored results can't read `buffer`, so only the offset of such a view shows. */
+function isPartOfBuffer(value: unknown): boolean {
+  if (!ArrayBuffer.isView(value)) return false;
+  return value.byteOffset > 0 || (value.byteLength < value.buffer.byteLength && !isStoredView(value));
 }

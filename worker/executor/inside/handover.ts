@@ -51,8 +51,6 @@ export class TaskPacker<Large> {
   /** A number for each large payload that was packed. */
   readonly #numbers = new WeakMap<Serialized, number>();
   #lastNumber = 0;
-  /** Texts that the other end has made and kept, with the ids that it gave. */
-  readonly #textIds = new WeakMap<Serialized, string>();
 
   /** `large` and `medium` make of such frames what is sent; see {@linkcode Packer}. */
   constructor(large: (frame: Uint8Array) => Large, medium?: (frame: Uint8Array) => Large) {
@@ -69,11 +67,6 @@ export class TaskPacker<Large> {
     return this.#forgotten.length > 0;
   }
 
-  /** Notes that the other end keeps the value of a result, under an id. */
-  noteText(result: Serialized, id: string): void {
-    this.#textIds.set(result, id);
-  }
-
   /** Packs tasks, which run in this order. */
   pack(entries: readonly SlottedRequest[]): RunTasks<Large> {
     const packer = this.#packer;
@@ -83,7 +76,6 @@ export class TaskPacker<Large> {
     const valueIndex = new Map<Serialized, number>();
     const tasks: PackedTask[] = [];
     const reused: number[] = [];
-    const textIds: string[] = [];
     const pack = (payload: Serialized): number => {
       const isTiny = payload.nbytes < TINY_BYTES;
       let index = isTiny ? undefined : valueIndex.get(payload);
@@ -98,8 +90,6 @@ export class TaskPacker<Large> {
         const number = this.#numbers.get(payload);
         if (number === undefined) this.#numbers.set(payload, ++this.#lastNumber);
         else reused[index] = number;
-        const textId = this.#textIds.get(payload);
-        if (textId !== undefined) textIds[index] = textId;
       }
       return index;
     };
@@ -137,7 +127,7 @@ export class TaskPacker<Large> {
     }
     const forgotten = this.#forgotten;
     if (forgotten.length > 0) this.#forgotten = [];
-    const batch: PackedTasks = { functions, values, tasks, reused, textIds, bodies, forgotten };
+    const batch: PackedTasks = { functions, values, tasks, reused, bodies, forgotten };
     return { op: "run", text: JSON.stringify(batch), bytes: packer.take() };
   }
 }

@@ -7,9 +7,8 @@
 import type { Address, FunctionHash, Key } from "../../../messages/common.ts";
 import { keyText } from "../../../protocol/keys.ts";
 import type { CurrentTask } from "../current_task.ts";
-import { DecodedLists } from "./decoded_lists.ts";
 import type { LoadedFunction } from "./loaded_functions.ts";
-import type { PackedBytes, PackedReference, PackedTask, PackedTasks, PackedValue } from "./packing.ts";
+import type { PackedBytes, PackedTask, PackedTasks, PackedValue } from "./packing.ts";
 import { type Slots, StopOrder } from "./slots.ts";
 import type { TaskRules } from "./task_rules.ts";
 import { cancelledError, timeoutError } from "../stop_errors.ts";
@@ -28,26 +27,20 @@ export interface Batch {
   readonly values: readonly PackedValue[];
   /** Numbers of those that other tasks take, too, by their index. */
   readonly reused: PackedTasks["reused"];
-  /** Ids of the texts among them that this thread has made, by their index. */
-  readonly textIds: PackedTasks["textIds"];
-  /** Those that were decoded for an earlier task. */
-  readonly lists: DecodedLists;
 }
 
 const NO_BATCH: Batch = {
   bytes: { arena: new ArrayBuffer(0), buffers: [], headers: [] },
   values: [],
   reused: [],
-  textIds: [],
-  lists: new DecodedLists(),
 };
 
-/** A result that a task reads where it is. */
-export interface LentValue {
+/** A stored result of which a task has views. */
+export interface ViewedInput {
   /** Its position among the dependencies of the task. */
   readonly position: number;
   /** Checksum of the memory before the task; 0 unless the worker validates. */
-  readonly sum: number;
+  readonly checksum: number;
 }
 
 /** One task. */
@@ -72,10 +65,8 @@ export class Job {
   waited = 0;
   /** Whether its outcome is known. */
   isEnded = false;
-  /** Results in shared memory that it reads, by that memory. */
-  lent: Map<ArrayBufferLike, LentValue> | undefined = undefined;
-  /** Its references by dependency, once one of these may be lent. */
-  places: ReadonlyMap<unknown, readonly PackedReference[]> | undefined = undefined;
+  /** The stored results of which it has views, by their memory. */
+  viewed: Map<ArrayBufferLike, ViewedInput> | undefined = undefined;
   /** Whether a check has thrown in it. */
   wasHit = false;
   /** Set if it has a client, or has called an actor. */
@@ -100,7 +91,7 @@ export class Job {
   end(): void { // hot: per task
     this.isEnded = true;
     this.batch = NO_BATCH;
-    this.lent = undefined;
+    this.viewed = undefined;
     this.clientEnd?.ended.resolve();
   }
 

@@ -25,18 +25,16 @@ const Cell = {
   heard: 2,
   /** Those that were sent by it. */
   posted: 3,
-  /** Messages that were sent either way; `takeWithin` waits for a change. */
-  sent: 4,
   /** Where the first batch is that was not taken. */
-  first: 5,
+  first: 4,
 } as const;
-const HEAD = 4 * 6;
+const HEAD = 4 * 5;
 
 /** Bytes of the memory of a line. */
 export const LINE_BYTES = 2 * (HEAD + ROOM);
 
 // Tasks run in the same realm, and may replace what is global.
-const { load, add, notify, wait, waitAsync } = Atomics;
+const { load, add, notify, waitAsync } = Atomics;
 const encoder = new TextEncoder();
 const encodeInto = encoder.encodeInto.bind(encoder);
 const decoder = new TextDecoder();
@@ -154,26 +152,12 @@ export class Line<Sent extends { readonly op: string }, Heard extends { readonly
     // A batch must not overtake what is still on its way through the port.
     const out = this.#out;
     const op = numberOf(message.op);
-    const isLeft = op >= 0 && out.isPortEmpty && out.leave(message as unknown as Batch, op);
-    if (!isLeft) {
+    if (op >= 0 && out.isPortEmpty && out.leave(message as unknown as Batch, op)) {
+      notify(out.cells, Cell.left);
+    } else {
       add(out.cells, Cell.posted, 1);
       this.#postMessage(message, moved);
     }
-    add(out.cells, Cell.sent, 1);
-    // The reader is woken once. It may run at once, on this core; a second call would end its next wait.
-    if (notify(out.cells, Cell.sent) === 0 && isLeft) notify(out.cells, Cell.left);
-  }
-
-  /**
-   * Stops this thread until a batch is left in the shared memory, and takes it. That saves turns of the event
-   * loop. Returns without one after `ms`, or when something comes by the port.
-   */
-  takeWithin(ms: number): void { // hot: per batch
-    const { cells } = this.#in;
-    const sent = load(cells, Cell.sent); // first, so that nothing can come unnoticed
-    const isEmpty = this.#in.waiting === 0 && this.#in.isPortEmpty;
-    if (isEmpty) wait(cells, Cell.sent, sent, ms);
-    this.take();
   }
 
   /** Calls `onMessage` with what arrives, in the order in which it was sent. */

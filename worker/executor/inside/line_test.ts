@@ -124,24 +124,6 @@ Deno.test("Line gives what was left there by an end that is gone", async () => {
   assertEquals(heard, ["outcomes"]);
 });
 
-Deno.test("Line.takeWithin takes a batch without a turn of the event loop, and does not wait behind the port", async () => {
-  await using line = makeLine();
-  const seen: string[] = [];
-  const { promise, resolve } = Promise.withResolvers<void>();
-  line.thread.listen((command) => seen.push(command.op) === 3 && resolve());
-  line.thread.takeWithin(1);
-  assertEquals(seen, []);
-  line.main.post(batch("first"));
-  line.thread.takeWithin(Infinity);
-  assertEquals(seen, ["run"]);
-  line.main.post({ op: "interrupt", slot: 0 });
-  line.main.post(batch("second"));
-  line.thread.takeWithin(Infinity);
-  assertEquals(seen, ["run"]);
-  await promise;
-  assertEquals(seen, ["run", "interrupt", "run"]);
-});
-
 Deno.test("Line marks the last of consecutive batches with the same op", async () => {
   await using line = makeLine();
   const seen: string[] = [];

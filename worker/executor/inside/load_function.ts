@@ -8,13 +8,12 @@ import { createHash } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { importModule } from "../../../internal/import_module.ts";
 import { isRecord } from "../../../messages/common.ts";
-import { mayBorrowArrays } from "../../../messages/operand_use.ts";
+import { type InputUse, inputUseOf, UNKNOWN_USE, useOfChain } from "../../../messages/input_use.ts";
 import { decodeMsgpack } from "../../../protocol/msgpack.ts";
 import { type ActorPlace, THREAD } from "./actor.ts";
 import { isStopPoints, type StopPoints } from "../../../messages/stop_points.ts";
 import { currentTask } from "../current_task.ts";
 import { Reschedule } from "../reschedule.ts";
-import { optimizedEarly, suitsEarlyOptimizing } from "./early_optimizing.ts";
 import { fetchModule } from "./fetch_module.ts";
 import { fusedFunction } from "./fused_function.ts";
 import { findLockedName } from "./locked_ranges.ts";
@@ -28,70 +27,18 @@ import {
   versionedUrl,
   withoutVersions,
 } from "./module_versions.ts";
-import { arrayMakersFor } from "./new_arrays.ts";
 import { noteInsertions, PREFIX } from "./positions.ts";
-import { ReadArguments } from "./read_arguments.ts";
-import { CHECKS, type CheckTexts, withChecks, withPauses } from "./stop_checks.ts";
+import { CHECKS, type CheckTexts, withChecks } from "./stop_checks.ts";
 import { checkImport, importsCheck, isWebPins, prepareWebModules } from "./web_texts.ts";
 
 /** A function that tasks call. */
 export type TaskFunction = (...args: unknown[]) => unknown;
 
-/** Functions that only read some of their arguments, with the indices of these. */
-const readers = new WeakMap<TaskFunction, Pick<readonly unknown[], "includes">>();
+const inputUses = new WeakMap<TaskFunction, InputUse>();
 
-/** The first step of each fused function. */
-const firstSteps = new WeakMap<TaskFunction, TaskFunction>();
-
-/**
- * Whether a loaded function neither changes a typed array in its arguments, nor hands it to other code.
- *
- * @param path Leads to the array.
- */
-export function onlyReads(fn: TaskFunction, [argument, ...inside]: readonly unknown[]): boolean {
-  const first = firstSteps.get(fn);
-  if (first !== undefined) return argument === 0 && onlyReads(first, inside);
-  return inside.length === 0 && readers.get(fn)?.includes(argument) === true;
-}
-
-/** Functions whose client found that they change nothing in their arguments. */
-const unchanging = new WeakSet<TaskFunction>();
-
-/** Whether a loaded function is known to change nothing in its arguments, at any depth. */
-export function changesNothing(fn: TaskFunction): boolean {
-  return unchanging.has(fn);
-}
-
-/** Functions whose program has promised that they change no operand. */
-const readOnly = new WeakSet<TaskFunction>();
-
-/** Whether a loaded function was made by `readOnly`. Nobody has checked that promise. */
-export function isReadOnly(fn: TaskFunction): boolean {
-  return readOnly.has(fn);
-}
-
-/** Functions whose client found that they change no typed array in their arguments. */
-const borrowers = new WeakSet<TaskFunction>();
-
-/** Whether a loaded function can be lent the typed arrays in its arguments, at any depth. */
-export function borrowsTypedArrays(fn: TaskFunction): boolean {
-  return borrowers.has(fn);
-}
-
-/** Functions whose client found that they leave the built-ins alone. */
-const harmless = new WeakSet<TaskFunction>();
-
-/** Whether a loaded function is known to leave the built-ins of its thread alone. */
-export function isHarmless(fn: TaskFunction): boolean {
-  return harmless.has(fn);
-}
-
-/** Functions whose client found that nothing goes on when they have returned. */
-const immediate = new WeakSet<TaskFunction>();
-
-/** Whether a loaded function is known to have done all that it does when it returns. */
-export function isImmediate(fn: TaskFunction): boolean {
-  return immediate.has(fn);
+/** Returns how a loaded function uses its inputs, according to its body. */
+export function inputUseOfFunction(fn: TaskFunction): InputUse {
+  return inputUses.get(fn) ?? UNKNOWN_USE;
 }
 
 /** Functions that programs of Python wrote. */
@@ -123,7 +70,7 @@ export function loadFunction(
   hash?: string,
 ): TaskFunction {
   const fields = decodeBody(body);
-  const { kind, name, source, stops, reads, id } = fields as Readonly<Record<string, unknown>>;
+  const { kind, name, source, stops, id } = fields as Readonly<Record<string, unknown>>;
   if (kind === "module") return moduleFunction(fields);
   if (kind === "fused") return loadFused(fields["bodies"], checks);
   if (kind === "actor" && fields["body"] instanceof Uint8Array) {
@@ -143,31 +90,21 @@ export function loadFunction(
   }
   const digest = hash ?? createHash("sha256").update(body).digest("hex");
   const url = `task:${encodeURIComponent(name)}/${digest.slice(0, 16)}`;
-  const hasChecks = checks !== undefined && isStopPoints(stops, source.length);
-  // Only checks can interrupt the loops that V8 makes of callbacks.
-  const optimizesEarly = hasChecks && suitsEarlyOptimizing(source);
-  const keepsNothing = fields["changes_nothing"] === true && fields["immediate"] === true;
-  const names = { ...TASK_NAME.test(source) && TASK_NAMES, ...keepsNothing && arrayMakersFor(source) };
-  const made = hasChecks
-    ? evaluate(name, source, stops, optimizesEarly ? withPauses(checks) : checks, url, names)
+  const names = TASK_NAME.test(source) ? TASK_NAMES : {};
+  const made = checks !== undefined && isStopPoints(stops, source.length)
+    ? evaluate(name, source, stops, checks, url, names)
     : evaluate(name, source, [], CHECKS, url, names);
   if (typeof made !== "function") {
     throw new FunctionLoadError(
       `Cannot load function "${name}": its source is no function, but ${typeof made}`,
     );
   }
-  const fn = optimizesEarly ? optimizedEarly(made as TaskFunction) : made as TaskFunction;
-  if (Array.isArray(reads)) readers.set(fn, reads);
-  if (fields["changes_nothing"] === true) unchanging.add(fn);
-  if (mayBorrowArrays(fields)) borrowers.add(fn);
-  if (fields["read_only"] === true) readOnly.add(fn);
-  if (fields["harmless"] === true) harmless.add(fn);
-  if (fields["immediate"] === true) immediate.add(fn);
+  const fn = made as TaskFunction;
+  inputUses.set(fn, inputUseOf(fields));
   if (fields["for_python"] === true) forPython.add(fn);
   return fn;
 }
 
-/** What is known of all steps is known of their task. `client/submit/fusion.ts` counts on that. */
 function loadFused(bodies: unknown, checks: CheckTexts | undefined): TaskFunction {
   if (!Array.isArray(bodies) || bodies.length === 0 || !bodies.every((body) => body instanceof Uint8Array)) {
     throw new FunctionLoadError(
@@ -176,14 +113,9 @@ function loadFused(bodies: unknown, checks: CheckTexts | undefined): TaskFunctio
   }
   const steps = bodies.map((body) => loadFunction(body, checks));
   const fn = fusedFunction(
-    steps.map((call) => ({ call, keepsNothing: unchanging.has(call) && immediate.has(call) })),
+    steps.map((call) => ({ call, onlyReads: inputUseOfFunction(call).sharing !== "none" })),
   );
-  for (const known of [unchanging, borrowers, harmless, immediate]) {
-    if (steps.every((step) => known.has(step))) known.add(fn);
-  }
-  const changeNothing = steps.every((step) => readOnly.has(step) || unchanging.has(step));
-  if (changeNothing && steps.some(isReadOnly)) readOnly.add(fn);
-  firstSteps.set(fn, steps[0] as TaskFunction);
+  inputUses.set(fn, useOfChain(steps.map(inputUseOfFunction)));
   return fn;
 }
 
@@ -232,7 +164,6 @@ function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
       ...web !== undefined && { web },
     } as ModuleVersions
     : undefined;
-  const reads = new ReadArguments();
   let fn: TaskFunction | undefined;
   let check: Imported["check"];
   // What a function imports while it runs is known when it has ended; then its result can be refused.
@@ -240,16 +171,12 @@ function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
     check !== undefined && result instanceof Promise ? result.finally(check) : result;
   const prepare = async (args: readonly unknown[]) => {
     const callNow = callLater();
-    if (fn === undefined) ({ fn, check } = await importFunction(url, name, versions));
-    const imported = fn;
-    const settled = await reads.settle(imported, args);
-    return await callNow(() => checked(imported(...settled)));
+    const imported = await importFunction(url, name, versions);
+    ({ fn, check } = imported);
+    return await callNow(() => checked(imported.fn(...args)));
   };
-  const call: TaskFunction = (...args) => { // hot: per task
-    return fn === undefined || reads.isWanted ? prepare(args) : checked(fn(...args));
-  };
-  readers.set(call, reads);
-  if (body["read_only"] === true) readOnly.add(call);
+  const call: TaskFunction = (...args) => fn === undefined ? prepare(args) : checked(fn(...args)); // hot: per task
+  inputUses.set(call, { ...inputUseOf(body), sharing: "none" }); // nobody has seen its source
   return call;
 }
 

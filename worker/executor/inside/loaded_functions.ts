@@ -6,11 +6,9 @@
 
 import type { FunctionHash } from "../../../messages/common.ts";
 import {
-  changesNothing,
   FunctionLoadError,
+  inputUseOfFunction,
   isForPython,
-  isHarmless,
-  isImmediate,
   loadFunction,
   type TaskFunction,
 } from "./load_function.ts";
@@ -37,10 +35,6 @@ export class LoadedFunction {
   #waryRuns = 0;
   /** Milliseconds of its longest recent run. */
   longest = Infinity;
-  /** Whether it is known to leave the built-ins alone. */
-  isHarmless = false;
-  /** Whether nothing that it begins goes on when it has returned. */
-  isImmediate = false;
   /** Whether Python is likely to read its results. */
   isForPython = false;
   /** Whether it is compiled, small, and keeps nothing of its tasks, as it could in its own properties. */
@@ -58,10 +52,9 @@ export class LoadedFunction {
     if (this.#fn === undefined) {
       if (this.#body === undefined) throw new FunctionLoadError("Cannot load a function: its body is gone");
       this.#fn = loadFunction(this.#body, this.#checks, undefined, this.#hash);
-      this.outlivesRelease = this.#body.length <= RELEASED_BYTES_MAX && changesNothing(this.#fn);
+      this.outlivesRelease = this.#body.length <= RELEASED_BYTES_MAX &&
+        inputUseOfFunction(this.#fn).sharing !== "none";
       this.#body = undefined;
-      this.isHarmless = isHarmless(this.#fn);
-      this.isImmediate = isImmediate(this.#fn);
       this.isForPython = isForPython(this.#fn);
     }
     return this.#fn;

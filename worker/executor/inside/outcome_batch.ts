@@ -7,22 +7,18 @@
 import { encodeFailure } from "../../../protocol/remote_error.ts";
 import type { Serialized } from "../../../protocol/serialized.ts";
 import type { Job } from "./job.ts";
-import { takeBack } from "./new_arrays.ts";
 import { OutcomeKind, type PackedOutcome, Packer, type ThreadReport } from "./packing.ts";
 import { cleanStack } from "./positions.ts";
-import { hasKeptNothing, intoSpares, isSelfContained, sparesOf } from "./spare_memory.ts";
+import { intoSpares, sparesOf } from "./spare_memory.ts";
 
 /** Collects outcomes for one report. */
 export class OutcomeBatch<Large> {
   readonly #packer: Packer<Large>;
-  /** See `TaskRules.garbageBytes`. */
-  readonly #garbageBytes: number;
   #rows: PackedOutcome[] = [];
   #since = 0;
 
   /** `large` makes of a large frame what is sent. */
-  constructor(large: (frame: Uint8Array) => Large, garbageBytes = 0) {
-    this.#garbageBytes = garbageBytes;
+  constructor(large: (frame: Uint8Array) => Large) {
     this.#packer = new Packer(large);
   }
 
@@ -44,27 +40,23 @@ export class OutcomeBatch<Large> {
   /**
    * Adds the result of a task, whose function ended at `ended`. If its name or frames can't be packed, it
    * throws and adds nothing.
-   *
-   * @param textId Under which this thread keeps the result (`recent_texts.ts`); else empty.
    */
   // hot: per task
-  success(job: Job, ended: number, stop: number, typename: string, result: Serialized, textId: string): void {
+  success(job: Job, ended: number, stop: number, typename: string, result: Serialized): void {
     const { slot, start, called, waited } = job;
     const spares = sparesOf(job);
     this.#add(
       slot,
-      spares !== undefined && isSelfContained(job, result) ? OutcomeKind.selfContained : OutcomeKind.success,
+      spares === undefined ? OutcomeKind.success : OutcomeKind.selfContained,
       start,
       stop,
       typename,
-      textId,
+      "",
       spares === undefined ? result : intoSpares(spares, result),
       called - start,
       waited,
       stop - ended,
     );
-    // Large frames are reported before the next task begins.
-    if (this.hasLarge && hasKeptNothing(job)) takeBack(result.frames, this.#garbageBytes || Infinity);
   }
 
   /** Adds the failure of a task. */

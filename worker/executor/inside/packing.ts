@@ -4,8 +4,7 @@
  * Deno's `node:worker_threads` walks every message for ports, typed arrays element by element (1 MB: 70 ms),
  * and clones small objects slowly; so a batch is one JSON text of numbers and names, one transferred
  * `ArrayBuffer` with all small frames, and a buffer of its own for each large frame, which is shared. Once a
- * batch of tasks has 4 MiB of small frames, medium ones get buffers of their own, too. See decision records
- * 0002 and 0084.
+ * batch of tasks has 4 MiB of small frames, medium ones get buffers of their own, too.
  *
  * @module
  */
@@ -101,8 +100,6 @@ export interface PackedTasks {
   readonly tasks: readonly PackedTask[];
   /** For large payloads that several tasks take: by their index, a number that is theirs in all batches. */
   readonly reused: ByValueIndex<number>;
-  /** For texts that the thread has made, and may still have: by their index, the id that it gave. */
-  readonly textIds: ByValueIndex<string>;
   /** Bodies that the thread has not got yet: index of the function, place and length, in turns. */
   readonly bodies: readonly number[];
   /** Functions that are forgotten before: no task will need them, or their bodies come again. */
@@ -121,14 +118,13 @@ export const OutcomeKind = {
   rescheduled: 3,
   /** The task did not begin, as its series had ended. */
   declined: 4,
-  /** As `success`, and nothing of the task refers to memory of other results. Only for tasks with spares. */
+  /** As `success`, for a task that was offered spares: the memory of its inputs and result can be reused. */
   selfContained: 5,
 } as const;
 
 /**
  * An outcome. Times are microseconds: `start` and `stop` since the thread's time origin, the others are parts
- * of what is between them. `name` is the type's name or the short text. `detail` is the traceback, or the
- * id under which the thread keeps the result (`recent_texts.ts`), or empty.
+ * of what is between them. `name` is the type's name or the short text. `detail` is the traceback, or empty.
  */
 export type PackedOutcome = [
   slot: number,

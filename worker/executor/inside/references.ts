@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { CarriedInputs } from "../../../messages/run_spec.ts";
+import type { CarriedInputs, PlaceRun } from "../../../messages/run_spec.ts";
 import { deserializeFrame } from "../../../protocol/values.ts";
 
 /** The keys of maps with places, which have no index of their own. No task has seen these maps yet. */
@@ -20,13 +20,53 @@ export function placeCarried(args: unknown[], [frame, places]: CarriedInputs): v
   if (!Array.isArray(values) || values.length !== places.reduce((sum, [count]) => sum + count, 0)) {
     throw new RangeError("Cannot put the results of tasks into the arguments: they don't fit their places");
   }
+  fillPlaces(args, places, (index) => values[index]);
+}
+
+/**
+ * Puts a value into each of the places of carried results.
+ *
+ * @param valueAt Returns the value for the place with an index.
+ * @throws {RangeError} If the arguments have no such place.
+ */
+export function fillPlaces(
+  args: unknown[],
+  places: readonly PlaceRun[],
+  valueAt: (index: number) => unknown,
+): void {
   let next = 0;
   for (const [count, ...path] of places) {
     const last = path.length - 1;
     for (let i = 0; i < count; i++) { // hot: per input
       if (i > 0) path[last] = path[last] as number + 1;
-      placeAt(args, path, values[next++]);
+      placeAt(args, path, valueAt(next++));
     }
+  }
+}
+
+/**
+ * Puts the results of other tasks into `args`.
+ *
+ * A client numbers the distinct Futures of a call, and puts those numbers in their places. Places with the
+ * same input and the same number get one value, and others get one each, as in a local call. Python and
+ * earlier clients put null there, so all places of an input get one value.
+ *
+ * @param references For each place: its input, then its path.
+ * @param decode Returns a new value of an input. `isRepeat` is true if it has returned one before.
+ * @throws {RangeError} If the arguments have no such place.
+ */
+export function placeInputs<Input>(
+  args: unknown[],
+  references: readonly (readonly [input: Input, ...path: readonly (string | number)[]])[],
+  decode: (input: Input, isRepeat: boolean) => unknown,
+): void {
+  const valuesByInput = new Map<Input, Map<unknown, unknown>>();
+  for (const [input, ...path] of references) { // hot: per input
+    const future = path.reduce<unknown>((container, name) => step(container, name, path), args);
+    let values = valuesByInput.get(input);
+    if (values === undefined) valuesByInput.set(input, values = new Map());
+    if (!values.has(future)) values.set(future, decode(input, values.size > 0));
+    placeAt(args, path, values.get(future));
   }
 }
 

@@ -29,11 +29,9 @@ export class RepeatedDecoding {
 
   /**
    * Notes that an operand took `ms`, where a whole task takes `taskMs`. Returns true once: time to warn.
-   *
-   * @param number Negative for one with lent arrays. If that is quick, it is hardly more than these.
    */
   note(task: object, number: number, ms: number, taskMs: number): boolean {
-    if (this.#lostMs >= LOST_MS_MAX || (number < 0 && ms < COUNTED_MS)) return false;
+    if (this.#lostMs >= LOST_MS_MAX) return false;
     if (task !== this.#latest.task) this.#begin(task);
     const latest = this.#latest;
     const times = (this.#times.get(number) ?? 0) + 1;

@@ -20,7 +20,6 @@ Deno.test("RepeatedDecoding counts the parts of a table together", () => {
   const parts = (i: number) => [1000 + i, ...Array.from({ length: 200 }, (_, part) => part + 1)];
   assertEquals(warnings(parts, 0.1, 30), 1);
   assertEquals(warnings(parts, 0.1, 100), 0, "the tasks are long");
-  assertEquals(warnings((i) => parts(i).map((number) => -number), 0.1, 30), 0, "they are lent, not copied");
 });
 
 Deno.test("RepeatedDecoding remembers a table among many operands that change", () => {

@@ -6,25 +6,10 @@
 
 import { bestFit, newSize } from "../../../internal/buffer_sizes.ts";
 import { noteDropped, RECYCLED_BYTES_MIN, sharedMemory } from "../../../internal/shared_memory.ts";
-import { takeBackEncoded } from "../../../protocol/encoder_memory.ts";
-import { kindOf, PayloadKind } from "../../../protocol/payload_kinds.ts";
 import { Serialized } from "../../../protocol/serialized.ts";
-import { isTypedArray } from "../../../protocol/values.ts";
+import { isStoredView } from "../../../protocol/stored_views.ts";
 import type { Job } from "./job.ts";
-import { changesNothing } from "./load_function.ts";
 import { bufferAt, isShared, type PackedBytes } from "./packing.ts";
-
-/** Whether a task that has returned `result` is known to refer to no memory of other results any more. */
-export function isSelfContained(job: Job, result: Serialized): boolean {
-  const isCopy = kindOf(result) === PayloadKind.plain; // a large text is shared, but is no part of an operand
-  if (!isCopy && result.frames.some(({ buffer }) => isShared(buffer))) return false;
-  return job.lent === undefined || hasKeptNothing(job);
-}
-
-/** Whether a task is known to have given no array to an actor, put none anywhere, and to read none later. */
-export function hasKeptNothing({ fn, clientEnd }: Job): boolean {
-  return clientEnd === undefined && fn?.isImmediate === true && changesNothing(fn.get());
-}
 
 /**
  * Returns the buffers that a task has got for its result; undefined if nobody reuses memory for it. Each call
@@ -48,16 +33,16 @@ export function memoryFor(nbytes: number, spares: Uint8Array[]): Uint8Array {
 }
 
 /**
- * Returns a result whose large frames are copied to shared memory, to the spares as far as they fit. Do not
- * read `result` afterwards: the encoder may reuse its first frame.
+ * Returns a result whose large frames are copied to shared memory, to the spares as far as they fit. It
+ * shares no memory with an input, so the memory of both can be reused.
  */
 export function intoSpares(spares: Uint8Array[], result: Serialized): Serialized {
-  const encoded = isTypedArray(result.header) ? undefined : result.frames[0]; // others are arrays of the task
   const frames = result.frames.map((frame) => {
-    if (frame.length < RECYCLED_BYTES_MIN || isShared(frame.buffer)) return frame;
+    const isOwn = !isStoredView(frame);
+    if (frame.length < RECYCLED_BYTES_MIN) return isOwn ? frame : frame.slice();
+    if (isOwn && isShared(frame.buffer)) return frame; // a large string, which `shareText` has put there
     const memory = memoryFor(frame.length, spares);
     memory.set(frame);
-    if (frame === encoded) takeBackEncoded(frame);
     return memory;
   });
   return new Serialized(result.header, frames);

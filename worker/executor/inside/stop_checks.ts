@@ -35,16 +35,8 @@ export const CHECKS: CheckTexts = textsWith(`if(${FLAG}[0]<0)throw ${ERROR}();`)
 /** For threads in which tasks overlap: it may be the turn of another one. */
 export const SHARED_CHECKS: CheckTexts = textsWith(`if(${FLAG}[1]!==0||${FLAG}[0]<0)${LOOK}();`);
 
-/** The call that `Slots.setPause` asks for, as a statement. Checks in expressions always have it. */
-const PAUSE = `if(${FLAG}[2]!==0)${LOOK}();`;
-
-/** For code that V8 does not interrupt when its heap is full: all checks make a call from time to time. */
-export function withPauses(texts: CheckTexts): CheckTexts {
-  return textsWith(texts[StopPoint.inBlock] + PAUSE);
-}
-
 /** All that is inserted; what has another text inside comes before that. */
-const INSERTED = [...new Set([CHECKS, SHARED_CHECKS].flatMap((texts) => Object.values(texts))), PAUSE]
+const INSERTED = [...new Set([CHECKS, SHARED_CHECKS].flatMap((texts) => Object.values(texts)))]
   .sort((a, b) => b.length - a.length);
 
 /** How checks find out that a task is to end. */

@@ -16,7 +16,6 @@ import { serializeValue, serializeWithoutColumns, typenameOf } from "../../../pr
 import { type Builtins, type Change, isArrayIterationIntact } from "./builtins.ts";
 import type { CurrentTask } from "../current_task.ts";
 import { isReschedule } from "../reschedule.ts";
-import { DecodedLists } from "./decoded_lists.ts";
 import { Inbox } from "./inbox.ts";
 import { type Batch, Job, JobFacts } from "./job.ts";
 import { isLargeText, shareText } from "./large_texts.ts";
@@ -37,13 +36,12 @@ import {
   SlotState,
   type ThreadReport,
 } from "./packing.ts";
-import { keepText } from "./recent_texts.ts";
 import { RunSpans } from "./run_spans.ts";
 import { Series } from "./series.ts";
 import { NOBODY, type Slots, STOP, StopOrder } from "./slots.ts";
 import { sparesOf } from "./spare_memory.ts";
 import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./stop_checks.ts";
-import { type ArgumentParts, checkLent, decodeArguments, functionOf } from "./task_arguments.ts";
+import { type ArgumentParts, checkViewed, decodeArguments, functionOf } from "./task_arguments.ts";
 import type { TaskRules } from "./task_rules.ts";
 import { callLater, callWithin } from "./time_guard.ts";
 import { UsedInputs } from "./used_inputs.ts";
@@ -56,13 +54,9 @@ const BATCH_MS = 1;
 const INSPECTION_MS = 3;
 /**
  * As long after the last look for a task that comes alone. It takes 0.2 ms then, as nothing is in the CPU's
- * cache, and somebody waits for the result; so it is done when the thread is idle, if it ever is. Also the
- * interval while only harmless functions run, and no timer of an earlier task can have run.
+ * cache, and somebody waits for the result; so it is done when the thread is idle, if it ever is.
  */
 const IDLE_INSPECTION_MS = 20;
-
-/** Milliseconds that a turn may last while the thread waits in it for further tasks. */
-const TURN_MS = 20;
 
 /** Share of the grace that synchronous code gets: at its end the worker would replace the thread. */
 const GRACE_SHARE = 0.9;
@@ -90,8 +84,6 @@ export interface TaskLoopParts<Large> extends ArgumentParts {
   readonly pauses: LinkPauses;
   /** Checks the built-ins. */
   readonly builtins: Builtins;
-  /** Stops the thread until tasks were given to {@linkcode TaskLoop.handle}, at most for so long. */
-  readonly takeWithin?: ((ms: number) => void) | undefined;
 }
 
 /**
@@ -141,12 +133,6 @@ export class TaskLoop<Large> {
   #inspectedAt = 0;
   /** Whether that was after the last task. */
   #isInspected = true;
-  /** Whether one of the tasks since then may have changed them. */
-  #isDoubtful = false;
-  /** Whether a task ever ran here that may have left something behind, such as a timer. */
-  #needsLoop = false;
-  /** Whether such a thing may have run since the last look. Timers run only between turns. */
-  #mayLeftoversHaveRun = false;
   #flushTimer: ReturnType<typeof setTimeout> | undefined = undefined;
   #inspectionTimer: ReturnType<typeof setTimeout> | undefined = undefined;
   readonly #inputs = new UsedInputs(() => !this.#isDue && this.#awaited.size === 0 && this.#isInspected);
@@ -154,7 +140,7 @@ export class TaskLoop<Large> {
   /** Waits for commands. */
   constructor(parts: TaskLoopParts<Large>) {
     this.#parts = parts;
-    this.#outcomes = new OutcomeBatch(parts.large, parts.rules.garbageBytes);
+    this.#outcomes = new OutcomeBatch(parts.large);
     this.#slots = parts.slots;
     this.#rules = parts.rules;
     this.#garbage = new LeftGarbage(parts.rules, parts.processLimit);
@@ -283,13 +269,13 @@ export class TaskLoop<Large> {
 
   #take({ text, bytes }: RunTasks): void {
     const packed = JSON.parse(text) as PackedTasks;
-    const { functions, values, reused, textIds, tasks, bodies, forgotten } = packed;
+    const { functions, values, reused, tasks, bodies, forgotten } = packed;
     for (let i = 0; i < forgotten.length; i++) this.#functions.release(forgotten[i] as FunctionHash);
     for (let i = 0; i < bodies.length; i += 3) {
       const hash = functions[bodies[i] as number] as FunctionHash;
       this.#functions.add(hash, frameView(bytes, bodies[i + 1] as number, bodies[i + 2] as number));
     }
-    const batch: Batch = { bytes, values, reused, textIds, lists: new DecodedLists() };
+    const batch: Batch = { bytes, values, reused };
     this.#inputs.add(sum(bytes.buffers, (buffer) => isShared(buffer) ? buffer.byteLength : 0));
     if (this.#next > 0) { // a thread that is never idle must not keep what it ran
       this.#queue = this.#queue.slice(this.#next);
@@ -321,9 +307,7 @@ export class TaskLoop<Large> {
   #run(): void {
     if (this.#swept !== undefined) this.#noteRunner();
     this.#swept = undefined;
-    this.#mayLeftoversHaveRun = this.#needsLoop;
-    const until = now() + TURN_MS;
-    do this.#runQueue(); while (this.#waitForMore(until));
+    this.#runQueue();
     if (this.#heldMs > 0) return this.#pause();
     this.#isDue = false;
     if (this.#awaited.size > 0) this.#flushLater();
@@ -345,25 +329,15 @@ export class TaskLoop<Large> {
     });
   }
 
-  /** Waits for tasks in this turn, if nothing else needs the thread. Returns whether some came. */
-  #waitForMore(until: number): boolean { // hot: per batch
-    if (this.#needsLoop || this.#isDoubtful || this.#isUnusable || this.#awaited.size > 0) return false;
-    const left = until - now();
-    if (left <= 0) return false;
-    this.flush();
-    this.#parts.takeWithin?.(left);
-    return !this.#inbox.isEmpty;
-  }
-
   #runQueue(): void {
     if (!this.#inbox.isEmpty) {
-      if (this.#isDoubtful && now() - this.#inspectedAt > IDLE_INSPECTION_MS) this.#inspect(this.#previous);
+      if (!this.#isInspected && now() - this.#inspectedAt > IDLE_INSPECTION_MS) this.#inspect(this.#previous);
       this.#inbox.drain((batch) => this.#take(batch));
     }
     while (this.#next < this.#queue.length && !this.#isUnusable && this.#heldMs === 0) { // hot: per task
       const job = this.#queue[this.#next] as Job;
       if (this.#awaited.size > 0 && !this.#canOverlap(job)) break;
-      if (job.fn?.longest === Infinity && this.#isDoubtful && this.#inspect(this.#previous)) break;
+      if (job.fn?.longest === Infinity && !this.#isInspected && this.#inspect(this.#previous)) break;
       this.#next++;
       if (this.#series?.admit(job.after, now()) === false) {
         this.#outcomes.empty(job.slot, OutcomeKind.declined);
@@ -379,7 +353,6 @@ export class TaskLoop<Large> {
       if (this.#outcomes.size > 0 && (job.fn === undefined || job.fn.mayOutlast(BATCH_MS))) this.flush();
       this.#begin(job);
       if (this.#seceded.size > 0) this.#noteHeld(job);
-      if (job.fn?.isImmediate !== true) this.#needsLoop = true;
       if (this.#outcomes.age(now()) > BATCH_MS) this.flush();
     }
     if (this.#next === this.#queue.length || this.#isUnusable) {
@@ -448,7 +421,6 @@ export class TaskLoop<Large> {
     const args = decodeArguments(job, this.#parts);
     job.called = now();
     const { timeout } = job;
-    if (timeout === Infinity && job.fn?.isImmediate === true) return fn(...args);
     if (timeout === Infinity) return this.#inContext(job, () => fn(...args));
     const most = timeout + GRACE_SHARE * this.#rules.grace;
     const onTimeout = () => job.stopError(StopOrder.timeout);
@@ -505,13 +477,10 @@ export class TaskLoop<Large> {
 
   #succeed(job: Job, value: unknown): void {
     if (this.#slots.isToEnd(job.slot)) return this.#stop(job, undefined);
-    if (this.#rules.validate) checkLent(job);
+    if (this.#rules.validate) checkViewed(job);
     this.#isInspected = false;
-    const isDoubtful = job.fn?.isHarmless !== true;
-    if (isDoubtful) this.#isDoubtful = true;
-    const interval = this.#isDoubtful || this.#mayLeftoversHaveRun ? INSPECTION_MS : IDLE_INSPECTION_MS;
-    const isDue = (isDoubtful && (job.fn === undefined || job.fn.longest > INSPECTION_MS)) ||
-      (job.start - this.#inspectedAt > interval && this.#next < this.#queue.length);
+    const isDue = job.fn === undefined || job.fn.longest > INSPECTION_MS ||
+      (job.start - this.#inspectedAt > INSPECTION_MS && this.#next < this.#queue.length);
     if ((isDue || !isArrayIterationIntact()) && this.#inspect(job)?.isRepaired === false) return;
     const ended = now();
     this.#garbage.beforeResult(job.called - job.start);
@@ -520,7 +489,7 @@ export class TaskLoop<Large> {
     const result = isText ? shareText(value, sparesOf(job)) : serialize(value, "result");
     const stop = now();
     job.fn?.ran(stop - job.start);
-    this.#outcomes.success(job, ended, stop, typenameOf(value), result, isText ? keepText(value) : "");
+    this.#outcomes.success(job, ended, stop, typenameOf(value), result);
     this.#series?.noteResult(job.key, result.nbytes);
     this.#end(job);
     if (this.#outcomes.hasLarge) this.flush(); // before its task can change it
@@ -571,7 +540,6 @@ export class TaskLoop<Large> {
   #inspect(job: Pick<Job, "key" | "hash"> | undefined): Change | undefined {
     this.#inspectedAt = now();
     this.#isInspected = true;
-    this.#isDoubtful = this.#mayLeftoversHaveRun = false;
     const change = this.#parts.builtins.repair();
     if (change === undefined) return undefined;
     const who = job === undefined ? "A task" : `Task "${job.key}"`;

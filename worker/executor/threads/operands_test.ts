@@ -8,7 +8,12 @@ import { addToProcessLimit } from "../../../internal/process_limit.ts";
 import { sharedMemory } from "../../../internal/shared_memory.ts";
 import { encodeMsgpack } from "../../../protocol/msgpack.ts";
 import { Serialized } from "../../../protocol/serialized.ts";
-import { bytesPayload, deserializeValue, serializeValue } from "../../../protocol/values.ts";
+import {
+  bytesPayload,
+  deserializeValue,
+  serializeArguments,
+  serializeValue,
+} from "../../../protocol/values.ts";
 import { copied } from "../../../testing/counted_copies.ts";
 import { type AnyFunction, failure, Harness, success } from "../../../testing/executor_harness.ts";
 import type { ExecutionRequest } from "../executor.ts";
@@ -20,11 +25,6 @@ const SIZE = 1 << 20;
 /** As a worker keeps results. */
 function stored(size = SIZE): Serialized {
   return bytesPayload(sharedMemory(size).fill(65));
-}
-
-/** Has a thread copy so much for functions of modules that it looks at them from now on. */
-async function copyMuch(harness: Harness): Promise<void> {
-  await apply(harness, ofModule((x: Uint8Array) => x.length), stored(16 * SIZE));
 }
 
 function requestFor(harness: Harness, fn: AnyFunction, operand: Serialized): ExecutionRequest {
@@ -62,18 +62,47 @@ const entry = import.meta.resolve("../../../testing/counted_copies.ts");
 Deno.test("A task that only reads its operand gets it without a copy, any other with one", async () => {
   await using harness = await Harness.start({ entry });
   const copies = countCopies(harness);
-  await copyMuch(harness);
   const uses: readonly (readonly [AnyFunction, number])[] = [
     [(x: Uint8Array) => x.length + (x.at(-1) ?? 0), 0],
     [(x: Uint8Array) => x.fill(0).length, 1],
     [(x: Uint8Array) => new DataView(x.buffer).getInt8(0), 1],
   ];
   for (const [use, expected] of uses) {
-    for (const fn of [use, ofModule(use)]) {
-      assertEquals(await copies(fn), expected);
-      assertEquals(await copies(fn), expected, "the next time");
-    }
+    assertEquals(await copies(use), expected);
+    assertEquals(await copies(ofModule(use)), 1, "nobody has seen the source of a module");
   }
+});
+
+Deno.test("A thread ignores the verdicts of earlier clients", async () => {
+  await using harness = await Harness.start();
+  const verdicts = { reads: [0], changes_nothing: true, changes_no_typed_array: true, immediate: true };
+  const functionHash = "old" as FunctionHash;
+  const source = "(x) => ++x[0]";
+  harness.executor.addFunction(
+    functionHash,
+    encodeMsgpack({ kind: "source", name: "f", source, ...verdicts }),
+  );
+  const operand = stored();
+  for (let i = 0; i < 3; i++) {
+    const request = { ...requestFor(harness, () => {}, operand), functionHash };
+    harness.executor.execute([request]);
+    assertEquals(deserializeValue(success(await harness.outcome(request.key)).result), 66);
+  }
+});
+
+Deno.test("A task that has an actor gets copies, as the methods of an actor can have any name", async () => {
+  await using harness = await Harness.start({ entry });
+  const actor = new (class Handle {})();
+  const args = serializeArguments(
+    [null, actor],
+    (object) => object === actor ? { worker: "w", key: "a" } : undefined,
+  );
+  const request = { ...requestFor(harness, (x: Uint8Array) => x.length, stored()), args };
+  const bytesCopied = () => harness.run(() => Reflect.get(globalThis, "copiedForTest").bytes);
+  const start = Number(await bytesCopied());
+  harness.executor.execute([request]);
+  success(await harness.outcome(request.key));
+  assertEquals((Number(await bytesCopied()) - start) / SIZE, 1);
 });
 
 Deno.test("Tasks with more medium operands than a batch has room for each get their own", async () => {
@@ -93,48 +122,8 @@ Deno.test("Tasks with more medium operands than a batch has room for each get th
   }
 });
 
-Deno.test("A function of a module gets a copy if it hands its operand to other code of the module", async () => {
-  await using harness = await Harness.start({ entry });
-  const copies = countCopies(harness);
-  await copyMuch(harness);
-  assertEquals(await copies(ofModule("(x) => other(x)", "const other = (x) => x.fill(0).length")), 1);
-  assertEquals(await copies(ofModule("(x) => x.map(other).length", "const other = (x) => x + 1")), 1);
-  const shadow = "const Math = { max: (x) => x.fill(0).length }";
-  assertEquals(await copies(ofModule("(x) => Math.max(x)", shadow)), 1);
-});
-
-Deno.test("A function of a module whose source says nothing gets a copy", async () => {
-  await using harness = await Harness.start({ entry });
-  const copies = countCopies(harness);
-  await copyMuch(harness);
-  assertEquals(await copies(ofModule("((x) => x.length).bind(undefined)")), 1);
-  assertEquals(await copies(ofModule("new Proxy((x) => x.length, {})")), 1);
-  assertEquals(await copies(ofModule("class { constructor(x) { return { size: x.length }; } }")), 1);
-});
-
-Deno.test("A thread loads a parser when it has copied much for functions of modules", async () => {
-  await using harness = await Harness.start();
-  const hasParser = () =>
-    harness.run(async () => {
-      const { Session } = await import("node:inspector");
-      const session = new Session();
-      const urls: string[] = [];
-      session.connect();
-      session.on("Debugger.scriptParsed", ({ params }) => urls.push(params.url)); // of those that are there
-      await new Promise<void>((resolve) => session.post("Debugger.enable", () => resolve()));
-      session.disconnect();
-      return urls.some((url) => url.includes("acorn"));
-    });
-  await apply(harness, (x: Uint8Array) => x.length, stored());
-  await apply(harness, ofModule((x: Uint8Array) => x.length), stored());
-  assertEquals(await hasParser(), false);
-  await copyMuch(harness);
-  assertEquals(await hasParser(), true);
-});
-
 Deno.test("A task does with an operand what it does with any array", async (t) => {
   await using harness = await Harness.start();
-  await copyMuch(harness);
   const operand = stored();
   const uses: Readonly<Record<string, AnyFunction>> = {
     "crypto.subtle.digest": async (x: Uint8Array<ArrayBuffer>) =>
@@ -208,7 +197,7 @@ Deno.test("A worker that validates fails a task that changes what it was to read
   const operand = stored();
   assertEquals(await apply(harness, (x: Uint8Array) => x.length, operand), SIZE);
   const source = "(x) => x.fill(1).length"; // a client would not say that it only reads
-  const body = encodeMsgpack({ kind: "source", name: "f", source, reads: [0] });
+  const body = encodeMsgpack({ kind: "source", name: "f", source, shares: "memory" });
   const request = requestFor(harness, (x: Uint8Array) => x.length, operand);
   harness.executor.addFunction("wrong" as FunctionHash, body);
   harness.executor.execute([{ ...request, functionHash: "wrong" as FunctionHash }]);
@@ -267,7 +256,7 @@ function countUses(harness: Harness, operand: Serialized): () => Promise<unknown
   const functionHash = "wrong" as FunctionHash;
   harness.executor.addFunction(
     functionHash,
-    encodeMsgpack({ kind: "source", name: "f", source, changes_nothing: true }),
+    encodeMsgpack({ kind: "source", name: "f", source, shares: "values" }),
   );
   return async () => {
     const request = requestFor(harness, () => {}, operand);
@@ -305,7 +294,7 @@ Deno.test("A worker that validates gives no task an operand that another has cha
   const source = "(table) => table.uses = 1";
   harness.executor.addFunction(
     functionHash,
-    encodeMsgpack({ kind: "source", name: "f", source, changes_nothing: true }),
+    encodeMsgpack({ kind: "source", name: "f", source, shares: "values" }),
   );
   const operand = serializeValue({ text: "x".repeat(5000) });
   for (let i = 0; i < 100; i++) {
@@ -340,7 +329,6 @@ Deno.test("A task that changes no array gets the columns of a table without a co
     [(t) => ({ ...t, again: t.a, head: t.b.subarray(1, 9) }), 0],
     [(t) => t.b.subarray(t.b.length / 2), 0.5], // a part must not keep the whole
     [(t) => [t.a.subarray(0, 9), t.a.subarray(-9)], 0],
-    [(t) => (t.b = t.a, t), 0], // the objects around them are its own
     [(t) => t.a.fill(0).length, 2],
   ];
   for (const [use, expected] of uses) {
@@ -432,7 +420,7 @@ Deno.test("A thread that decodes one operand for task after task says what to do
   const operand = stored(32 * SIZE);
   for (let tries = 0; lines.length === 0; tries++) {
     assert(tries < 3000, "it says nothing");
-    await apply(harness, (x: Uint8Array) => x.buffer.byteLength, operand);
+    await apply(harness, (x: Uint8Array) => x[0] = 1, operand);
   }
   assertStringIncludes(lines.join(), "readOnly(fn)");
 });
@@ -464,7 +452,7 @@ Deno.test("A result gets a buffer with room to spare only if its task had one of
   }
 });
 
-Deno.test("A result in a larger buffer is lent without a copy, and no task sees the rest", async () => {
+Deno.test("A result in a larger buffer is shared without a copy, and no task sees the rest", async () => {
   await using harness = await Harness.start({ entry });
   type Table = { column: Uint8Array };
   const array = await withSpare(harness, (x: Uint8Array) => x.slice(), SIZE + 999);
@@ -484,20 +472,22 @@ Deno.test("A result in a larger buffer is lent without a copy, and no task sees 
   }
 });
 
-Deno.test("A task is self-contained only if nothing of it can refer to its operand afterwards", async () => {
+Deno.test("A result shares no memory with an input, which may be used again afterwards", async () => {
   await using harness = await Harness.start();
-  const cases: readonly (readonly [AnyFunction, boolean])[] = [
-    [(x: Uint8Array) => x.slice(), true],
-    [(x: Uint8Array) => Reflect.set(globalThis, "copy", x.fill(1)), true],
-    [(x: Uint8Array) => "a".repeat(x.length), true],
-    [(x: Uint8Array) => ({ x }), false],
-    [(x: Uint8Array) => Reflect.set(globalThis, "first", () => x[0]), false],
-    [(x: Uint8Array) => void setTimeout(() => x[0]), false],
+  const passes: AnyFunction[] = [
+    (x: Uint8Array) => x,
+    (x: Uint8Array) => [x],
+    (x: Uint8Array) => x.subarray(0, -9),
   ];
-  for (const [fn, expected] of cases) {
-    const request = { ...requestFor(harness, fn, stored()), spares: [] };
-    harness.executor.execute([request]);
-    assertEquals(success(await harness.outcome(request.key)).isSelfContained, expected, String(fn));
+  for (const fn of passes) {
+    for (const size of [2 ** 17, SIZE]) {
+      const operand = stored(size);
+      const request = { ...requestFor(harness, fn, operand), spares: [] };
+      harness.executor.execute([request]);
+      const { result, isSelfContained } = success(await harness.outcome(request.key));
+      operand.frames[0]?.fill(0);
+      assertEquals([isSelfContained, result.frames.at(-1)?.[0]], [true, 65], `${fn} of ${size} bytes`);
+    }
   }
 });
 
@@ -513,39 +503,6 @@ Deno.test("A large text passes a task without a copy of its bytes", async () => 
   await using harness = await Harness.start({ entry });
   const operand = shareText("a".repeat(SIZE));
   assertEquals(await countCopies(harness)((x: string) => x + "!", operand), 0);
-});
-
-/** Has a task make a text, and overwrites its last byte with "!". So it shows who has decoded it. */
-async function markedText(harness: Harness, letter: string): Promise<Serialized> {
-  const request = harness.request((letter: string) => letter.repeat(2 ** 18), [letter]);
-  harness.executor.execute([request]);
-  const { result } = success(await harness.outcome(request.key));
-  result.frames[0]?.fill("!".charCodeAt(0), -1);
-  return result;
-}
-
-const endOf = (text: string) => text.slice(-2);
-
-Deno.test("The first task that takes a large text of its own thread gets it without decoding", async () => {
-  await using harness = await Harness.start({ nthreads: 1 });
-  const seen = new Set<string>();
-  for (let round = 0; round < 5; round++) { // a collection of garbage may come in between
-    const [a, b] = [await markedText(harness, "a"), await markedText(harness, "b")];
-    const ends = [];
-    for (const text of [b, a, a]) ends.push(await apply(harness, endOf, text));
-    seen.add(ends.join());
-  }
-  assert(seen.has("bb,aa,a!"), [...seen].join(" "));
-});
-
-Deno.test("A thread does not take the text of the thread before it for its own", async () => {
-  await using harness = await Harness.start({ nthreads: 1 });
-  const old = await markedText(harness, "a");
-  const exit = harness.request(() => Deno.exit(1), []);
-  harness.executor.execute([exit]);
-  await harness.outcome(exit.key);
-  await markedText(harness, "b");
-  assertEquals(await apply(harness, endOf, old), "a!");
 });
 
 Deno.test("If memory is scarce, a large operand is freed before the result of its task is serialized", async () => {

@@ -484,8 +484,6 @@ export class ExecutorThread {
       const outcome: ExecutionOutcome = entry.stopReason === "cancelled" // it may have cut itself short
         ? { kind: "withdrawn", key: request.key, runId: request.runId }
         : unpackOutcome(request, row, bytes, zeroTime, this.number);
-      const textId = row[5];
-      if (outcome.kind === "success" && textId !== "") this.#packer.noteText(outcome.result, textId);
       this.#outcomes.push(outcome);
       this.#release(entry);
     }

@@ -1,0 +1,54 @@
+/**
+ * Tells `typeof DEBUG`, for a variable of the program, from `typeof window`, a test for a global. The source
+ * of a function alone can't, so this module looks at the file in which the function stands.
+ *
+ * @module
+ */
+
+import { parse } from "acorn";
+import { globalsTestedIn, type NameUse } from "../../internal/syntax/free_variables.ts";
+import { asNode, nodesIn, type SyntaxNode } from "../../internal/syntax/node.ts";
+import { callingFile, type Occurrence, occurrencesOf } from "./call_sites.ts";
+
+/** Maximum number of verdicts that are remembered. */
+const VERDICTS_MAX = 1000;
+
+/** By calling file and function text. A function in a loop is a new object each time, and a search is slow. */
+const verdicts = new Map<string, NameUse | undefined>();
+
+/**
+ * Returns the first use of `typeof` on one of `names` that refers to a declaration outside of the function.
+ * Its `start` is an offset in `text`. The function is looked for in the calling file and the local modules
+ * that it imports. If it is not found, as in a bundle or without read permission, all names count as globals.
+ */
+export function findTestedVariable(text: string, names: readonly string[]): NameUse | undefined {
+  const file = callingFile();
+  if (file === undefined) return undefined;
+  const key = `${file}\n${text}`;
+  if (!verdicts.has(key)) {
+    if (verdicts.size >= VERDICTS_MAX) verdicts.clear();
+    const [use] = occurrencesOf(text, [file]).flatMap((place) => variablesAt(place, text.length, names));
+    verdicts.set(key, use);
+  }
+  return verdicts.get(key);
+}
+
+function variablesAt({ code, at }: Occurrence, length: number, names: readonly string[]): NameUse[] {
+  const program = parseFile(code);
+  if (program === undefined) return [];
+  const globals = globalsTestedIn(program);
+  return nodesIn(program).flatMap((node) => {
+    const argument = node["operator"] === "typeof" ? asNode(node["argument"]) : undefined;
+    if (argument?.type !== "Identifier" || argument.start < at || argument.end > at + length) return [];
+    const name = String(argument["name"]);
+    return names.includes(name) && !globals.has(argument.start) ? [{ name, start: argument.start - at }] : [];
+  });
+}
+
+function parseFile(code: string): SyntaxNode | undefined {
+  try {
+    return asNode(parse(code, { ecmaVersion: "latest", sourceType: "module" }));
+  } catch { // JSX, or TypeScript on a runtime that has no compiler
+    return undefined;
+  }
+}

@@ -1,0 +1,252 @@
+/**
+ * The allow-list that decides whether a function can get its inputs without a copy.
+ *
+ * A function qualifies if all of its source keeps to these rules. Anything else costs a copy, and no more.
+ *
+ * 1. It is synchronous, uses only the syntax in `SYNTAX`, and names only the globals in `GLOBALS`.
+ * 2. It calls only listed methods, listed functions, and functions that it defines. Its callbacks, too, are
+ *    listed functions or its own. So it can't call a built-in that it has read as a property.
+ * 3. It writes only to its own variables, and to the top level of containers that it creates.
+ * 4. It never gives a property the name of a listed method, so such a name always means the built-in.
+ *
+ * Such a function can change nothing that it is given, and nothing of it remains after the call. The worker
+ * checks that no task has changed or extended the built-ins (`worker/executor/inside/shared_inputs.ts`).
+ *
+ * Only `buffer` shows whether a typed array is in shared memory. So a function gets views of a stored result
+ * only if it can't read that property: it does not name it, and all its computed keys are numeric.
+ *
+ * @module
+ */
+
+import { findDependencies, resolveVariables } from "./free_variables.ts";
+import { asNode, keyOf, nameOf, nodesIn, nodesOf, type SyntaxNode } from "./node.ts";
+import { type Write, writesOf } from "./writes.ts";
+
+const words = (list: string): ReadonlySet<string> => new Set(list.trim().split(/\s+/));
+
+/** Not listed, among others: `this`, classes, `try`, `import()` and tagged templates. */
+const SYNTAX = words(`
+  ArrowFunctionExpression FunctionDeclaration FunctionExpression CallExpression NewExpression
+  Identifier Literal TemplateLiteral TemplateElement ArrayExpression ObjectExpression Property SpreadElement
+  MemberExpression ChainExpression UnaryExpression BinaryExpression LogicalExpression ConditionalExpression
+  SequenceExpression AssignmentExpression UpdateExpression VariableDeclaration VariableDeclarator
+  ArrayPattern ObjectPattern AssignmentPattern RestElement BlockStatement EmptyStatement ExpressionStatement
+  IfStatement SwitchStatement SwitchCase ForStatement ForInStatement ForOfStatement WhileStatement
+  DoWhileStatement LabeledStatement BreakStatement ContinueStatement ReturnStatement ThrowStatement`);
+
+/** Methods that leave their object and their arguments unchanged, in every class that has them. */
+const READING_METHODS = words(`
+  at concat entries flat get has includes indexOf join keys lastIndexOf slice subarray toReversed values
+  every filter find findIndex findLast findLastIndex flatMap forEach map reduce reduceRight some toSorted
+  charAt charCodeAt codePointAt endsWith localeCompare padEnd padStart repeat split startsWith substring
+  toLowerCase toUpperCase trim trimEnd trimStart toFixed toString getTime toISOString`);
+
+/** Methods that change only their object. They are allowed on containers that the function creates. */
+const WRITING_METHODS = words("add fill pop push reverse set sort");
+
+/** Global functions that leave their arguments unchanged. So do all functions of `Math`. */
+const READING_FUNCTIONS = words(`
+  BigInt Boolean Number String isFinite isNaN parseFloat parseInt Array.from Array.isArray Number.isFinite
+  Number.isInteger Number.isNaN Object.entries Object.hasOwn Object.keys Object.values`);
+
+/** The listed methods and functions that call an argument, with the index of that argument. */
+const CALLBACKS: ReadonlyMap<string, number> = new Map([
+  ...Array.from(
+    words(`every filter find findIndex findLast findLastIndex flatMap forEach map reduce reduceRight some
+      sort toSorted`),
+    (name) => [name, 0] as const,
+  ),
+  ["Array.from", 1],
+]);
+
+/** Classes whose `new` never returns an argument, or a view of one. */
+const CONSTRUCTORS = words("Array Date Error Map RangeError Set TypeError");
+
+/** Given a buffer, `new` returns a view of it. So the function may write to it only if it gave a size. */
+const TYPED_ARRAYS = words(`
+  BigInt64Array BigUint64Array Float16Array Float32Array Float64Array Int8Array Int16Array Int32Array
+  Uint8Array Uint8ClampedArray Uint16Array Uint32Array`);
+
+const GLOBALS = words("Infinity Math NaN Object undefined")
+  .union(READING_FUNCTIONS).union(CONSTRUCTORS).union(TYPED_ARRAYS);
+
+/**
+ * Returns what the tasks of a function can share: nothing, decoded inputs, or also the memory of stored
+ * typed arrays. See `Sharing` in `messages/input_use.ts`.
+ */
+export function findSharing(fn: SyntaxNode): "none" | "values" | "memory" {
+  const nodes = nodesIn(fn);
+  if (!nodes.every(isListedSyntax) || !findDependencies(fn).free.every(({ name }) => GLOBALS.has(name))) {
+    return "none";
+  }
+  const writes = nodes.flatMap(writesOf);
+  const rules = new Rules(fn, writes);
+  if (!nodes.every((node) => rules.allows(node)) || !writes.every((write) => rules.allowsWrite(write))) {
+    return "none";
+  }
+  return nodes.some((node) => rules.mayReadBuffer(node)) ? "values" : "memory";
+}
+
+function isListedSyntax(node: SyntaxNode): boolean {
+  return SYNTAX.has(node.type) && node["async"] !== true && node["generator"] !== true &&
+    node["operator"] !== "delete";
+}
+
+/** A test of an expression. It must fail for a missing one, which stands for an unknown value. */
+type Test = (node: SyntaxNode | undefined) => boolean;
+
+/** Rules 2 to 4, for one function. */
+class Rules {
+  /** The variable that each identifier refers to. Globals are absent. */
+  readonly #variables: ReadonlyMap<SyntaxNode | undefined, string>;
+  /** All assignments to each variable. */
+  readonly #writes: ReadonlyMap<string | undefined, readonly Write[]>;
+  /** Variables that only ever hold numeric values. */
+  readonly #numeric = new Set<string | undefined>();
+
+  constructor(fn: SyntaxNode, writes: readonly Write[]) {
+    this.#variables = resolveVariables(fn);
+    const ofVariables = writes.filter(({ target }) => this.#variables.has(target));
+    this.#writes = Map.groupBy(ofVariables, ({ target }) => this.#variables.get(target));
+    // Assume that all are numeric, then drop those with another value until none is left to drop.
+    for (const variable of this.#writes.keys()) this.#numeric.add(variable);
+    for (let size = Infinity; this.#numeric.size < size;) {
+      size = this.#numeric.size;
+      for (const { target, value } of ofVariables) {
+        if (!this.#isNumeric(value)) this.#numeric.delete(this.#variables.get(target));
+      }
+    }
+  }
+
+  /** Checks calls, and the names in object literals. */
+  allows(node: SyntaxNode): boolean {
+    switch (node.type) {
+      case "CallExpression":
+        return this.#allowsCall(asNode(node["callee"]), nodesOf(node["arguments"]));
+      case "NewExpression": {
+        const name = this.#globalName(asNode(node["callee"]));
+        return CONSTRUCTORS.has(name) || TYPED_ARRAYS.has(name);
+      }
+      case "ObjectExpression":
+        return nodesOf(node["properties"]).every((property) =>
+          property.type === "SpreadElement" || this.#allowsName(property, asNode(property["value"]))
+        );
+      default:
+        return true;
+    }
+  }
+
+  /** Checks an assignment. */
+  allowsWrite({ target, value }: Write): boolean {
+    if (target.type !== "MemberExpression") return this.#variables.has(target);
+    return this.#isOwnContainer(asNode(target["object"])) && this.#allowsName(target, value);
+  }
+
+  /** Whether a node may read a property called `buffer`. */
+  mayReadBuffer(node: SyntaxNode): boolean {
+    if (node.type !== "MemberExpression" && node.type !== "Property") return false;
+    return node["computed"] === true ? !this.#hasNumericKey(node) : keyOf(node) === "buffer";
+  }
+
+  #allowsCall(callee: SyntaxNode | undefined, args: readonly SyntaxNode[]): boolean {
+    if (this.#isListedFunction(callee)) return this.#allowsCallback(this.#globalName(callee), args);
+    if (callee?.type !== "MemberExpression") return this.#isOwnFunction(callee);
+    const method = nameOf(callee);
+    const isListed = READING_METHODS.has(method) ||
+      (WRITING_METHODS.has(method) && this.#isOwnContainer(asNode(callee["object"])));
+    return isListed && this.#allowsCallback(method, args);
+  }
+
+  #allowsCallback(callee: string, args: readonly SyntaxNode[]): boolean {
+    const index = CALLBACKS.get(callee);
+    if (index === undefined) return true;
+    if (args.some(({ type }) => type === "SpreadElement")) return false;
+    const callback = args[index];
+    // A callback with a callback of its own would get an element for that.
+    const isListed = this.#isListedFunction(callback) && !CALLBACKS.has(this.#globalName(callback));
+    return callback === undefined || isListed || this.#isOwnFunction(callback);
+  }
+
+  /** Whether the function may define this property. `#isSize` relies on `length` being a size. */
+  #allowsName(property: SyntaxNode, value: SyntaxNode | undefined): boolean {
+    if (property["computed"] === true) return this.#hasNumericKey(property);
+    const name = keyOf(property);
+    return name === "length" ? this.#isSize(value) : !READING_METHODS.has(name) && !WRITING_METHODS.has(name);
+  }
+
+  #isListedFunction(node: SyntaxNode | undefined): boolean {
+    return READING_FUNCTIONS.has(this.#globalName(node)) || this.#isOfMath(node);
+  }
+
+  #isOfMath(node: SyntaxNode | undefined): boolean {
+    const [owner, name = ""] = this.#globalName(node).split(".");
+    return owner === "Math" && Object.hasOwn(Math, name);
+  }
+
+  #isOwnFunction(node: SyntaxNode | undefined): boolean {
+    return this.#always(node, (value) => value?.type.includes("Function") === true);
+  }
+
+  #isOwnContainer(node: SyntaxNode | undefined): boolean {
+    return this.#always(node, (value) => this.#createsContainer(value));
+  }
+
+  #createsContainer(node: SyntaxNode | undefined): boolean {
+    if (node?.type !== "NewExpression") {
+      return node?.type === "ArrayExpression" || node?.type === "ObjectExpression";
+    }
+    const name = this.#globalName(asNode(node["callee"]));
+    return CONSTRUCTORS.has(name) || this.#isSize(nodesOf(node["arguments"])[0]);
+  }
+
+  #isSize(node: SyntaxNode | undefined): boolean {
+    return this.#always(
+      node,
+      (value) => this.#isNumeric(value) || (value?.type === "MemberExpression" && nameOf(value) === "length"),
+    );
+  }
+
+  #hasNumericKey(property: SyntaxNode): boolean {
+    return this.#isNumeric(asNode(property["property"] ?? property["key"]));
+  }
+
+  /**
+   * Whether an expression is the result of arithmetic or of a comparison. As `+` also joins strings, it may
+   * be a string that contains such a result. No name in this module's lists does, nor does `buffer`.
+   */
+  #isNumeric(node: SyntaxNode | undefined): boolean {
+    switch (node?.type) {
+      case "Literal":
+        return typeof node["value"] === "number";
+      case "Identifier":
+        return this.#numeric.has(this.#variables.get(node));
+      case "CallExpression":
+        return this.#isOfMath(asNode(node["callee"]));
+      case "UpdateExpression":
+        return true;
+      case "UnaryExpression":
+        return ["+", "-", "~"].includes(String(node["operator"]));
+      case "BinaryExpression":
+      case "AssignmentExpression":
+        if (["=", "&&=", "||=", "??="].includes(String(node["operator"]))) return false;
+        return !["+", "+="].includes(String(node["operator"])) ||
+          this.#isNumeric(asNode(node["left"])) || this.#isNumeric(asNode(node["right"]));
+      default:
+        return false;
+    }
+  }
+
+  /** Applies a test to an expression or, if that is a variable, to all values that it is ever given. */
+  #always(node: SyntaxNode | undefined, test: Test): boolean {
+    const writes = this.#writes.get(this.#variables.get(node));
+    return writes === undefined ? test(node) : writes.every(({ value }) => test(value));
+  }
+
+  /** Returns the name of a global or of its property, such as `"Math.max"`; else an empty string. */
+  #globalName(node: SyntaxNode | undefined): string {
+    const member = node?.type === "MemberExpression" ? node : undefined;
+    const root = member === undefined ? node : asNode(member["object"]);
+    if (root?.type !== "Identifier" || this.#variables.has(root)) return "";
+    return member === undefined ? String(root["name"]) : `${root["name"]}.${nameOf(member)}`;
+  }
+}

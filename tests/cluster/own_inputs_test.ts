@@ -1,0 +1,109 @@
+/** Ways in which a task could differ from a local call, beside those that `same_results_test.ts` generates. */
+
+import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
+import { delayed, FunctionSourceError, remoteModule } from "../../mod.ts";
+import { startCluster } from "../../testing/clusters/cluster.ts";
+
+Deno.test("Two Futures with one key are two values in a task, and one Future is one value", async (t) => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  const count = (line: string) => ({ words: line.split(" ").length });
+  const merge = (parts: { words: number }[]) =>
+    parts.reduce((sum, part) => (sum.words += part.words, sum)).words;
+
+  await t.step("in a list of any length, and in a graph", async () => {
+    for (const length of [3, 500]) {
+      const lines = Array.from({ length }, () => "a b");
+      assertEquals(await client.submit(merge, client.map(count, lines)).result(), 2 * length);
+      assertEquals(await delayed(merge)(lines.map((line) => delayed(count)(line))).compute(), 2 * length);
+    }
+  });
+
+  await t.step("so f(a, a) and f(a, b) are different tasks", async () => {
+    const [a, b] = [client.submit(count, "a"), client.submit(count, "a")];
+    const isSame = (x: unknown, { y }: { y: unknown }) => x === y;
+    const [same, different] = [client.submit(isSame, a, { y: a }), client.submit(isSame, a, { y: b })];
+    assertEquals(a.key, b.key);
+    assertNotEquals(same.key, different.key);
+    assertEquals(await client.gather([same, different]), [true, false]);
+  });
+});
+
+Deno.test("What a library adds to a built-in can't change a stored result", async (t) => {
+  const additions = {
+    "a method": ["Float64Array.prototype.scale = double", "(x) => x.scale()"],
+    "a method with a listed name": ["Float64Array.prototype.trim = double", "(x) => x.trim()"],
+    "a getter": ["Object.defineProperty(Float64Array.prototype, 'twice', { get: double })", "(x) => x.twice"],
+  };
+  for (const [name, [addition, use]] of Object.entries(additions)) {
+    await t.step(name, async () => {
+      await using cluster = await startCluster({ nWorkers: 1 });
+      const client = cluster.client.with({ pure: false });
+      await client.submit((0, eval)(`() => { function double() { return this[0] *= 2 } ${addition} }`))
+        .result();
+      const ones = await cluster.client.scatter(new Float64Array(100_000).fill(1));
+      const seen = [];
+      for (let i = 0; i < 3; i++) seen.push(await client.submit((0, eval)(use as string), ones).result());
+      assertEquals([...seen, (await ones.result())[0]], [2, 2, 2, 1]);
+    });
+  }
+});
+
+Deno.test("An array that a task has left in its thread never shows the data of a later task", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const client = cluster.client.with({ pure: false });
+  const counts = (word: string) => {
+    const byWord: Record<string, { counts?: Float64Array }> = {};
+    const entry = byWord[word] ??= {}; // for "constructor", that is `Object`
+    return entry.counts ??= new Float64Array(100_000).fill(1);
+  };
+  await client.submit(counts, "constructor").result();
+  await client.submit(() => new Float64Array(100_000).fill(42)).result();
+  assertEquals((await client.submit(counts, "constructor").result())[0], 1);
+});
+
+Deno.test("A fused step can't change a value that the step before it keeps", async () => {
+  await using _cluster = await startCluster({ nWorkers: 1 });
+  const url = "data:text/javascript,const list = []; export const cached = () => list";
+  const cached = delayed(remoteModule<{ cached(): number[] }>(url).cached, { pure: false });
+  const pass = delayed((list: number[]) => list);
+  const grow = delayed((list: number[]) => list.push(0));
+  for (let i = 0; i < 2; i++) assertEquals(await grow(pass(cached())).compute({ fuse: true }), 1);
+});
+
+Deno.test("A fused step gets a value that can't be serialized as it is, at any size", async () => {
+  await using _cluster = await startCluster({ nWorkers: 1 });
+  const make = delayed((length: number) => ({ x: new Float64Array(length), norm: () => length }));
+  const use = delayed((given: { norm: () => number }) => given.norm());
+  for (const length of [10, 100_000]) assertEquals(await use(make(length)).compute({ fuse: true }), length);
+});
+
+const AT_TOP_LEVEL = true;
+
+Deno.test("A function that a worker would understand differently is refused", async (t) => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  const refusedName = (fn: () => unknown) =>
+    assertThrows(() => client.submit(fn), FunctionSourceError).variable;
+
+  await t.step("for typeof on a name that its file declares around it", () => {
+    const DEBUG = AT_TOP_LEVEL;
+    assertEquals(refusedName(() => typeof DEBUG), "DEBUG");
+    assertEquals(refusedName(() => typeof AT_TOP_LEVEL), "AT_TOP_LEVEL");
+    assertEquals(refusedName(() => typeof startCluster), "startCluster");
+  });
+
+  await t.step("but not for a test of a global, even if another scope declares that name", async () => {
+    const widthOf = (document: number[]) => document.length;
+    // @ts-expect-error: Deno has no such global
+    const test = () => [typeof document, typeof Deno];
+    assertEquals([await client.submit(test).result(), widthOf([])], [["undefined", "object"], 0]);
+  });
+
+  await t.step("for an assignment to its own name, but not to an inner variable of that name", async () => {
+    const lazy = (0, eval)("(function square() { [square] = [() => 9]; return square() })");
+    assertEquals(refusedName(lazy), "square");
+    const shadowed = (0, eval)("(function square(n) { let square; square = n * n; return square })");
+    assertEquals(await client.submit(shadowed, 3).result(), 9);
+  });
+});

@@ -1,0 +1,155 @@
+/**
+ * A task returns what a local call on copies of its inputs returns, and changes no stored result.
+ *
+ * Functions are put together from parts: how they reach an input, what they do with it, and what they
+ * return. Their inputs have sizes on both sides of each threshold at which a worker treats values
+ * differently. `SAME_RESULTS_SEED` and `SAME_RESULTS_RUNS` choose other or more scenarios.
+ */
+
+import { Buffer } from "node:buffer";
+import { isDeepStrictEqual } from "node:util";
+import { assertEquals } from "@std/assert";
+import fc from "fast-check";
+import { type Client, type Delayed, delayed, type Future, LocalCluster, readOnly } from "../../mod.ts";
+
+const SEED = Number(Deno.env.get("SAME_RESULTS_SEED") ?? 1);
+const RUNS = Number(Deno.env.get("SAME_RESULTS_RUNS") ?? 250);
+
+/** Carried with a task; inline; cached; a buffer of its own; recycled; a large string. */
+const THRESHOLDS = [256, 1024, 4096, 64 * 1024, 128 * 1024, 256 * 1024];
+
+/** Statements on `p` and `q`, the data in the two inputs. `h` is a small Buffer, and `key` is "buffer". */
+const ON_LISTS = [
+  "",
+  "p[0] += 1",
+  "q[0] += p[0]",
+  "p.reverse()",
+  "p.fill(7)",
+  "p.forEach((x, i, all) => all[0] = i)",
+];
+const ON_ARRAYS = [
+  ...ON_LISTS,
+  "h.copy(p)",
+  "p.subarray(0, 2).set([5, 6])",
+  "p.slice().fill(4)",
+  "new Uint8Array(p[key]).fill(9)",
+  "[3].forEach(p.fill, p)",
+  "const own = new Uint8Array(p.length); own[0] = p[0] + 1; p = own",
+  "p = [p[key] instanceof ArrayBuffer, p[key].byteLength, Object.getPrototypeOf(p) === p.constructor.prototype]",
+];
+
+/** For each kind of data: the source of a function that makes about `n` bytes of it, and what can be done. */
+const KINDS = [
+  { make: "(n) => new Uint8Array(n).map((_, i) => i + 1)", actions: ON_ARRAYS },
+  { make: "(n) => new Float64Array(n / 8).map((_, i) => i + 1)", actions: ON_ARRAYS },
+  { make: "(n) => Buffer.alloc(n, 'abc')", actions: [...ON_LISTS, "p.swap16()", "p.slice(0, 1).fill(4)"] },
+  {
+    make: "(n) => new Uint8Array(n).fill(1).buffer",
+    actions: ["p = new Uint8Array(p)", "const v = new Uint8Array(p); v[0] += 1; p = v"],
+  },
+  {
+    make: "(n) => Array.from({ length: n / 8 }, (_, i) => i + 0.5)",
+    actions: [...ON_LISTS, "p.push(...q.slice(0, 2))"],
+  },
+  {
+    make: "(n) => Array.from({ length: n / 16 }, (_, id) => ({ id, name: 'n' + id }))",
+    actions: [
+      "",
+      "p[0].id++",
+      "for (const row of p) row.id += q[1].id",
+      "Object.assign(p[0], q[1])",
+      "p.pop()",
+    ],
+  },
+  { make: "(n) => 'ab'.repeat(n / 2)", actions: ["", "p += q[0]"] },
+];
+
+/** How the data is wrapped, and how a function gets it out again. `$` stands for the value. */
+const CONTAINERS = [["$", "$"], ["({ x: $ })", "$.x"], ["[$]", "$[0]"], [
+  "new Map([[1, $]])",
+  "$.get(1)",
+]] as const;
+const RETURNS = ["[p[0], q[0], p.length]", "p", "[p, a === b]"];
+/** Steps after the first. The marked ones only read. */
+const LATER_STEPS = [
+  { source: "(r) => r", isMarked: false },
+  { source: "(r) => r", isMarked: true },
+  { source: "(r) => [r[0], r.length]", isMarked: true },
+  { source: "(r) => { if (typeof r[0] === 'number') r[0] += 1; return r }", isMarked: false },
+];
+
+const scenarios = fc.constantFrom(...KINDS).chain(({ make, actions }) =>
+  fc.record({
+    make: fc.constant(make),
+    action: fc.constantFrom(...actions),
+    nbytes: fc.tuple(fc.constantFrom(...THRESHOLDS), fc.constantFrom(-64, 0, 64)).map(([at, by]) => at + by),
+    container: fc.constantFrom(...CONTAINERS),
+    returns: fc.constantFrom(...RETURNS),
+    later: fc.array(fc.constantFrom(...LATER_STEPS), { maxLength: 2 }),
+    fuse: fc.boolean(),
+    isScattered: fc.boolean(),
+    isOneFuture: fc.boolean(),
+    hasWrongMark: fc.boolean(),
+  })
+);
+type Scenario = typeof scenarios extends fc.Arbitrary<infer T> ? T : never;
+
+const compile = (source: string): (...args: unknown[]) => unknown => (0, eval)(`"use strict"; (${source})`);
+
+/** Returns what went wrong in a scenario. */
+async function faultsOf(client: Client, scenario: Scenario): Promise<string[]> {
+  const [wrap, unwrap] = scenario.container;
+  const make = compile(`() => ${wrap.replace("$", `(${scenario.make})(${scenario.nbytes})`)}`);
+  const first = compile(`(a, b, h, key) => {
+    let p = ${unwrap.replace("$", "a")}, q = ${unwrap.replace("$", "b")};
+    ${scenario.action};
+    return ${scenario.returns};
+  }`);
+  const later = scenario.later.map(({ source, isMarked }) =>
+    isMarked ? readOnly(compile(source)) : compile(source)
+  );
+  const others = () => [Buffer.from("P"), "buffer"];
+
+  const local = make();
+  const expected = later.reduce(
+    (result, step) => step(result),
+    first(local, scenario.isOneFuture ? local : make(), ...others()),
+  );
+
+  const store = async () =>
+    (scenario.isScattered ? await client.scatter(make()) : client.submit(make)) as Future<unknown>;
+  using a = await store();
+  using equal = await store(); // has the same key
+  const impure = client.with({ pure: false });
+  const faults: string[] = [];
+  for (let round = 0; round < 3; round++) { // a thread shares an input from its second use on
+    if (scenario.hasWrongMark) await impure.submit(readOnly(first), a, a, ...others()).result();
+    const task = later.reduce<Delayed<unknown>>(
+      (input, step) => delayed(step)(input),
+      delayed(first)(a, scenario.isOneFuture ? a : equal, ...others()),
+    );
+    using future = impure.compute(task, { fuse: scenario.fuse });
+    if (!isDeepStrictEqual(await future.result().catch(String), expected)) faults.push(`result ${round}`);
+  }
+  using stored = impure.submit((value: unknown) => ({ value, at: Date.now() }), a); // not the client's own copy
+  if (!isDeepStrictEqual((await stored.result()).value, make())) faults.push("stored value");
+  return faults;
+}
+
+for (const executor of ["threads", "processes"] as const) {
+  Deno.test(`Tasks in ${executor} compute what local calls compute (seed ${SEED})`, async () => {
+    await using cluster = await LocalCluster.start({
+      nWorkers: 1,
+      threadsPerWorker: 1,
+      executor,
+      silenceLogs: "error",
+    });
+    await using client = await cluster.connectClient();
+    const failures: string[] = [];
+    for (const scenario of fc.sample(scenarios, { seed: SEED, numRuns: RUNS })) {
+      const faults = await faultsOf(client, scenario);
+      if (faults.length > 0) failures.push(`Wrong ${faults.join(", ")}: ${JSON.stringify(scenario)}`);
+    }
+    assertEquals(failures, []);
+  });
+}
