@@ -50,8 +50,8 @@ export interface DeprecatedFields {
 }
 
 /**
- * {@linkcode CamelCased}, with the {@linkcode DeprecatedFields} as aliases. The aliases are not enumerable, so
- * JSON, `console.log` and copies have each field once, in camelCase.
+ * {@linkcode CamelCased}, with the {@linkcode DeprecatedFields} as aliases. The aliases are not enumerable,
+ * so JSON, `console.log` and copies have each field once, in camelCase.
  */
 export type WithDeprecatedFields<T> = T extends string | number | boolean | null | undefined ? T
   : T extends readonly (infer Item)[] ? readonly WithDeprecatedFields<Item>[]

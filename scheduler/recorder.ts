@@ -7,6 +7,7 @@
 import { createHash } from "node:crypto";
 import { getLogger } from "../config/logging.ts";
 import { messageOf } from "../internal/errors.ts";
+import { VERSION } from "../internal/versions.ts";
 import { encodeEntry, JOURNAL_VERSION, type JournalEntry, type RecordedOptions } from "./state/journal.ts";
 import type { SchedulerSnapshot } from "./state/snapshot.ts";
 import type { SchedulerStimulus } from "./state/stimulus.ts";
@@ -45,7 +46,7 @@ export class Recorder {
 
   /** @param write Called with each line, without a line break; for the first time with the first stimulus. */
   constructor(options: RecordedOptions, write: (line: string) => void) {
-    this.#head = { journal: JOURNAL_VERSION, options };
+    this.#head = { journal: JOURNAL_VERSION, version: VERSION, options };
     this.#write = write;
   }
 

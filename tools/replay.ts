@@ -4,6 +4,7 @@
  * @module
  */
 
+import { VERSION } from "../internal/versions.ts";
 import { replay, ReplayError } from "./replay/replay.ts";
 import { say } from "./run.ts";
 
@@ -27,10 +28,17 @@ async function main(args: readonly string[]): Promise<number> {
     return 2;
   }
   try {
-    const { stimuli, digests, transitions } = await replay({
+    const { stimuli, digests, transitions, otherVersion } = await replay({
       [Symbol.asyncIterator]: () => linesOf(path),
     });
-    say(`${stimuli} stimuli, ${transitions} transitions, ${digests} digests equal: every invariant held`);
+    if (otherVersion === undefined) {
+      say(`${stimuli} stimuli, ${transitions} transitions, ${digests} digests equal: every invariant held`);
+    } else {
+      say(`Read ${stimuli} stimuli and replayed none: ${otherVersion} wrote them, and this is ${VERSION}.`);
+      say(
+        "Only the version that wrote a recording can repeat its decisions. Run replay in a checkout of it.",
+      );
+    }
     return 0;
   } catch (error) {
     if (!(error instanceof ReplayError) && !(error instanceof Deno.errors.NotFound)) throw error;

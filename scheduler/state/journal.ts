@@ -20,8 +20,8 @@ export type RecordedOptions = Omit<SchedulerStateOptions, "encodeError">;
 
 /** Content of a line. */
 export type JournalEntry =
-  /** First line. */
-  | { readonly journal: number; readonly options: RecordedOptions }
+  /** First line. `version` is that of the package that wrote it; absent before 0.2.0. */
+  | { readonly journal: number; readonly version?: string; readonly options: RecordedOptions }
   /** Stimuli that were handled together, and the time in seconds since the epoch. */
   | { readonly now: number; readonly stimuli: readonly SchedulerStimulus[] }
   /** Hash of the machine's snapshot after the stimuli of the lines before. */

@@ -2,8 +2,8 @@
  * Finds the public names that one version of a package has and a later version lacks.
  *
  * The TypeScript compiler resolves both versions, so it makes no difference which file declares a name, or
- * whether a member is inherited or comes from a mapped type. The comparison covers exports, members, fields of
- * parameters and results at any depth, and string literals. It does not check that types are assignable.
+ * whether a member is inherited or comes from a mapped type. The comparison covers exports, members, nested
+ * fields of parameters and results, and string literals. It does not check that types are assignable.
  *
  * @module
  */
@@ -23,7 +23,7 @@ interface Place {
   readonly depth: number;
 }
 
-/** Generic types can expand without end. The deepest real field is 6 steps from its export. */
+/** The most steps that are followed from an export, because generic types can expand without end. */
 const MAX_DEPTH = 8;
 
 /**
@@ -96,7 +96,7 @@ class Comparison {
     const source = this.#program.getSourceFile(file);
     const module = source && checker.getSymbolAtLocation(source);
     if (module === undefined) throw new Error(`Cannot read the exports of ${file}: it is not a module`);
-    // The type of the module has only the exports that exist at run time, so it omits `export type { Class }`.
+    // The module's type has only the exports that exist at run time, so it omits `export type { Class }`.
     const values = checker.getTypeOfSymbol(module);
     return new Map(
       checker.getExportsOfModule(module).map((exported) => {
@@ -116,7 +116,7 @@ class Comparison {
     if (depth > MAX_DEPTH || this.#visited.has(key)) return;
     this.#visited.add(key);
 
-    /** Queues the types that `select` finds in both versions, or reports that only the earlier one has any. */
+    /** Queues the types that `select` finds, or reports that only the earlier version has any. */
     const descend = (step: string, select: (type: ts.Type) => readonly ts.Type[]): void => {
       const [was, is] = [before, after].map((types) => types.filter(isObject).flatMap(select));
       if (was === undefined || was.length === 0) return;
@@ -180,7 +180,7 @@ class Comparison {
     return isReference(type) ? checker.getTypeArguments(type) : [];
   }
 
-  /** Whether the package declares a symbol. A member that a mapped type has renamed may have no declaration. */
+  /** Whether a symbol is not built in. A member that a mapped type has renamed has no declaration. */
   #isOurs({ declarations = [] }: ts.Symbol): boolean {
     return !declarations.some((node) => this.#program.isSourceFileDefaultLibrary(node.getSourceFile()));
   }

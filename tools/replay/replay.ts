@@ -4,6 +4,7 @@
  * @module
  */
 
+import { VERSION } from "../../internal/versions.ts";
 import { encodeError } from "../../protocol/remote_error.ts";
 import { DIGEST_EVERY, digestOf } from "../../scheduler/recorder.ts";
 import { decodeEntry } from "../../scheduler/state/journal.ts";
@@ -19,6 +20,8 @@ export interface ReplayReport {
   readonly digests: number;
   /** Number of transitions. */
   readonly transitions: number;
+  /** The version that wrote the recording, if it is not this one. The stimuli were then only read. */
+  readonly otherVersion: string | undefined;
 }
 
 /** A recorded run that can't be replayed: the place and the reason. */
@@ -50,6 +53,9 @@ type MakeState = (options: SchedulerStateOptions) => SchedulerState;
  * it checks the whole state, which takes time in proportion to the number of tasks. If that fails, the
  * journal is replayed again, and the whole state is checked after each of the last stimuli.
  *
+ * A journal of another version is read to its end, but not replayed: its stimuli are the answers of workers
+ * to decisions that this version may not make.
+ *
  * @param lines The journal. Iterated over twice if a check fails.
  * @param makeState Creates the machine. Default: the machine of a scheduler.
  * @throws {ReplayError} If a line can't be read, an invariant broke, or the state differs from the recorded
@@ -80,6 +86,7 @@ class Run {
   readonly #makeState: MakeState;
   readonly #closelyFrom: number;
   #state: SchedulerState | undefined;
+  #otherVersion: string | undefined;
   #stimuli = 0;
   #digests = 0;
   #line = 0;
@@ -104,7 +111,12 @@ class Run {
     if (text === "") return;
     const entry = decodeEntry(text);
     if ("journal" in entry) {
-      this.#state = this.#makeState({ ...entry.options, validate: true });
+      if (entry.version === VERSION) this.#state = this.#makeState({ ...entry.options, validate: true });
+      else this.#otherVersion = entry.version ?? "a version before 0.2.0";
+      return;
+    }
+    if (this.#otherVersion !== undefined) {
+      if ("stimuli" in entry) this.#stimuli += entry.stimuli.length;
       return;
     }
     if (this.#state === undefined) throw new SyntaxError("The first line of a journal is missing");
@@ -123,12 +135,13 @@ class Run {
   }
 
   end(): ReplayReport {
-    if (this.#state === undefined) throw new SyntaxError("It is empty");
-    this.#state.validateState();
+    if (this.#state === undefined && this.#otherVersion === undefined) throw new SyntaxError("It is empty");
+    this.#state?.validateState();
     return {
       stimuli: this.#stimuli,
       digests: this.#digests,
-      transitions: this.#state.transitionCount,
+      transitions: this.#state?.transitionCount ?? 0,
+      otherVersion: this.#otherVersion,
     };
   }
 }

@@ -261,6 +261,14 @@ Deno.test("Recorder takes digests more seldom among many tasks", () => {
   assertEquals(digests, 10);
 });
 
+Deno.test("replay only reads a recording of another version, and still finds a damaged line", async () => {
+  const { lines } = recordedRun(1);
+  const other = lines.with(0, lines[0]?.replace(/"version":"[^"]+"/, '"version":"9.0.0"') ?? "");
+  const { stimuli } = await replay(lines);
+  assertEquals(await replay(other), { stimuli, digests: 0, transitions: 0, otherVersion: "9.0.0" });
+  await assertRejects(() => replay([...other, "nonsense"]), ReplayError, `line ${lines.length + 1}`);
+});
+
 Deno.test("replay refuses what is no journal, with the line", async () => {
   const [first = ""] = recordedRun(1).lines;
   for (
