@@ -1,5 +1,5 @@
 /**
- * A user's program that works with any version of the package. It runs one scenario against a cluster that has
+ * A user's program that works with any version of the package. It runs one scenario against a cluster with
  * the workers "old" and "new", and prints "ok" if all results are right.
  *
  * Arguments: the path of the package's main module, the scheduler's address, the folder of certificates, and
@@ -36,6 +36,7 @@ const LARGE: Readonly<Record<string, () => unknown>> = {
   "bytes": () => Uint8Array.from({ length: 3_000_000 }, (_, i) => 1 + i % 251),
   "numbers": () => Array.from({ length: 100_000 }, (_, i) => i * 1.5),
   "string": () => Array.from({ length: 200_000 }, (_, i) => `é${i}`).join(),
+  "repeated strings": () => Array.from({ length: 300 }, (_, i) => ({ text: `${i % 3} long `.repeat(1000) })),
   "lines": () => Array.from({ length: 30_000 }, (_, i) => `line ${i} of a log`),
   "rows": () => Array.from({ length: 20_000 }, (_, i) => ({ id: i, name: `row ${i % 97}`, at: new Date(i) })),
   "map": () => new Map(Array.from({ length: 10_000 }, (_, i) => [`key ${i}`, new Set([BigInt(i)])])),
@@ -135,6 +136,25 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     }
   },
 
+  async "repeated long arguments"(client) {
+    const text = range(5000).join();
+    for (const worker of WORKERS) {
+      const tasks = on(client, worker).map(
+        (i: number, s: string) => s.slice(i),
+        range(20),
+        Array(20).fill(text),
+      );
+      assertSame(await client.gather(tasks), range(20).map((i) => text.slice(i)), `on the ${worker} worker`);
+    }
+  },
+
+  async "fused chain"(client, { delayed }) {
+    const increment = delayed((x: number) => x + 1);
+    for (const worker of WORKERS) {
+      assert.equal(await on(client, worker).compute(increment(increment(increment(0)))).result(), 3);
+    }
+  },
+
   async "changed inputs"(client) {
     // A client may tell workers which inputs a function only reads; no worker may be misled by that.
     for (const worker of WORKERS) {
@@ -152,8 +172,10 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   },
 
   async "versions"(client) {
-    const { workers } = await client.getVersions();
-    assert.equal(Object.keys(workers).length, WORKERS.length);
+    // Different versions of the package cause a warning at most.
+    const { workers } = await client.getVersions({ check: true });
+    const versions = new Set(Object.values(workers).map(({ packages }) => packages["@dask/distributed"]));
+    assert.equal(versions.size, WORKERS.length);
   },
 };
 
