@@ -7,7 +7,6 @@ import gc
 import operator
 import tracemalloc
 
-import distributed
 from dask._task_spec import Task
 from distributed.collections import HeapSet
 from distributed.scheduler import ClientState, SchedulerState
