@@ -18,7 +18,7 @@ import { root } from "./package.ts";
 import { toolFlags } from "./flags.ts";
 import { run, say } from "./run.ts";
 import { wrapped } from "./wrapped.ts";
-import { judge, type Result, type Results, runWithRetries } from "./conformance_results.ts";
+import { judge, type Result, type Results, RETRY_BUDGET, runWithRetries } from "./conformance_results.ts";
 import { download } from "./download.ts";
 import { closingLine, type Counts, none } from "./summary.ts";
 
@@ -188,6 +188,13 @@ function report(results: readonly Result[], { name }: Suite, known: ReadonlyMap<
         "unchanged; the scheduler is ours, in a process of its own. A test counts if it speaks to its scheduler " +
         "over the address alone, and passes on Python's own scheduler in a process of its own " +
         "(`tests/conformance/scheduler_plugin.py`).",
+    ),
+    "",
+    wrapped(
+      "CI runs the older and smaller set of these tests that Debian packages (`tests/conformance/debian.txt`). " +
+        "A run fails if that download or its checksum fails, if a test fails that " +
+        `\`tests/conformance/failures.tsv\` does not list, or if it needs more than ${RETRY_BUDGET} retries in ` +
+        "total. It reports a listed test that passes.",
     ),
     "",
     `Tests: ${name}. Passed: ${results.filter(isPassed).length} of ${results.length}.`,

@@ -17,3 +17,29 @@ export async function installPackage(name: string): Promise<void> {
   }
   say(`${name} could not be installed`);
 }
+
+/**
+ * Copies `/usr/bin/PROGRAM` into `folder` from the first of `packages` that can be downloaded, without
+ * installing the package. If there is none, it prints a message and does nothing else.
+ */
+export async function extractProgram(
+  program: string,
+  packages: readonly string[],
+  folder: string,
+): Promise<void> {
+  const script = `cd "$1" && apt-get download "$2" && dpkg-deb --extract "$2"_*.deb . &&
+    mkdir -p "$4" && cp "usr/bin/$3" "$4/"`;
+  const work = await Deno.makeTempDir({ prefix: "dask-package-" });
+  try {
+    for (const needsUpdate of [false, true]) {
+      if (needsUpdate) await run(["apt-get", "update"], { quiet: true, limit: 5 }).catch(() => {});
+      for (const name of packages) {
+        const command = ["bash", "-c", script, "extract", work, name, program, folder] as const;
+        if ((await run(command, { quiet: true, limit: 5 })).code === 0) return;
+      }
+    }
+    say(`${program} could not be downloaded`);
+  } finally {
+    await Deno.remove(work, { recursive: true });
+  }
+}

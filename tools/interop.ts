@@ -26,14 +26,16 @@ compileall.compile_dir(sysconfig.get_path("purelib"), quiet=2, workers=0, rx=re.
 
 /**
  * Returns the `python` of an environment with the packages of a file in `tests/interop/`; creates it if
- * necessary.
+ * necessary. The `.lock` file of the same name pins their versions.
  */
 export async function pythonWithDask(file = "requirements.txt"): Promise<string> {
   const requirements = new URL(file, folder);
+  const pinned = new URL(file.replace(/\.txt$/, ".lock"), folder);
   const base = Deno.env.get("DASK_PYTHON_BASE") ?? "python3";
   const version = await run([base, "--version"], { quiet: true });
-  if (version.code !== 0) throw new Error(`"${base}" can't be run, and the tests need Python 3.10 or later`);
-  const home = `${cacheFolder()}/dask-distributed/interop-${await digest(requirements, version.output)}`;
+  if (version.code !== 0) throw new Error(`"${base}" can't be run, and the tests need Python 3.11 or later`);
+  const id = await digest(requirements, await Deno.readTextFile(pinned) + version.output);
+  const home = `${cacheFolder()}/dask-distributed/interop-${id}`;
   const python = Deno.build.os === "windows" ? `${home}/Scripts/python.exe` : `${home}/bin/python`;
   // Another process may be creating the same environment, and `venv --clear` would delete its files.
   await Deno.mkdir(dirname(home), { recursive: true });
@@ -44,7 +46,7 @@ export async function pythonWithDask(file = "requirements.txt"): Promise<string>
   say(`making ${home}`);
   await must([base, "-m", "venv", "--clear", home]);
   const install = ["install", "--quiet", "--no-compile", "--requirement", fileURLToPath(requirements)];
-  await must([python, "-m", "pip", ...install]);
+  await must([python, "-m", "pip", ...install, "--constraint", fileURLToPath(pinned)]);
   await must([python, "-c", COMPILE]);
   return python;
 }

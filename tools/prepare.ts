@@ -1,19 +1,32 @@
 /**
- * Gets what some tests need besides Deno: an SSH server, Python with Dask, and Chromium. Without the server,
- * tests of clusters by SSH are skipped. Others get the rest themselves if it is not there, but then nothing
- * else goes on meanwhile.
+ * Installs what the tests of `.ci/run` need besides Deno, so that none of them is skipped: Python with Dask,
+ * and programs from the system's package manager. Those have the versions of the system's release, because
+ * its archive keeps no others. `promtool` goes into `dask-distributed/bin` in the user's cache.
  *
  * @module
  */
 
 import { SSHD } from "../testing/ssh_server.ts";
 import { findChromium } from "./chromium.ts";
-import { installPackage } from "./debian.ts";
-import { pythonWithDask } from "./interop.ts";
+import { extractProgram, installPackage } from "./debian.ts";
+import { cacheFolder, pythonWithDask } from "./interop.ts";
+import { run, say } from "./run.ts";
+import { closingLine, none } from "./summary.ts";
 
-if (import.meta.main) {
-  if (SSHD === undefined) await installPackage("openssh-server");
-  await pythonWithDask();
-  await pythonWithDask("requirements-oldest.txt");
-  await findChromium();
+function works(...command: [string, ...string[]]): Promise<boolean> {
+  return run(command, { quiet: true }).then(({ code }) => code === 0, () => false);
 }
+
+/** Does not fail: a test that lacks its program is skipped, and `.ci/run` then fails and names it. */
+async function systemPrograms(): Promise<void> {
+  if (SSHD === undefined) await installPackage("openssh-server");
+  if (!await works("ip", "-V")) await installPackage("iproute2");
+  await findChromium();
+  const bin = `${cacheFolder()}/dask-distributed/bin`;
+  if (await works("promtool", "--version") || await works(`${bin}/promtool`, "--version")) return;
+  // Older releases have it only in the package of the server, which would start a service.
+  await extractProgram("promtool", ["promtool", "prometheus"], bin);
+}
+
+await Promise.all([systemPrograms(), pythonWithDask(), pythonWithDask("requirements-oldest.txt")]);
+say(closingLine({ ...none, passed: 1 }));

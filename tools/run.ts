@@ -1,5 +1,5 @@
 /**
- * Runs commands for the tools. Output is printed at once, and kept.
+ * Runs commands for the tools. Output is printed line by line, and kept.
  *
  * @module
  */
@@ -45,10 +45,16 @@ export async function run(command: readonly [string, ...string[]], options: RunO
   }).spawn();
   const pieces: string[] = [];
   const pass = async (stream: ReadableStream<Uint8Array>): Promise<void> => {
+    // Only whole lines are printed, so that a line of a concurrent step never begins inside another one.
+    let rest = "";
     for await (const text of stream.pipeThrough(new TextDecoderStream())) {
       pieces.push(text);
-      if (options.quiet !== true) Deno.stdout.writeSync(new TextEncoder().encode(text));
+      if (options.quiet === true) continue;
+      const lines = (rest + text).split("\n");
+      rest = lines.pop() ?? "";
+      for (const line of lines) say(line);
     }
+    if (rest !== "") say(rest);
   };
   const kill = (): void => {
     say(`"${command.join(" ")}" did not end within ${options.limit} minutes`);

@@ -3,11 +3,12 @@
  * the public API, layers, published files, and the tests.
  *
  * Run with `deno task test`. Arguments choose steps: `deno task test lint types`. `--slowest N` lists the N
- * test modules that took longest.
+ * test modules that took longest. `--folders comm,tests/tls` runs only the tests in these folders.
  *
  * @module
  */
 
+import { delimiter, dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { wholeNumber } from "../cli/flags.ts";
 import { checkCheckout } from "./arch.ts";
@@ -16,10 +17,10 @@ import { toolFlags } from "./flags.ts";
 import { run, say, TIME_LIMIT } from "./run.ts";
 import { checkPublish } from "./stage.ts";
 import { closingLine, type Counts, denoCounts, type ModuleTime, moduleTimes, none, sum } from "./summary.ts";
-import { groupsOf } from "./test_groups.ts";
+import { groupsOf, testModules } from "./test_groups.ts";
 
 /** A step by name; it returns what it counted. */
-type Step = readonly [name: string, run: () => Promise<Counts>];
+type Step = readonly [name: string, run: (testModules: readonly string[]) => Promise<Counts>];
 
 /** Steps at once, before the tests: each of them keeps one core busy. */
 const LANES = 2;
@@ -30,7 +31,7 @@ const held: Counts = { ...none, passed: 1 };
 const broke: Counts = { ...none, failed: 1 };
 
 /** Returns a step that runs one command of deno, and passes if it ends with 0. */
-function command(name: string, ...args: readonly string[]): Step {
+function command(name: string, ...args: readonly string[]): readonly [string, () => Promise<Counts>] {
   return [name, async () => {
     const { code, output } = await run([Deno.execPath(), ...args], { cwd: root, quiet: true });
     if (code !== 0) say(output.trimEnd());
@@ -85,14 +86,15 @@ const ALONE = "_alone_test.ts";
 const times: ModuleTime[] = [];
 
 /** Runs the modules that must be alone in their process, one by one. That leaves a core for other steps. */
-async function testsAlone(): Promise<Counts> {
-  return await testRun(...(await checkoutFiles()).filter((path) => path.endsWith(ALONE)));
+async function testsAlone(modules: readonly string[]): Promise<Counts> {
+  const alone = modules.filter((path) => path.endsWith(ALONE));
+  return alone.length === 0 ? none : await testRun(...alone);
 }
 
 /** Runs all other test modules side by side. */
-async function tests(): Promise<Counts> {
-  const modules = (await checkoutFiles()).filter((path) => path.endsWith("_test.ts"));
+async function tests(modules: readonly string[]): Promise<Counts> {
   const others = modules.filter((path) => !path.endsWith(ALONE));
+  if (others.length === 0) return none;
   // In the checkout: a program's lock file is looked for above its main module.
   const cache = fileURLToPath(new URL(".cache", root));
   await Deno.mkdir(cache, { recursive: true });
@@ -116,6 +118,9 @@ function writeGroups(folder: string, groups: readonly (readonly string[])[]): Pr
 /** A test fails if it leaves a timer, an operation or a resource open. Deno looks only if it is asked. */
 const LEAKS = ["--sanitize-ops", "--sanitize-resources", "--preload", "testing/after_each.ts"] as const;
 
+/** A child process that a test starts as `deno` is the same Deno as the test. */
+const PATH = [dirname(Deno.execPath()), Deno.env.get("PATH") ?? ""].join(delimiter);
+
 async function testRun(...args: readonly string[]): Promise<Counts> {
   const report = await Deno.makeTempFile({ prefix: "dask-tests-", suffix: ".xml" });
   try {
@@ -132,7 +137,7 @@ async function testRun(...args: readonly string[]): Promise<Counts> {
     ] as const;
     const { code, output } = await run(command, {
       cwd: root,
-      env: { NO_COLOR: "1", DENO_JOBS: MODULES },
+      env: { NO_COLOR: "1", DENO_JOBS: MODULES, PATH },
       limit: 45, // for a test that never yields: a busy machine takes several times as long as an idle one
     });
     times.push(...moduleTimes(await Deno.readTextFile(report)));
@@ -161,18 +166,22 @@ const steps: readonly Step[] = [
 ];
 
 /** Runs one step, and says how it went. */
-async function runStep([name, step]: Step): Promise<Counts> {
+async function runStep([name, step]: Step, modules: readonly string[]): Promise<Counts> {
   const started = performance.now();
-  const counts = await step();
+  const counts = await step(modules);
   const seconds = ((performance.now() - started) / 1000).toFixed(1);
   say(`== ${name}: ${counts.failed === 0 ? "ok" : "FAILED"}, ${seconds} s`);
   return counts;
 }
 
 async function main(args: readonly string[]): Promise<number> {
-  const { text, positional: wanted } = toolFlags(args, {
+  const { text, positional } = toolFlags(args, {
     slowest: { type: "string", value: "N", help: "List the N test modules that took longest" },
+    folders: { type: "string", value: "LIST", help: "Run only the tests in these folders, such as comm,rpc" },
   }, true);
+  const folders = text["folders"]?.split(",");
+  const modules = testModules(await checkoutFiles(), folders);
+  const wanted = positional.length === 0 && folders !== undefined ? ["tests"] : positional;
   const slowest = wholeNumber("slowest", text["slowest"] ?? "0", 0, 10_000);
   const names = [...steps.map(([name]) => name), "tests"];
   const unknown = wanted.filter((name) => !names.includes(name));
@@ -186,12 +195,12 @@ async function main(args: readonly string[]): Promise<number> {
   const waiting = steps.filter(([name]) => isWanted(name)).values();
   await Promise.all(Array.from({ length: LANES }, async () => {
     for (const step of waiting) {
-      const counts = await runStep(step);
+      const counts = await runStep(step, modules);
       total = sum(total, counts);
     }
   }));
   // Not beside the others, which would make them slow.
-  if (isWanted("tests")) total = sum(total, await runStep(["tests", tests]));
+  if (isWanted("tests")) total = sum(total, await runStep(["tests", tests], modules));
   times.sort((a, b) => b.seconds - a.seconds);
   for (const { module, seconds } of times.slice(0, slowest)) {
     say(`${seconds.toFixed(1).padStart(7)} s  ${module}`);

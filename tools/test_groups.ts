@@ -1,6 +1,6 @@
 /**
- * Decides which test modules share an isolate, and in which order they begin. An isolate takes about a second
- * to load the package and to optimize it, which is longer than most modules run.
+ * Decides which test modules run, which share an isolate, and in which order they begin. An isolate takes
+ * about a second to load the package and to optimize it, which is longer than most modules run.
  *
  * @module
  */
@@ -28,4 +28,22 @@ export function groupsOf(modules: readonly string[]): string[][] {
     // Dealt like cards, since neighbours are long or short alike.
     return Array.from({ length: count }, (_, group) => paths.filter((_, i) => i % count === group));
   });
+}
+
+/**
+ * Returns the test modules among the paths `files`; with `folders`, only those in or below these folders.
+ *
+ * @throws {Error} If one of the folders has no test, as after a folder was renamed.
+ */
+export function testModules(files: readonly string[], folders?: readonly string[]): string[] {
+  const modules = files.filter((path) => path.endsWith("_test.ts"));
+  if (folders === undefined) return modules;
+  const chosen = folders.flatMap((folder) => {
+    const inside = modules.filter((path) => path.startsWith(folder.replace(/\/?$/, "/")));
+    if (inside.length === 0) {
+      throw new Error(`"${folder}" has no tests. Name folders from the checkout's root`);
+    }
+    return inside;
+  });
+  return [...new Set(chosen)];
 }

@@ -1,6 +1,6 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
 import { checkoutFiles, root } from "./package.ts";
-import { groupsOf } from "./test_groups.ts";
+import { groupsOf, testModules } from "./test_groups.ts";
 
 const modules = (await checkoutFiles()).filter((path) => path.endsWith("_test.ts"));
 
@@ -12,4 +12,11 @@ Deno.test("groupsOf keeps a module with hooks from the tests of others", () => {
   const hasHooks = (path: string) =>
     /^Deno\.test\.(?:before|after)/m.test(Deno.readTextFileSync(new URL(path, root)));
   assertEquals(groupsOf(modules).filter((group) => group.length > 1).flat().filter(hasHooks), []);
+});
+
+Deno.test("testModules chooses the tests below given folders, and refuses a folder without tests", () => {
+  const files = ["comm/a.ts", "comm/a_test.ts", "comm/limits/b_test.ts", "commands/c_test.ts", "docs/d.md"];
+  assertEquals(testModules(files).length, 3);
+  assertEquals(testModules(files, ["comm", "comm/limits/"]), ["comm/a_test.ts", "comm/limits/b_test.ts"]);
+  assertThrows(() => testModules(files, ["comm", "docs"]), Error, '"docs" has no tests');
 });

@@ -16,19 +16,22 @@ env:
   DENO_NO_UPDATE_CHECK: "1"
 
 jobs:
-  # Everything, the tests against Python's distributed too, as on any other machine: .ci/run needs npx and Python alone.
+  # Everything, as on any other machine. The compatibility test needs the full git history.
   linux:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
       - uses: actions/setup-node@v4
         with:
           node-version: 22
       - uses: actions/setup-python@v5
         with:
           python-version: "3.12"
-      - run: bash .ci/run
+      # As root: the script installs packages, and some tests create namespaces and mounts.
+      - run: sudo env "PATH=$PATH" bash .ci/run
 
   others:
     strategy:
@@ -41,6 +44,8 @@ jobs:
     continue-on-error: ${{ matrix.os == 'windows-latest' }}
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
       - uses: denoland/setup-deno@v2
         with:
           deno-version: v2.9.6
@@ -52,6 +57,8 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
       - uses: denoland/setup-deno@v2
         with:
           deno-version: v2.9.6

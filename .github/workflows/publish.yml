@@ -16,6 +16,8 @@ jobs:
     environment: jsr
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
       - uses: denoland/setup-deno@v2
         with:
           deno-version: v2.9.6
@@ -25,5 +27,6 @@ jobs:
           test "v$version" = "$GITHUB_REF_NAME"
           grep -qF "## $version" CHANGELOG.md
       - run: deno task test
+      - run: deno task test:compat
       - run: deno task test:seeds
       - run: deno run -A tools/stage.ts --publish

@@ -10,7 +10,7 @@ import { run } from "../../tools/run.ts";
 import { startNpmRegistry } from "../registry/npm.ts";
 
 /** The oldest Node that has all that this package uses, and a Bun that does; from npm. */
-const RUNTIMES = ["node@24", "bun@1.3"] as const;
+const RUNTIMES = ["node@24.24.0", "bun@1.3.14"] as const;
 
 /** What `npx jsr add @dask/distributed` asks its package manager for. */
 const PACKAGE = "@dask/distributed@npm:@jsr/dask__distributed";
@@ -53,7 +53,7 @@ export async function installAll(): Promise<AllInstalled> {
     { name: "Node", program: node, folder: await empty("node") },
     { name: "Bun", program: bun, folder: await empty("bun") },
   ] as const;
-  await must(all[0].folder, "npm", "install", "--no-audit", "--no-fund", PACKAGE, "@types/node@24");
+  await must(all[0].folder, "npm", "install", "--no-audit", "--no-fund", PACKAGE, "@types/node@24.19.5");
   await must(all[1].folder, bun, "add", `--cache-dir=${folder}/cache`, PACKAGE); // its own goes by versions
   return { all, [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }) };
 }
