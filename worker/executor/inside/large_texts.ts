@@ -18,7 +18,8 @@ const HEAD_BYTES = 5;
 
 /** Copies, because tasks can replace them. */
 const { byteLength } = Buffer;
-const { latin1Slice } = Buffer.prototype as { latin1Slice(): string };
+const bufferOver = Buffer.from.bind(Buffer);
+const { toString } = Buffer.prototype;
 const encoder = new TextEncoder();
 
 /** Whether a value is a text that takes this way. */
@@ -41,5 +42,6 @@ export function largeAsciiIn(frame: Uint8Array): string | undefined { // hot: pe
   if (frame.length < LENGTH_MIN || frame[0] !== STR_32) return undefined;
   const bytes = frame.subarray(HEAD_BYTES);
   if (new DataView(frame.buffer, frame.byteOffset).getUint32(1) !== bytes.length) return undefined;
-  return isAscii(bytes) ? latin1Slice.call(bytes) : undefined; // `Buffer` is slow for other texts
+  if (!isAscii(bytes)) return undefined; // `Buffer` is slow for other texts
+  return toString.call(bufferOver(bytes.buffer, bytes.byteOffset, bytes.length), "latin1");
 }
