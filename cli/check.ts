@@ -16,6 +16,7 @@ import { Deadline, orAborted } from "../internal/deadline.ts";
 import { type Grant, grantText } from "../messages/grant.ts";
 import { isRecord } from "../messages/common.ts";
 import { untyped } from "../messages/operations.ts";
+import { encodingFault } from "../security/live/admission.ts";
 import { ownFaults, type TlsContext } from "../security/live/context.ts";
 import { diagnose } from "../security/x509/diagnosis.ts";
 import { findPath } from "../security/x509/path.ts";
@@ -118,6 +119,8 @@ async function whyFailed(
   describeChain(chain, context.trust.cas, lines);
   const why = diagnose(chain, context.trust.cas, new Date(), "server");
   if (why !== undefined) return `This client refuses "${address}": its ${why}`;
+  const malformed = encodingFault(chain, context.trust.cas);
+  if (malformed !== undefined) return `This client refuses "${address}": ${malformed}`;
   const own = faultsOf(context);
   return own.length === 0
     ? messageOf(error)

@@ -130,7 +130,7 @@ const OWN_VERDICTS: readonly Rule[] = [
     reason: () => "its certificate is not valid yet: compare the clocks",
   }],
   [/CERT_REVOKED/i, { ...HERE, reason: () => "its certificate is revoked" }],
-  [/INVALID_PURPOSE|InvalidPurpose|extended key usage/i, {
+  [/InvalidPurpose|extended key usage/i, {
     ...HERE,
     reason: ({ way }) =>
       `its certificate may not be used as a ${
@@ -141,8 +141,10 @@ const OWN_VERDICTS: readonly Rule[] = [
     ...HERE,
     reason: () => 'its certificate does not lead to the CA in "tlsCaFile"',
   }],
-  // Deno's word for what else a verification may find. A listener mostly knows better (`diagnosis.ts`).
-  [/UNABLE_TO_VERIFY/i, {
+  // These codes do not identify the fault: Deno reports UNABLE_TO_VERIFY for almost everything, INVALID_PURPOSE
+  // for an issuer that is no CA, and UNHANDLED_CRITICAL_EXTENSION for name constraints. Where the peer's
+  // certificates are known, `diagnosis.ts` gives the exact reason instead.
+  [/UNABLE_TO_VERIFY|INVALID_PURPOSE|UNHANDLED_CRITICAL_EXTENSION|PATH_LENGTH_EXCEEDED/i, {
     ...HERE,
     reason: ({ way, shown }) => {
       const which = way === "dial" ? 'server; "client.ts check" with this address tells which' : "client";
@@ -150,6 +152,7 @@ const OWN_VERDICTS: readonly Rule[] = [
         shown === undefined ? "" : ` "${shown}"`
       } can't be verified: it is not of the CA in ` +
         '"tlsCaFile", has expired, is not valid yet, is X.509 v1, has a critical extension that is not understood, ' +
+        "a certificate in its chain is malformed, " +
         "a CA in its chain may not sign it, the peer does not have its private key, or its extended key usage is " +
         `not that of a ${which}`;
     },

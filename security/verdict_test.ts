@@ -9,7 +9,7 @@ function error(code: string, message = "words"): Error {
   return Object.assign(new Error(message), { code });
 }
 
-/** As Deno 2.9.6 was seen to report them. */
+/** As Deno 2.9.6 and 2.9.10 were seen to report them. */
 const table:
   readonly (readonly [code: string, message: string, side: "here" | "peer", final: boolean, said: string])[] =
     [
@@ -97,6 +97,15 @@ const table:
         true,
         "does not lead to the CA",
       ],
+      [
+        "INVALID_PURPOSE",
+        "unsupported certificate purpose",
+        "here",
+        true,
+        "a CA in its chain may not sign it",
+      ],
+      ["UNHANDLED_CRITICAL_EXTENSION", "unhandled critical extension", "here", true, "can't be verified"],
+      ["PATH_LENGTH_EXCEEDED", "path length constraint exceeded", "here", true, "can't be verified"],
       ["ERR_SSL_WRONG_VERSION_NUMBER", "wrong version number", "here", true, "does not speak TLS"],
       [
         "ERR_SSL_UNSUPPORTED_PROTOCOL",

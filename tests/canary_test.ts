@@ -12,6 +12,7 @@ import { isReadable } from "../security/x509/webpki.ts";
 import { parseCertificate } from "../security/x509/certificate.ts";
 import { claim, NULL, OddCa } from "../testing/pki/odd_certificates.ts";
 import { TestCa, type TestPair } from "../testing/pki/pki.ts";
+import { IS_TLS_STRICT } from "../testing/pki/strict_tls.ts";
 import { runToEnd } from "../testing/processes.ts";
 import { concat, RawServer } from "../testing/raw_tls/raw_tls.ts";
 
@@ -120,18 +121,22 @@ async function takes(...chain: readonly Uint8Array[]): Promise<boolean> {
 
 Deno.test("Canary: node:tls makes a server prove that it has its key", async () => {
   tell("node:tls refuses who has no key", !await takes(parsed.raw), true);
-  tell("node:tls refuses who has no key for an X.509 v1 certificate", !await takes(v1.raw), false);
+  tell("node:tls refuses who has no key for an X.509 v1 certificate", !await takes(v1.raw), IS_TLS_STRICT);
   tell(
     "node:tls refuses who has no key for a certificate that it can't read",
     !await takes(unreadable),
-    false,
+    IS_TLS_STRICT,
   );
 });
 
 Deno.test("Canary: node:tls looks at more than names where it can't read a certificate", async () => {
   const stranger = await OddCa.make("test-ca"); // the name of ours
   const { cert } = await stranger.issue();
-  tell("node:tls refuses who is named by our CA and not signed", !await takes(concat(cert, NULL)), false);
+  tell(
+    "node:tls refuses who is named by our CA and not signed",
+    !await takes(concat(cert, NULL)),
+    IS_TLS_STRICT,
+  );
 });
 
 Deno.test("Canary: node:tls reads certificates in callbacks without an accident", async () => {
@@ -149,7 +154,7 @@ Deno.test("Canary: node:tls reads certificates in callbacks without an accident"
     };
     Object.defineProperty(socket, "getPeerCertificate", { value });
   });
-  tell("getPeerCertificate throws nothing in node:tls' own callback", !threw, false);
+  tell("getPeerCertificate throws nothing in node:tls' own callback", !threw, IS_TLS_STRICT);
   await gone(socket);
 });
 

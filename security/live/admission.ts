@@ -67,21 +67,32 @@ export function admit(
   return { tls: { ...tls, peer: { ...tls.peer, grant } }, chain };
 }
 
-function checkWriting(chain: readonly Certificate[], context: TlsContext, peer: TlsPeer): void {
+/**
+ * Describes the first certificate of a peer that is not strict DER; undefined if there is none.
+ *
+ * @param cas The trusted certificates, which are not checked.
+ */
+export function encodingFault(
+  chain: readonly Certificate[],
+  cas: readonly Certificate[],
+): string | undefined {
   for (const one of chain) {
     // A peer of another Deno sends what it trusts along, so that a v1 root of ours is no reason.
-    if (context.trust.cas.some((ca) => isSame(ca, one))) continue;
+    if (cas.some((ca) => isSame(ca, one))) continue;
     if (one.version !== 3) continue; // the search for a path says it better
     const fault = derFault(one.raw);
     if (fault === undefined) continue;
-    throw policyRefusal(
-      peer,
-      `"${
-        certificateName(one)
-      }", a certificate that it sent, is not written as DER demands: ${fault}. Deno's TLS might ask ` +
-        "for no proof of its key; let its CA make a new one",
-    );
+    return `"${
+      certificateName(one)
+    }", a certificate that it sent, is not written as DER demands: ${fault}. ` +
+      "Deno's TLS might ask for no proof of its key; let its CA make a new one";
   }
+  return undefined;
+}
+
+function checkWriting(chain: readonly Certificate[], context: TlsContext, peer: TlsPeer): void {
+  const fault = encodingFault(chain, context.trust.cas);
+  if (fault !== undefined) throw policyRefusal(peer, fault);
   const [leaf] = chain;
   if (leaf === undefined || isReadable(leaf, context.certificate)) return;
   throw policyRefusal(

@@ -5,6 +5,7 @@
  * @module
  */
 
+import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../pki/strict_tls.ts";
 import { FILE_KINDS } from "./expected_files.ts";
 import { isOurs, type Kind, type Party } from "./kind.ts";
 
@@ -287,8 +288,9 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
         dialler: shown(
           `by-v1-middle" is signed by "O=matrix,CN=v1-middle", which is X\\.509 v1, which does not say that it may sign`,
         ),
-        listener:
-          /refused: its certificate "O=matrix,CN=by-v1-middle" is signed by "O=matrix,CN=v1-middle", which is X\.509 v1, which does not say/,
+        listener: IS_TLS_STRICT
+          ? UNVERIFIED
+          : /refused: its certificate "O=matrix,CN=by-v1-middle" is signed by "O=matrix,CN=v1-middle", which is X\.509 v1, which does not say/,
       },
       openssl: /invalid CA certificate|issuer certificate/,
       deno: /invalid peer certificate/,
@@ -355,10 +357,17 @@ const CERTIFICATE_KINDS: readonly Kind[] = [
     holds: { cert: "v1-leaf", key: "forged" },
     trusts: "root",
     refused: {
-      ours: {
-        dialler: shown(`v1-leaf" is X\\.509 v1, which is refused: make a v3 one`),
-        listener: /its certificate "O=matrix,CN=v1-leaf" is X\.509 v1, which does not prove/,
-      },
+      // A TLS layer that checks the signature fails the handshake before it hands out the certificate.
+      ours: IS_TLS_STRICT
+        ? {
+          dialler:
+            /refused: its certificate can't be verified: .* is X\.509 v1, .* does not have its private key/,
+          listener: KEY_NOT_PROVED,
+        }
+        : {
+          dialler: shown(`v1-leaf" is X\\.509 v1, which is refused: make a v3 one`),
+          listener: /its certificate "O=matrix,CN=v1-leaf" is X\.509 v1, which does not prove/,
+        },
       openssl: /never/,
       deno: /never/,
       told: /never/,

@@ -7,6 +7,7 @@ import { Scheduler } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/context.ts";
 import type { Security } from "../../security/security.ts";
 import { forgedKey } from "../../testing/pki/pki.ts";
+import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../../testing/pki/strict_tls.ts";
 import { holdingOf } from "../../testing/matrix/cases.ts";
 import { KINDS } from "../../testing/matrix/expected.ts";
 import type { End, Kind } from "../../testing/matrix/kind.ts";
@@ -74,7 +75,9 @@ const SAID: Readonly<Record<string, Readonly<Partial<Record<End, RegExp>>>>> = {
     listener: /refused: its certificate leads to the CA in "tlsCaFile", but it did not prove that it has the/,
   },
   "forged key, v1": {
-    listener: /refuses .*: its certificate "O=matrix,CN=v1-leaf.*" is X\.509 v1, which is refused/,
+    listener: IS_TLS_STRICT
+      ? KEY_NOT_PROVED
+      : /refuses .*: its certificate "O=matrix,CN=v1-leaf.*" is X\.509 v1, which is refused/,
   },
   "other CA of the same name": {
     listener:

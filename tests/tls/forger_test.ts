@@ -7,13 +7,18 @@ import { assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/a
 import { createPrivateKey, sign } from "node:crypto";
 import { connect } from "node:tls";
 import { Client, CommAuthError, Scheduler, Worker } from "../../mod.ts";
+import { examineLink } from "../../cli/check.ts";
+import { formatAddress } from "../../comm/address.ts";
+import { loadTlsContext } from "../../security/live/context.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
 import { NULL } from "../../testing/pki/odd_certificates.ts";
 import { Certificates } from "../../testing/clusters/process_cluster.ts";
 import { startRole, type TestProcess } from "../../testing/processes.ts";
 import { TestCa } from "../../testing/pki/pki.ts";
+import { IS_TLS_STRICT, UNVERIFIED_SERVER } from "../../testing/pki/strict_tls.ts";
 import { type Claim, concat, rawDial, RawServer } from "../../testing/raw_tls/raw_tls.ts";
 
+const NOT_DER = /"CN=scheduler,O=test", a certificate that it sent, is not written as DER demands/;
 const NONSENSE = Uint8Array.of(1, 2, 3);
 
 function derOf(pem: string | undefined): Uint8Array {
@@ -51,7 +56,7 @@ for (const version of ["1.2", "1.3"] as const) {
     assertEquals(taken, derOf(security.tlsSchedulerCert));
     await using forger = new RawServer({ chain: [concat(taken, NULL)] }, version);
     const address = `tls://127.0.0.1:${forger.port}`;
-    const words = /"CN=scheduler,O=test", a certificate that it sent, is not written as DER demands/;
+    const words = IS_TLS_STRICT ? UNVERIFIED_SERVER : NOT_DER;
     const asClient = await assertRejects(() => Client.connect(address, { security }), CommAuthError);
     assertMatch(asClient.message, words);
     const asWorker = await assertRejects(
@@ -63,6 +68,15 @@ for (const version of ["1.2", "1.3"] as const) {
     assertEquals(forger.ends.left.length, 0);
   });
 }
+
+Deno.test("check names the certificate that is not strict DER, whichever layer refuses it", async () => {
+  const security = await (await TestCa.make()).security();
+  const context = await loadTlsContext(security, "client");
+  await using forger = new RawServer({ chain: [concat(derOf(security.tlsSchedulerCert), NULL)] }, "1.2");
+  const address = formatAddress("tls", "127.0.0.1", forger.port);
+  const { failure } = await examineLink({ address, links: { context }, timeoutMs: 60_000 });
+  assertMatch(failure ?? "", NOT_DER);
+});
 
 function assertEndsWithWords(program: TestProcess, code: number): void {
   assertEquals(code, 1, program.stderr);
@@ -106,7 +120,11 @@ Deno.test("scheduler.ts lives on when a worker leads it to a forger, and when no
     ...["--contact-address", `tls://127.0.0.1:${forger.port}`],
     ...certificates.flags("worker"),
   ]);
-  await scheduler.line(/Refused worker .* refused: a certificate of its chain can't be read/);
+  const [refusal = ""] = await scheduler.line(/Refused worker .*/);
+  assertMatch(
+    refusal,
+    IS_TLS_STRICT ? UNVERIFIED_SERVER : /refused: a certificate of its chain can't be read/,
+  );
   assertEquals((await forger.ends.next()).heard.length, 0);
   const leaf = derOf(security.tlsClientCert);
   for (const claim of [{ chain: [NONSENSE] }, owner([leaf, NONSENSE], security.tlsClientKey)]) {

@@ -4,6 +4,7 @@ import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { TlsRefusedError } from "../../security/verdict.ts";
 import { Security } from "../../security/security.ts";
 import { forgedKey, TestCa } from "../../testing/pki/pki.ts";
+import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../../testing/pki/strict_tls.ts";
 import { programCommand, runToEnd, TestProcess } from "../../testing/processes.ts";
 import { dialAs, TestListener } from "../../testing/tls_pair.ts";
 
@@ -51,7 +52,10 @@ Deno.test("dial refuses OpenSSL playing a scheduler whose public v1 certificate 
     const { process, port } = await opensslServer(...files, version);
     await using _ = process;
     const error = await assertRejects(async () => await dialAs(await ca.security(), port), TlsRefusedError);
-    assertMatch(error.message, /is X\.509 v1, which does not prove that it owns the private key/);
+    assertMatch(
+      error.message,
+      IS_TLS_STRICT ? KEY_NOT_PROVED : /is X\.509 v1, which does not prove that it owns the private key/,
+    );
     assertEquals(error.final, true);
   }
 });

@@ -24,6 +24,7 @@ import {
   printableName,
   validity,
 } from "../../testing/pki/odd_certificates.ts";
+import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../testing/pki/strict_tls.ts";
 import { concat, RawServer } from "../../testing/raw_tls/raw_tls.ts";
 import { loadTlsContext, type TlsContext } from "../../security/live/context.ts";
 import { der, Tag } from "../../security/x509/der.ts";
@@ -271,9 +272,11 @@ Deno.test("nodeTls.dial takes who is in the bundle itself, with the key alone, a
   const trusting = await loadTlsContext(bundle, "client");
   for (const { cert, keys } of [root, pinned]) {
     assertEquals(await refusal([cert], keys, trusting), undefined);
-    for (const shown of [cert, concat(cert, NULL)]) {
-      assertMatch(await refusal([shown], undefined, trusting) ?? "taken", /did not prove|as DER demands/);
-    }
+    assertMatch(await refusal([cert], undefined, trusting) ?? "taken", KEY_NOT_PROVED);
+    assertMatch(
+      await refusal([concat(cert, NULL)], undefined, trusting) ?? "taken",
+      IS_TLS_STRICT ? UNVERIFIED_SERVER : /as DER demands/,
+    );
   }
   const leaf = await below(new OddCa(pinned.cert, pinned.keys, commonName("pinned")), []);
   for (const shown of [leaf.chain, [...leaf.chain, pinned.cert]]) {

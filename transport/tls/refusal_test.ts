@@ -12,11 +12,13 @@ import {
 } from "../../testing/pki/odd_certificates.ts";
 import { expired, notYetValid, TestCa, type TestPair } from "../../testing/pki/pki.ts";
 import { selfSigned, Stranger, strangerDials, VERSIONS } from "../../testing/pki/strangers.ts";
+import { IS_TLS_STRICT, KEY_NOT_PROVED, UNVERIFIED_SERVER } from "../../testing/pki/strict_tls.ts";
 import { rawDial, RawServer } from "../../testing/raw_tls/raw_tls.ts";
 import { dialAs, TestListener } from "../../testing/tls_pair.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { TlsRefusedError } from "../../security/verdict.ts";
 import type { Security } from "../../security/security.ts";
+import { parseCertificate } from "../../security/x509/certificate.ts";
 import { keyPem, makeKeys } from "../../security/x509/issue.ts";
 
 const ca = await TestCa.make("test-ca");
@@ -113,24 +115,16 @@ const badServers: readonly (readonly [what: string, pair: () => Promise<TestPair
   ],
   ["with a client's certificate", () => ca.issue("scheduler", { usages: ["clientAuth"] }), UNVERIFIED],
   [
-    // Deno's client takes any v1 certificate of our CA for a CA.
+    // The TLS client of Deno 2.9.6 takes any v1 certificate of our CA for a CA.
     "whose certificate was signed by the holder of a v1 certificate of ours",
     async () => {
       const holder = await ca.intermediate("worker-7", { version: 1 });
       const { cert, key } = await holder.issue("scheduler");
       return { cert: cert + holder.pem, key };
     },
-    /refused: its certificate "CN=scheduler,O=test" is signed by "CN=worker-7", which is X\.509 v1, which does not say that it/,
-  ],
-  [
-    // What somebody has who read the scheduler's certificate off the wire: Deno's server plays them without
-    // complaint, and Deno's client reports `authorized === true`.
-    "that shows a v1 certificate whose key it does not have",
-    async () => ({
-      cert: (await ca.issue("scheduler", { version: 1 })).cert,
-      key: (await ca.issue("attacker")).key,
-    }),
-    /is X\.509 v1, which does not prove that it owns the private key/,
+    IS_TLS_STRICT
+      ? UNVERIFIED_SERVER
+      : /refused: its certificate "CN=scheduler,O=test" is signed by "CN=worker-7", which is X\.509 v1, which does not say that it/,
   ],
 ];
 
@@ -146,6 +140,20 @@ for (const [what, pair, said] of badServers) {
     }
   });
 }
+
+Deno.test("nodeTls.dial refuses a server that shows a v1 certificate whose key it does not have", async () => {
+  const { raw } = parseCertificate((await ca.issue("scheduler", { version: 1 })).cert);
+  for (const version of ["1.2", "1.3"] as const) {
+    await using server = new RawServer(claim([raw]), version);
+    const error = await refusalOf(dialAs(security, server.port));
+    assertMatch(
+      error.message,
+      IS_TLS_STRICT ? KEY_NOT_PROVED : /is X\.509 v1, which does not prove that it owns the private key/,
+    );
+    assertEquals([error.side, error.final], ["here", true]);
+    assertEquals((await server.ends.next()).heard.length, 0);
+  }
+});
 
 Deno.test("nodeTls links through an intermediate CA whose certificate is sent along", async () => {
   const intermediate = await ca.intermediate("middle");
