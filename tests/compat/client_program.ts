@@ -5,9 +5,6 @@
  * Arguments: the path of the package's main module, the scheduler's address, the folder of certificates, and
  * the name of the scenario.
  *
- * The baseline version corrupts large messages that it receives on an accepted TLS connection on Deno 2.9.10.
- * So the old worker gets large values only by fetching them from a peer, never from a scatter.
- *
  * @module
  */
 
@@ -122,13 +119,12 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   async "large scatters and arguments"(client) {
     for (const [name, make] of Object.entries(LARGE)) {
       const expected = make();
-      using scattered = await on(client, "new").scatter(expected);
-      for (const worker of WORKERS) {
-        using fromScatter = on(client, worker).submit((value: unknown) => value, scattered);
-        assertSame(await fromScatter.result(), expected, `scattered ${name} on the ${worker} worker`);
+      for (const [holder, other] of BOTH_WAYS) {
+        using scattered = await on(client, holder).scatter(expected);
+        using moved = on(client, other).submit((value: unknown) => value, scattered);
+        assertSame(await moved.result(), expected, `${name} scattered to the ${holder} worker`);
       }
     }
-    // An argument goes through the scheduler, on the connection that the worker opened.
     for (const worker of WORKERS) {
       const numbers = range(50_000);
       const task = on(client, worker).submit((value: number[]) => value, numbers);

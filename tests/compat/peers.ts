@@ -3,12 +3,12 @@
 import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { SCENARIOS } from "./client_program.ts";
-import { BASELINE, Version } from "./versions.ts";
+import { RUNNABLE_BASELINE, Version } from "./versions.ts";
 
 const PROGRAM = fileURLToPath(new URL("client_program.ts", import.meta.url));
 
-Deno.test(`clients and workers of ${BASELINE.name} work in a current cluster`, async (t) => {
-  const [old, current] = await Promise.all([Version.at(BASELINE), Version.current()]);
+Deno.test(`clients and workers of ${RUNNABLE_BASELINE.name} work in a current cluster`, async (t) => {
+  const [old, current] = await Promise.all([Version.at(RUNNABLE_BASELINE), Version.current()]);
   await using stack = new AsyncDisposableStack();
   const certs = stack.adopt(await Deno.makeTempDir(), (path) => Deno.remove(path, { recursive: true }));
   await old.run(old.entry("./security/create"), [certs], [`--allow-write=${certs}`]);

@@ -4,6 +4,7 @@
  * @module
  */
 
+import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { runToEnd, TestProcess } from "../../testing/processes.ts";
@@ -16,6 +17,8 @@ export interface Revision {
   readonly name: string;
   /** Full hash. */
   readonly commit: string;
+  /** A replacement in one source file. Default: none. */
+  readonly patch?: { readonly file: string; readonly from: string; readonly to: string };
 }
 
 /** The first release. Its programs keep working; its processes have wire version 1 and are refused. */
@@ -23,6 +26,20 @@ export const FIRST_RELEASE: Revision = { name: "0.1.0", commit: "edd15119f66ee2f
 
 /** The baseline of wire version 22. Its programs keep working, and its processes can join a cluster. */
 export const BASELINE: Revision = { name: "f4abc92f", commit: "f4abc92fd083ad88c742183fdfc553150ac6afcc" };
+
+/**
+ * The baseline, as it can run on this Deno. Its workers let TLS sockets read straight into shared memory,
+ * which Deno 2.9.10 leaves partly unwritten, so they corrupt large messages from any peer. After Deno 2.9.6,
+ * a patch makes sockets read into their own buffers. The wire protocol is unchanged.
+ */
+export const RUNNABLE_BASELINE: Revision = Deno.version.deno === "2.9.6" ? BASELINE : {
+  ...BASELINE,
+  patch: {
+    file: "transport/tls/inbox.ts",
+    from: "ROOM_BYTES_MIN = 16 * 1024",
+    to: "ROOM_BYTES_MIN = Infinity",
+  },
+};
 
 /** The source of one version in a folder. Tests reach it only through the export map, as users do. */
 export class Version {
@@ -51,7 +68,8 @@ export class Version {
    * @throws {Error} If the clone does not have the commit.
    */
   static async at(revision: Revision): Promise<Version> {
-    const path = `${cacheFolder()}/dask-distributed/source-${revision.commit}`;
+    const id = createHash("sha256").update(JSON.stringify(revision)).digest("hex").slice(0, 12);
+    const path = `${cacheFolder()}/dask-distributed/source-${revision.name}-${id}`;
     if (!existsSync(path)) await extract(revision, path);
     const folder = pathToFileURL(`${path}/`);
     return new Version(revision.name, folder, (await readManifest(folder)).exports);
@@ -91,7 +109,7 @@ export class Version {
   }
 }
 
-async function extract({ commit }: Revision, path: string): Promise<void> {
+async function extract({ commit, patch }: Revision, path: string): Promise<void> {
   const parent = path.slice(0, path.lastIndexOf("/"));
   await Deno.mkdir(parent, { recursive: true });
   const scratch = await Deno.makeTempDir({ dir: parent, prefix: "extracting-" });
@@ -109,6 +127,10 @@ async function extract({ commit }: Revision, path: string): Promise<void> {
     }
     const tar = await runToEnd({ command: ["tar", "-xf", "source.tar"], cwd: scratch });
     if (tar.code !== 0) throw new Error(`Cannot unpack ${archive}: ${tar.stderr}`);
+    if (patch !== undefined) {
+      const file = `${scratch}/source/${patch.file}`;
+      await Deno.writeTextFile(file, (await Deno.readTextFile(file)).replace(patch.from, patch.to));
+    }
     await Deno.rename(`${scratch}/source`, path).catch((error: unknown) => {
       if (!existsSync(path)) throw error; // otherwise, a concurrent run has put the same files there
     });
