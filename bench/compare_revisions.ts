@@ -3,8 +3,9 @@
  * more than 5 % and by more than its quartile distance. Micro-benchmarks are matched by group and name. Rows
  * that look slower are measured for the same number of rounds again, and judged by all rounds.
  *
- * `deno task bench:compare BEFORE [NOW] [--rounds N] [--part clusters|micro] [--only TEXT] [--json FILE]`, in
- * a checkout with git; `NOW` is the working tree by default. Ends with 1 if a median is slower.
+ * `deno task bench:compare BEFORE [NOW] [--rounds N] [--part everyday|clusters|micro] [--only TEXT]
+ * [--json FILE]`, in a checkout with git; `NOW` is the working tree by default. Ends with 1 if a median is
+ * slower.
  *
  * @module
  */
@@ -15,7 +16,7 @@ import { say } from "../tools/run.ts";
 import { makeCertificates } from "./clusters.ts";
 import { machine, today } from "./report.ts";
 import { copyRevision, prepare, type Revision } from "./revisions.ts";
-import { clusterSubject, microSubjects, type Subject } from "./subjects.ts";
+import { clusterSubject, everydaySubject, microSubjects, type Subject } from "./subjects.ts";
 import { isSlower, Rounds, type Row, type Side, verdictTable } from "./verdict.ts";
 
 /** A row with a larger quartile distance is noisy. */
@@ -87,7 +88,7 @@ function show(facts: string, { rows, onlyBefore, onlyNow }: Result): void {
 
 const { text, positional } = toolFlags(Deno.args, {
   rounds: { type: "string", value: "N", help: "Rounds [5]" },
-  part: { type: "string", value: "clusters|micro", help: "Only this part" },
+  part: { type: "string", value: "everyday|clusters|micro", help: "Only this part" },
   only: {
     type: "string",
     value: "TEXT",
@@ -96,7 +97,9 @@ const { text, positional } = toolFlags(Deno.args, {
   json: { type: "string", value: "FILE", help: "Writes all numbers to this file" },
 }, true);
 const count = wholeNumber("rounds", text["rounds"] ?? "5", 3, 100);
-const part = text["part"] === undefined ? undefined : choiceFrom("part", text["part"], ["clusters", "micro"]);
+const part = text["part"] === undefined
+  ? undefined
+  : choiceFrom("part", text["part"], ["everyday", "clusters", "micro"]);
 const [beforeName, nowName] = positional;
 if (beforeName === undefined || positional.length > 2) {
   throw new UsageError("deno task bench:compare BEFORE [NOW]: one or two revisions, as git names them");
@@ -113,13 +116,12 @@ const copy = async (side: Side, name: string | undefined): Promise<Revision> => 
 };
 const revisions = { before: await copy("before", beforeName), now: await copy("now", nowName) };
 const certificates = stack.use(await makeCertificates());
-const all = [
-  ...part === "micro" ? [] : [
-    clusterSubject(revisions, "tls", certificates),
-    clusterSubject(revisions, "tcp", certificates),
-  ],
-  ...part === "clusters" ? [] : microSubjects(revisions),
-];
+const parts = {
+  everyday: [everydaySubject(revisions)],
+  clusters: [clusterSubject(revisions, "tls", certificates), clusterSubject(revisions, "tcp", certificates)],
+  micro: microSubjects(revisions),
+};
+const all = part === undefined ? Object.values(parts).flat() : parts[part];
 const subjects = all.filter(({ title }) => title.includes(text["only"] ?? ""));
 if (subjects.length === 0) {
   throw new UsageError(`Nothing is called "${text["only"]}": ${all.map(({ title }) => title).join(", ")}`);

@@ -7,7 +7,7 @@
 import { type Ran, run } from "../tools/run.ts";
 
 /** Programs that use only the public API. They replace the ones of each revision. */
-const DRIVERS = ["workload_client.ts", "workloads.ts"] as const;
+const DRIVERS = ["everyday.ts", "workload_client.ts", "workloads.ts"] as const;
 
 /** A copy of a revision. */
 export interface Revision {
@@ -55,14 +55,21 @@ export async function prepare({ root, benchmarks }: Revision): Promise<void> {
   for (const name of DRIVERS) {
     await Deno.copyFile(new URL(name, import.meta.url), new URL(`bench/${name}`, root));
   }
-  const programs = ["scheduler.ts", "worker.ts", "bench/workload_client.ts", ...benchmarks];
+  const programs = [
+    "scheduler.ts",
+    "worker.ts",
+    "bench/everyday.ts",
+    "bench/workload_client.ts",
+    ...benchmarks,
+  ];
   succeeded(
     await run([Deno.execPath(), "cache", "--quiet", ...programs], { cwd: root, quiet: true }),
     `deno cache in ${root.pathname}`,
   );
 }
 
-function succeeded({ code, output }: Ran, what: string): string {
+/** Returns the output of a command. Throws an `Error` with it if the command `what` has failed. */
+export function succeeded({ code, output }: Ran, what: string): string {
   if (code !== 0) throw new Error(`"${what}" failed:\n${output}`);
   return output.trim();
 }

@@ -5,10 +5,11 @@
  * @module
  */
 
+import { run } from "../tools/run.ts";
 import type { Certificates, Protocol } from "./clusters.ts";
 import { runBenchmarks } from "./micro.ts";
 import { quantile, type Sizes } from "./report.ts";
-import type { Revision } from "./revisions.ts";
+import { type Revision, succeeded } from "./revisions.ts";
 import type { Sample, Side, Statistic } from "./verdict.ts";
 import { WorkloadRunner } from "./workload_runner.ts";
 import { CHAIN } from "./workloads.ts";
@@ -116,6 +117,27 @@ async function takeTurns(
 function summary(name: string, seconds: readonly number[], p99: boolean): Sample[] {
   const sample = (statistic: Statistic, at: number) => ({ name, statistic, seconds: quantile(seconds, at) });
   return [sample("median", 0.5), ...p99 ? [sample("p99", 0.99)] : []];
+}
+
+/** The workloads of `everyday.ts`, each revision on a new cluster. */
+export function everydaySubject(revisions: Revisions): Subject {
+  return {
+    title: "everyday workloads",
+    measure: async (order) => {
+      const measured: Measured[] = [];
+      for (const side of order) {
+        const command = [Deno.execPath(), "run", "-A", "bench/everyday.ts"] as const;
+        const output = succeeded(
+          await run(command, { cwd: revisions[side].root, quiet: true }),
+          command.join(" "),
+        );
+        const medians = JSON.parse(output.slice(output.lastIndexOf("{"))) as Record<string, number>;
+        const samples = Object.entries(medians).flatMap(([name, seconds]) => summary(name, [seconds], false));
+        measured.push({ side, samples });
+      }
+      return measured;
+    },
+  };
 }
 
 /** Micro-benchmarks: files with the same name are measured in turn, in whatever folder they are. */
