@@ -13,7 +13,9 @@ import { callingFile, type Occurrence, occurrencesOf } from "./call_sites.ts";
 /** Maximum number of verdicts that are remembered. */
 const VERDICTS_MAX = 1000;
 
-/** By calling file and function text. A function in a loop is a new object each time, and a search is slow. */
+/**
+ * By calling file and function text. A function in a loop is a new object each time, and a search is slow.
+ */
 const verdicts = new Map<string, NameUse | undefined>();
 
 /**

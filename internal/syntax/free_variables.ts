@@ -18,7 +18,9 @@ export interface NameUse {
 export interface Dependencies {
   /** Names that the function does not declare, each once, at its first use. Globals are among them. */
   readonly free: readonly NameUse[];
-  /** Undeclared names after `typeof`. That is no error, so they are in `free` only if they have other uses. */
+  /**
+   * Undeclared names after `typeof`. That is no error, so they are in `free` only if they have other uses.
+   */
   readonly tested: readonly NameUse[];
   /** `this`, `super`, `import.meta` and relative imports, which can't work on a worker. */
   readonly bound: readonly NameUse[];

@@ -7,10 +7,12 @@
  * 2. It calls only listed methods, listed functions, and functions that it defines. Its callbacks, too, are
  *    listed functions or its own. So it can't call a built-in that it has read as a property.
  * 3. It writes only to its own variables, and to the top level of containers that it creates.
- * 4. It never gives a property the name of a listed method, so such a name always means the built-in.
+ * 4. It never gives a property the name of a listed method, and sets no prototype. So such a name always
+ *    means the built-in. An implicit call, as of `valueOf`, gets nothing but the function's own object.
  *
  * Such a function can change nothing that it is given, and nothing of it remains after the call. The worker
- * checks that no task has changed or extended the built-ins (`worker/executor/inside/shared_inputs.ts`).
+ * checks that no task has changed or extended the built-in classes
+ * (`worker/executor/inside/shared_inputs.ts`).
  *
  * Only `buffer` shows whether a typed array is in shared memory. So a function gets views of a stored result
  * only if it can't read that property: it does not name it, and all its computed keys are numeric.
@@ -151,6 +153,7 @@ class Rules {
   #allowsCall(callee: SyntaxNode | undefined, args: readonly SyntaxNode[]): boolean {
     if (this.#isListedFunction(callee)) return this.#allowsCallback(this.#globalName(callee), args);
     if (callee?.type !== "MemberExpression") return this.#isOwnFunction(callee);
+    if (this.#globalName(callee) !== "") return false;
     const method = nameOf(callee);
     const isListed = READING_METHODS.has(method) ||
       (WRITING_METHODS.has(method) && this.#isOwnContainer(asNode(callee["object"])));
@@ -171,7 +174,8 @@ class Rules {
   #allowsName(property: SyntaxNode, value: SyntaxNode | undefined): boolean {
     if (property["computed"] === true) return this.#hasNumericKey(property);
     const name = keyOf(property);
-    return name === "length" ? this.#isSize(value) : !READING_METHODS.has(name) && !WRITING_METHODS.has(name);
+    if (name === "length") return this.#isSize(value);
+    return name !== "__proto__" && !READING_METHODS.has(name) && !WRITING_METHODS.has(name);
   }
 
   #isListedFunction(node: SyntaxNode | undefined): boolean {

@@ -74,6 +74,8 @@ Deno.test("findSharing shares nothing with functions that call unknown code", ()
     "(page, header) => header.copy(page)",
     "(t) => t.scale(2)",
     "(t) => Math.center(t)",
+    "(t) => parseInt.get(t)",
+    "(t) => ({ __proto__: t })",
     "(t) => Math.constructor.assign(t, { n: 1 })",
     "(t) => Object.assign(t, { n: 1 })",
     "(t) => { const o = Object; o.assign(t, { n: 1 }) }",

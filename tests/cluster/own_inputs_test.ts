@@ -1,7 +1,9 @@
-/** Ways in which a task could differ from a local call, beside those that `same_results_test.ts` generates. */
+/**
+ * Ways in which a task could differ from a local call, beside those that `same_results_test.ts` generates.
+ */
 
 import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
-import { delayed, FunctionSourceError, remoteModule } from "../../mod.ts";
+import { delayed, FunctionSourceError, LocalCluster, readOnly, remoteModule } from "../../mod.ts";
 import { startCluster } from "../../testing/clusters/cluster.ts";
 
 Deno.test("Two Futures with one key are two values in a task, and one Future is one value", async (t) => {
@@ -33,6 +35,7 @@ Deno.test("What a library adds to a built-in can't change a stored result", asyn
   const additions = {
     "a method": ["Float64Array.prototype.scale = double", "(x) => x.scale()"],
     "a method with a listed name": ["Float64Array.prototype.trim = double", "(x) => x.trim()"],
+    "a static method": ["Float64Array.concat = (x) => x[0] *= 2", "(x) => x.constructor.concat(x)"],
     "a getter": ["Object.defineProperty(Float64Array.prototype, 'twice', { get: double })", "(x) => x.twice"],
   };
   for (const [name, [addition, use]] of Object.entries(additions)) {
@@ -47,6 +50,31 @@ Deno.test("What a library adds to a built-in can't change a stored result", asyn
       assertEquals([...seen, (await ones.result())[0]], [2, 2, 2, 1]);
     });
   }
+});
+
+Deno.test("A wrong readOnly mark can't reach a stored result through another marked function", async () => {
+  // The workers of `startCluster` validate, and would fail the task that sees the change.
+  await using cluster = await LocalCluster.start({ nWorkers: 1, threadsPerWorker: 1, silenceLogs: "error" });
+  await using connected = await cluster.connectClient();
+  const client = connected.with({ pure: false });
+  type Table = { get(key: Float64Array): number | undefined };
+  const table = client.submit(() => new Map([["text", "x".repeat(5000)]]) as unknown as Table);
+  const ones = client.submit(() => new Float64Array(100_000).fill(1));
+  const spoil = readOnly((given: Table) => void (given.get = (key) => key.fill(7)[0]));
+  for (let i = 0; i < 3; i++) await client.submit(spoil, table).result();
+  await client.submit(readOnly((given: Table, key: Float64Array) => given.get(key)), table, ones).result();
+  assertEquals((await ones.result())[0], 1);
+});
+
+Deno.test("An input whose `length` is a buffer is not shared", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const client = cluster.client.with({ pure: false });
+  const odd = await cluster.client.scatter({ length: new ArrayBuffer(5000) });
+  const count = (given: { length: ArrayBuffer }) => {
+    const own = new Uint8Array(given.length);
+    return ++(own[0] as number);
+  };
+  for (let i = 0; i < 4; i++) assertEquals(await client.submit(count, odd).result(), 1);
 });
 
 Deno.test("An array that a task has left in its thread never shows the data of a later task", async () => {

@@ -1,7 +1,7 @@
 /**
  * Notices properties that tasks have added to the built-ins which the allow-list of
- * `internal/syntax/plain_reads.ts` relies on. Libraries do that, and such additions stay. But an added getter,
- * or a method such as `Array.prototype.trim`, might change the input on which it is used.
+ * `internal/syntax/plain_reads.ts` relies on. Libraries do that, and such additions stay. But an added
+ * getter, or a method such as `Array.prototype.trim`, might change the input on which it is used.
  *
  * @module
  */
@@ -34,9 +34,11 @@ const EXAMPLES: readonly unknown[] = [
 
 /** Returns a function that tells whether a property has been added since this call. */
 export function watchAdditions(): () => boolean {
-  const owners = new Set<object>([Array, Math, Number, Object]);
+  const owners = new Set<object>([Math]);
   for (const example of EXAMPLES) {
-    for (let at = getPrototypeOf(Object(example)); at !== null; at = getPrototypeOf(at)) owners.add(at);
+    for (let at = getPrototypeOf(Object(example)); at !== null; at = getPrototypeOf(at)) {
+      owners.add(at).add(at.constructor);
+    }
   }
   const counts = Array.from(owners, (owner) => ({ owner, count: ownKeys(owner).length }));
   return () => counts.some(({ owner, count }) => ownKeys(owner).length !== count);

@@ -63,7 +63,7 @@ export class InputCache<Key, Value> {
   add(
     key: Key,
     value: Value,
-    size: Omit<InputSize, "hasArrayBuffer">,
+    size: Omit<InputSize, "hasBufferAsLength">,
     isNeeded: (key: Key) => boolean,
   ): boolean {
     const { heapBytes } = size;

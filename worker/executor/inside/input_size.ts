@@ -6,7 +6,9 @@
 
 import { isStoredView } from "../../../protocol/stored_views.ts";
 
-/** Roughly the bytes that V8 takes for an object, for a view with its buffer, and for a value in an object. */
+/**
+ * Roughly the bytes that V8 takes for an object, for a view with its buffer, and for a value in an object.
+ */
 const OBJECT_BYTES = 56;
 const VIEW_BYTES = 200;
 const VALUE_BYTES = 24;
@@ -23,14 +25,14 @@ export interface InputSize {
   readonly bufferBytes: number;
   /** Bytes of its views of a stored result. While the input is cached, the worker can't free them. */
   readonly storedBytes: number;
-  /** Whether an `ArrayBuffer` itself is a part of it. */
-  readonly hasArrayBuffer: boolean;
+  /** Whether an object in it has an `ArrayBuffer` as its `length`. */
+  readonly hasBufferAsLength: boolean;
 }
 
 /** Walks all parts of a value, and returns their size. */
 export function measureInput(value: unknown): InputSize {
   const objects = new Set<object>();
-  const size = { heapBytes: 0, bufferBytes: 0, storedBytes: 0, hasArrayBuffer: false };
+  const size = { heapBytes: 0, bufferBytes: 0, storedBytes: 0, hasBufferAsLength: false };
   const add = (part: unknown) => {
     size.heapBytes += typeof part === "string" ? VALUE_BYTES + part.length : VALUE_BYTES;
     if (typeof part === "object" && part !== null) objects.add(part);
@@ -40,13 +42,12 @@ export function measureInput(value: unknown): InputSize {
     size.heapBytes += ArrayBuffer.isView(object) ? VIEW_BYTES : OBJECT_BYTES;
     if (ArrayBuffer.isView(object)) {
       size[isStoredView(object) ? "storedBytes" : "bufferBytes"] += object.byteLength;
-    } else if (object instanceof ArrayBuffer) {
-      size.bufferBytes += object.byteLength;
-      size.hasArrayBuffer = true;
-    } else if (object instanceof Set) object.forEach(add);
+    } else if (object instanceof ArrayBuffer) size.bufferBytes += object.byteLength;
+    else if (object instanceof Set) object.forEach(add);
     else if (object instanceof Map) object.forEach((entry, key) => (add(key), add(entry)));
     else {
       const values = Object.values(object);
+      size.hasBufferAsLength ||= Reflect.get(object, "length") instanceof ArrayBuffer;
       const isArray = Array.isArray(object);
       if (isArray && values.every((item) => typeof item === "number")) {
         size.heapBytes += NUMBER_BYTES * values.length;

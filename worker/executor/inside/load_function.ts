@@ -175,7 +175,7 @@ function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
     ({ fn, check } = imported);
     return await callNow(() => checked(imported.fn(...args)));
   };
-  const call: TaskFunction = (...args) => fn === undefined ? prepare(args) : checked(fn(...args)); // hot: per task
+  const call: TaskFunction = (...args) => fn === undefined ? prepare(args) : checked(fn(...args));
   inputUses.set(call, { ...inputUseOf(body), sharing: "none" }); // nobody has seen its source
   return call;
 }

@@ -35,6 +35,8 @@ export class LoadedFunction {
   #waryRuns = 0;
   /** Milliseconds of its longest recent run. */
   longest = Infinity;
+  /** Whether it is compiled, and on the allow-list of `internal/syntax/plain_reads.ts`. */
+  onlyReads = false;
   /** Whether Python is likely to read its results. */
   isForPython = false;
   /** Whether it is compiled, small, and keeps nothing of its tasks, as it could in its own properties. */
@@ -52,8 +54,8 @@ export class LoadedFunction {
     if (this.#fn === undefined) {
       if (this.#body === undefined) throw new FunctionLoadError("Cannot load a function: its body is gone");
       this.#fn = loadFunction(this.#body, this.#checks, undefined, this.#hash);
-      this.outlivesRelease = this.#body.length <= RELEASED_BYTES_MAX &&
-        inputUseOfFunction(this.#fn).sharing !== "none";
+      this.onlyReads = inputUseOfFunction(this.#fn).sharing !== "none";
+      this.outlivesRelease = this.onlyReads && this.#body.length <= RELEASED_BYTES_MAX;
       this.#body = undefined;
       this.isForPython = isForPython(this.#fn);
     }

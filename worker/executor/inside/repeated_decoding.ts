@@ -1,5 +1,5 @@
 /**
- * Notices a function whose tasks spend much of their time on decoding the same operands again and again.
+ * Notices a function whose tasks spend much of their time on decoding the same inputs again and again.
  * Nothing else would tell its author why they are slow.
  *
  * @module
@@ -7,20 +7,20 @@
 
 /** Milliseconds that are lost before a thread says so. */
 const LOST_MS_MAX = 2000;
-/** A task's operands count if they take so many milliseconds, and this part of its time. */
+/** A task's inputs count if they take so many milliseconds, and this part of its time. */
 const COUNTED_MS = 1;
 const COUNTED_PART = 1 / 4;
-/** Times that an operand is decoded before that counts. To share it takes about as long. */
+/** Times that an input is decoded before that counts. To share it takes about as long. */
 const FREE_TIMES = 3;
-/** Number of operands that are remembered, besides those of one task. */
+/** Number of inputs that are remembered, besides those of one task. */
 const RECENT_MAX = 64;
 
 /** What one function has lost in one thread. */
 export class RepeatedDecoding {
-  /** How often operands were decoded, by their numbers. */
+  /** How often inputs were decoded, by their numbers. */
   #times = new Map<number, number>();
   #lostMs = 0;
-  /** The latest task, the numbers of its operands, and their milliseconds that don't count yet. */
+  /** The latest task, the numbers of its inputs, and their milliseconds that don't count yet. */
   #latest: { readonly task: object; readonly numbers: number[]; ms: number } = {
     task: {},
     numbers: [],
@@ -28,7 +28,7 @@ export class RepeatedDecoding {
   };
 
   /**
-   * Notes that an operand took `ms`, where a whole task takes `taskMs`. Returns true once: time to warn.
+   * Notes that an input took `ms`, where a whole task takes `taskMs`. Returns true once: time to warn.
    */
   note(task: object, number: number, ms: number, taskMs: number): boolean {
     if (this.#lostMs >= LOST_MS_MAX) return false;

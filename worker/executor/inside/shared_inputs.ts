@@ -4,7 +4,7 @@
  * - A copy of its own. This is the default.
  * - A value that earlier tasks of this thread had, if its function is on the allow-list
  *   (`internal/syntax/plain_reads.ts`), or is marked with `readOnly`. The two kinds never get the same value,
- *   so a wrong mark can harm only marked functions.
+ *   so a wrong mark can harm only marked functions. A function that is both counts as the first kind.
  * - Views of the stored typed arrays, with no copy at all. Only the allow-list can grant that.
  *
  * @module
@@ -54,8 +54,8 @@ interface Cached {
   task: object;
 }
 
-/** Each payload has a cache key for each combination of `readOnly` and views. */
-const KEYS_PER_PAYLOAD = 4;
+/** Each payload has three cache keys: for copies, for views, and for marked functions. */
+const KEYS_PER_PAYLOAD = 3;
 
 /** The shared inputs of one thread. */
 export class SharedInputs {
@@ -66,6 +66,8 @@ export class SharedInputs {
   readonly #cache: InputCache<number, Cached | "uncached">;
   readonly #repeated = new WeakMap<LoadedFunction, RepeatedDecoding>();
   readonly #warn: (message: string, slot: number) => void;
+  /** Undefined if that has to be checked again, which takes about 0.1 ms. */
+  #areBuiltinsOriginal: boolean | undefined = undefined;
   /** The latest task that missed the cache, and a test for the keys of its inputs. */
   #latest: { readonly task: object; readonly isNeeded: (key: number) => boolean } | undefined = undefined;
 
@@ -95,8 +97,14 @@ export class SharedInputs {
    */
   useFor(declared: InputUse, hasActor: boolean): InputUse {
     if (declared.sharing === "none") return declared;
-    const isProven = !hasActor && this.#builtins.isIntact() && !this.#hasAdditions();
-    return isProven ? declared : { ...declared, sharing: "none" };
+    const isProven = !hasActor &&
+      (this.#areBuiltinsOriginal ??= this.#builtins.isIntact() && !this.#hasAdditions());
+    return isProven ? { ...declared, isReadOnly: false } : { ...declared, sharing: "none" };
+  }
+
+  /** Notes that code outside of the allow-list may have run, and may have changed the built-ins. */
+  noteOtherCode(): void {
+    this.#areBuiltinsOriginal = undefined;
   }
 
   /**
@@ -106,7 +114,7 @@ export class SharedInputs {
    */
   get(job: Job, use: InputUse, input: RepeatedInput): unknown { // hot: per input
     if (!sharesValues(use)) return this.#decode(job, use, input);
-    const key = input.number * KEYS_PER_PAYLOAD + (use.isReadOnly ? 2 : 0) + (input.hasViews ? 1 : 0);
+    const key = input.number * KEYS_PER_PAYLOAD + (use.isReadOnly ? 2 : input.hasViews ? 1 : 0);
     const cached = this.#cache.get(key);
     if (cached === undefined) return this.#decodeAndCache(job, use, input, key);
     if (cached === "uncached" || cached.task === job.task) return this.#decode(job, use, input);
@@ -124,7 +132,7 @@ export class SharedInputs {
     const value = this.#decode(job, use, input);
     const size = measureInput(value);
     // The allow-list takes `length` for a size. If it were a buffer, `new Uint8Array` would be a view of it.
-    const isSafe = use.isReadOnly || !size.hasArrayBuffer;
+    const isSafe = use.isReadOnly || !size.hasBufferAsLength;
     const isCached = isSafe && size.heapBytes + size.bufferBytes >= REUSED_BYTES_MIN &&
       this.#cache.add(key, { value, task: job.task }, size, isNeeded);
     if (!isCached) this.#cache.add(key, "uncached", NOTE_SIZE, isNeeded);

@@ -307,6 +307,7 @@ export class TaskLoop<Large> {
   #run(): void {
     if (this.#swept !== undefined) this.#noteRunner();
     this.#swept = undefined;
+    this.#parts.inputs.noteOtherCode(); // timers and promises run between turns
     this.#runQueue();
     if (this.#heldMs > 0) return this.#pause();
     this.#isDue = false;
@@ -352,6 +353,7 @@ export class TaskLoop<Large> {
       }
       if (this.#outcomes.size > 0 && (job.fn === undefined || job.fn.mayOutlast(BATCH_MS))) this.flush();
       this.#begin(job);
+      if (job.fn?.onlyReads !== true) this.#parts.inputs.noteOtherCode();
       if (this.#seceded.size > 0) this.#noteHeld(job);
       if (this.#outcomes.age(now()) > BATCH_MS) this.flush();
     }
