@@ -16,7 +16,6 @@ import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 import {
   type Certificates,
-  type Cluster,
   filesOf,
   type Kind,
   makeCertificates,
@@ -40,7 +39,7 @@ import { WorkloadRunner } from "./workload_runner.ts";
 import { full, workloads } from "./workloads.ts";
 
 /** Sizes for a trial. */
-export const quick: Sizes = {
+const quick: Sizes = {
   rounds: 2,
   tasks: 200,
   leaves: 32,
@@ -51,10 +50,10 @@ export const quick: Sizes = {
 };
 
 /** Dask would take many minutes for the full numbers of tasks. Its rates are much alike with fewer. */
-export const forDask: Sizes = { ...full, tasks: 2000, leaves: 512, submits: 200 };
+const forDask: Sizes = { ...full, tasks: 2000, leaves: 512, submits: 200 };
 
 /** What is compared. */
-export interface Comparison {
+interface Comparison {
   /** Clusters of each kind and protocol. */
   readonly repeats: number;
   /** Names of the workloads that each kind runs, in order. */
@@ -65,29 +64,24 @@ export interface Comparison {
   readonly python: string;
   /** Certificates of the roles. */
   readonly certificates: Certificates;
-  /** Measures more on each cluster, after the workloads. */
-  readonly more?: (cluster: Cluster, kind: Kind, protocol: Protocol) => Promise<void>;
 }
 
 /** The environment that asks for large pages of memory. Nannies give it to their workers, too. */
-export const LARGE_PAGES: Readonly<Record<string, string>> = {
+const LARGE_PAGES: Readonly<Record<string, string>> = {
   GLIBC_TUNABLES: String(builtIn("distributed.nanny.pre-spawn-environ.GLIBC_TUNABLES")),
 };
 
 /** Runs a client program on a new cluster, and returns its measurements. */
 async function measure(kind: Kind, protocol: Protocol, comparison: Comparison): Promise<Measured> {
-  const { python, certificates, more, names: { [kind]: names }, sizes: { [kind]: sizes } } = comparison;
+  const { python, certificates, names: { [kind]: names }, sizes: { [kind]: sizes } } = comparison;
   if (kind === "python") {
     await using cluster = await startCluster({ kind, nannies: true, protocol, python, certificates });
     const command = [...cluster.clientCommand("workloads.py"), JSON.stringify(sizes), ...names] as const;
-    const measured = await printedBy<Measured>({ command });
-    await more?.(cluster, kind, protocol);
-    return measured;
+    return await printedBy<Measured>({ command });
   }
   await using runner = await WorkloadRunner.start({ protocol, certificates, nannies: true }, sizes);
   const measured: Record<string, number[]> = {};
   for (const name of names) measured[name] = await runner.run(name);
-  await more?.(runner.cluster, kind, protocol);
   return measured;
 }
 
@@ -107,7 +101,7 @@ async function measureBare(protocol: Protocol, certificates: Certificates, sizes
 }
 
 /** Measures bare links and new clusters of both kinds, in turn. */
-export async function compare(comparison: Comparison): Promise<Runs> {
+async function compare(comparison: Comparison): Promise<Runs> {
   const { repeats, certificates, sizes } = comparison;
   const none = () => ({ tcp: [] as Measured[], tls: [] as Measured[] });
   const runs = { python: none(), deno: none(), bare: none() };
@@ -126,7 +120,7 @@ export async function compare(comparison: Comparison): Promise<Runs> {
 }
 
 /** Writes the table of a comparison of all workloads to the page and the history. */
-export async function writeComparison(
+async function writeComparison(
   runs: Runs,
   { repeats, sizes, python }: Comparison,
   loadBefore: number,

@@ -169,7 +169,7 @@ function live(scheduler: SchedulerState, name: string, count: number, chain: num
 }
 
 /** Returns the bytes that a task takes while it waits in the queue. */
-export function bytesOfTask(collectGarbage: () => void): number {
+function bytesOfTask(collectGarbage: () => void): number {
   const count = 100_000;
   const scheduler = schedulerWith(0);
   collectGarbage();

@@ -27,7 +27,7 @@ export interface Phase extends Delays {
 }
 
 /** What the timer of a worker saw. */
-export interface LoopRun {
+interface LoopRun {
   /** While it made the results, and read some. */
   readonly filling: Phase;
   /** While it ran tasks of a millisecond on them. */
@@ -43,7 +43,7 @@ function changed(bytes: Uint8Array): Uint8Array {
 }
 
 /** Has a new worker with a memory limit in MiB make so many results, and read some, over `tls`. */
-export async function loopDelays(count: number, limit: number, certificates: Certificates): Promise<LoopRun> {
+async function loopDelays(count: number, limit: number, certificates: Certificates): Promise<LoopRun> {
   await using stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir();
   stack.defer(() => Deno.remove(folder, { recursive: true }));

@@ -23,7 +23,7 @@ import { circumstances, quantile, remember, replaceSection } from "./report.ts";
 type Command = readonly [string, ...string[]];
 
 /** Seconds of single tasks, and tasks a second of many. */
-export interface Measured {
+interface Measured {
   /** Seconds of each single task, in order. */
   readonly single: readonly number[];
   /** Tasks a second of each round. */
@@ -34,18 +34,17 @@ const NODE_PACKAGES = ["bullmq@6.7.12", "ioredis@6.2.0", "piscina@5.4.0"];
 
 const programs = new URL("peers/", import.meta.url);
 
-/** Measures a new cluster. `args` are for `peers/measure.mjs`. */
-export async function onCluster(options: ClusterOptions, ...args: readonly string[]): Promise<Measured> {
+/** Measures a new cluster. */
+async function onCluster(options: ClusterOptions): Promise<Measured> {
   await using cluster = await startCluster(options);
   const program = options.kind === "python" ? "peers/dask_peer.py" : "peers/ours.ts";
-  return await measured([...cluster.clientCommand(program), ...args]);
+  return await measured(cluster.clientCommand(program));
 }
 
-/** Measures BullMQ with a new Redis. `args` are for `peers/measure.mjs`. */
-export async function bullmq(
+/** Measures BullMQ with a new Redis. */
+async function bullmq(
   redis: string,
   nodeFolder: string,
-  ...args: readonly string[]
 ): Promise<Measured> {
   await using processes = new AsyncDisposableStack();
   const port = String(freePort());
@@ -56,7 +55,7 @@ export async function bullmq(
   for (let i = 0; i < 2; i++) {
     await start(["node", `${nodeFolder}/bullmq_worker.mjs`, port]).line(/Ready/, { stream: "stdout" });
   }
-  return await measured(["node", `${nodeFolder}/bullmq.mjs`, port, ...args]);
+  return await measured(["node", `${nodeFolder}/bullmq.mjs`, port]);
 }
 
 /** Seconds after which a program counts as stuck. */
@@ -75,7 +74,7 @@ function pathOf(program: string): string {
 }
 
 /** Returns the program of Redis's server, which it installs if it is missing; undefined if that fails. */
-export async function findRedis(): Promise<string | undefined> {
+async function findRedis(): Promise<string | undefined> {
   const runs = (program: string) =>
     run([program, "--version"], { quiet: true }).then(({ code }) => code === 0, () => false);
   if (await runs("redis-server")) return "redis-server";
@@ -89,7 +88,7 @@ export async function findRedis(): Promise<string | undefined> {
 }
 
 /** Returns a folder with the programs for Node and what they import. */
-export async function installForNode(): Promise<string> {
+async function installForNode(): Promise<string> {
   const folder = `${cacheFolder()}/dask-distributed/peers`;
   await Deno.mkdir(folder, { recursive: true });
   for await (const { name } of Deno.readDir(programs)) {

@@ -35,7 +35,7 @@ const WARM_UP = 5;
 const RELEASE_MS = 150;
 
 /** Microseconds of processor time that a process had so far, by kind of thread. */
-export function processorTime(pid: number): Map<string, number> {
+function processorTime(pid: number): Map<string, number> {
   const sums = new Map<string, number>();
   for (const { name: thread } of Deno.readDirSync(`/proc/${pid}/task`)) {
     const read = (file: string) => Deno.readTextFileSync(`/proc/${pid}/task/${thread}/${file}`);
@@ -56,7 +56,7 @@ function kindOf(thread: string): string {
 }
 
 /** A cluster to measure. */
-export interface Side {
+interface Side {
   /** Scheme of all links. */
   readonly protocol: Protocol;
   /** Folder of its package. Default: this checkout. */
@@ -64,7 +64,7 @@ export interface Side {
 }
 
 /** What a cluster took for one call of a workload, in microseconds. */
-export interface Spent {
+interface Spent {
   /** Names of its processes, with the median processor time of each kind of thread. */
   readonly processes: readonly (readonly [name: string, threads: ReadonlyMap<string, number>])[];
   /** The sum of these. */
@@ -74,7 +74,7 @@ export interface Spent {
 }
 
 /** What is measured. */
-export interface Turns {
+interface Turns {
   /** Name of a workload. */
   readonly workload: string;
   /** Tasks of a map. */
@@ -88,7 +88,7 @@ export interface Turns {
 }
 
 /** Returns a copy of a revision that is ready to run. `stack` removes it. */
-export async function revisionToRun(revision: string, stack: AsyncDisposableStack): Promise<Revision> {
+async function revisionToRun(revision: string, stack: AsyncDisposableStack): Promise<Revision> {
   const folder = await Deno.makeTempDir({ prefix: "distributed-revision-" });
   stack.defer(() => Deno.remove(folder, { recursive: true }));
   const copy = await copyRevision(new URL("../", import.meta.url), new URL(`file://${folder}/`), revision);
@@ -97,7 +97,7 @@ export async function revisionToRun(revision: string, stack: AsyncDisposableStac
 }
 
 /** Runs a workload on clusters in turn. Returns what each took. */
-export async function spentInTurn(sides: readonly Side[], turns: Turns): Promise<Spent[]> {
+async function spentInTurn(sides: readonly Side[], turns: Turns): Promise<Spent[]> {
   const { workload, tasks, warmUp, rounds, certificates } = turns;
   const calls = CALLS[workload] ?? tasks;
   await using stack = new AsyncDisposableStack();
@@ -137,12 +137,12 @@ export async function spentInTurn(sides: readonly Side[], turns: Turns): Promise
 }
 
 /** Gives a cluster the time to release the results of a round: that is a part of what its tasks cost. */
-export function untilReleased(): Promise<void> {
+function untilReleased(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, RELEASE_MS));
 }
 
 /** Adds numbers. */
-export function sumOf(values: Iterable<number>): number {
+function sumOf(values: Iterable<number>): number {
   return Iterator.from(values).reduce((sum, value) => sum + value, 0);
 }
 

@@ -183,7 +183,7 @@ function shown(value: number, { unit }: Row): string {
 export const PAGE: URL = new URL("../docs/performance.md", import.meta.url);
 
 /** Returns the text of a Markdown file up to a section, between its two markers, and from its end on. */
-export async function aroundSection(
+async function aroundSection(
   file: URL,
   name: string,
 ): Promise<readonly [before: string, section: string, after: string]> {

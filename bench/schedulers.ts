@@ -25,7 +25,7 @@ import { machine, PAGE, quantile, replaceSection, today } from "./report.ts";
 export type Seconds = readonly [python: readonly number[], deno: readonly number[]];
 
 /** All workloads of `schedulers.py`. */
-export const WORKLOADS: readonly string[] = ["merge", "tree", "array"];
+const WORKLOADS: readonly string[] = ["merge", "tree", "array"];
 
 /** What is measured. */
 export interface Trial {
@@ -44,7 +44,7 @@ export interface Trial {
 }
 
 /** Runs workloads on both schedulers in turn. Returns their seconds by name. */
-export async function onBothSchedulers(trial: Trial): Promise<Readonly<Record<string, Seconds>>> {
+async function onBothSchedulers(trial: Trial): Promise<Readonly<Record<string, Seconds>>> {
   const { names, tasks, rounds, protocol, certificates, python } = trial;
   const common = { protocol, workers: "python", certificates, python } as const;
   await using theirs = await startCluster({ kind: "python", ...common });
@@ -55,12 +55,12 @@ export async function onBothSchedulers(trial: Trial): Promise<Readonly<Record<st
 }
 
 /** Returns how many times as fast this scheduler was: the median of the rounds. */
-export function gainOf([dask, deno]: Seconds): number {
+function gainOf([dask, deno]: Seconds): number {
   return quantile(dask.map((seconds, i) => seconds / (deno[i] ?? NaN)));
 }
 
 /** Returns the table, with its circumstances. */
-export async function schedulersTable(
+async function schedulersTable(
   measured: Readonly<Record<string, Seconds>>,
   { tasks, rounds, protocol }: Trial,
   loadBefore: number,

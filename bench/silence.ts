@@ -42,7 +42,7 @@ function summary(answers: readonly Answer[]): string {
 }
 
 /** Asks a new cluster while it runs a workload with so many tasks. Returns its seconds, and the answers. */
-export async function answersDuring(
+async function answersDuring(
   workload: "arrive" | "announce",
   tasks: number,
   protocol: Protocol,

@@ -25,7 +25,7 @@ async function round(runner: WorkloadRunner): Promise<number> {
 }
 
 /** Returns the table of the seconds of rounds in turn, with its circumstances. */
-export async function tlsTable(
+async function tlsTable(
   seconds: Readonly<Record<Protocol, readonly number[]>>,
   tasks: number,
   clusters: number,

@@ -96,24 +96,24 @@ export class Contest implements AsyncDisposable {
 }
 
 /** Returns the workload of a name. */
-export function workloadOf(name: string): Workload {
+function workloadOf(name: string): Workload {
   const workload = workloads[name];
   if (workload === undefined) throw new Error(`There is no graph "${name}"`);
   return workload;
 }
 
 /** Returns the median of tasks a second. */
-export function rateOf({ tasks, seconds }: Timing): number {
+function rateOf({ tasks, seconds }: Timing): number {
   return tasks / quantile(seconds);
 }
 
 /** Returns the seconds that a graph takes if nothing but its tasks takes time; NaN if that is not known. */
-export function idealOf({ name, tasks }: Timing): number {
+function idealOf({ name, tasks }: Timing): number {
   return tasks * (workloadOf(name).taskSeconds ?? NaN) / WORKERS;
 }
 
 /** Returns what Dask took over the same links: for the same graph, or else for one of its shape. */
-export function daskBeside(ours: Timing, timings: readonly Timing[]): Timing | undefined {
+function daskBeside(ours: Timing, timings: readonly Timing[]): Timing | undefined {
   // The time of tasks is a part of the shape.
   const shape = ({ name }: Timing) => `${name.split("-")[0]} ${workloadOf(name).taskSeconds}`;
   const theirs = timings.filter(({ kind, protocol }) => kind === "python" && protocol === ours.protocol);

@@ -15,7 +15,7 @@ import { type Certificates, makeCertificates, startCluster } from "../clusters.t
 import { machine, PAGE, replaceSection, today } from "../report.ts";
 import { type Mark, type Marks, stepsOfTasks, stepsTable } from "./steps.ts";
 
-/** Tasks of a cluster that count for a column: as many as for the target `one-task`. */
+/** Tasks of a cluster that count for a column. */
 const COUNTED = 500;
 
 async function marksOf(process: TestProcess | undefined): Promise<Mark[]> {
