@@ -21,9 +21,10 @@ import {
 import { keyFromWire } from "./keys.ts";
 
 /**
- * Arguments of a task, serialized by the client: the array of arguments, with `null` in place of each Future.
- * Plain data and other small values are inline (`Uint8Array`, the usual case): part of the message. The rest
- * is a `Serialized`.
+ * Arguments of a task, serialized by the client: the array of arguments, with a placeholder for each Future.
+ * That is its number among the distinct Futures of the call; `null` means one value per key. Plain data and
+ * other small values are inline (`Uint8Array`, the usual case): part of the message. The rest is a
+ * `Serialized`.
  */
 export type TaskArguments = Uint8Array | Serialized;
 

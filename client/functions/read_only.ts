@@ -18,11 +18,12 @@ const promised = new WeakMap<NamedFunctionBody, NamedFunctionBody>();
  * Returns `fn` with the promise that it changes nothing in the values of Futures that it gets. Use it where
  * many tasks take one large value, such as a model or a table.
  *
- * Usually each task gets a copy of such a value, unless the source of its function shows that it only reads.
- * With this promise, tasks of one thread share a copy, as all tasks of a worker
+ * Usually each task gets a copy of such a value, unless its function is on the allow-list of plain reads
+ * (`docs/guides/tuning.md`). Asynchronous functions never are. With this promise, tasks of one thread share a
+ * copy, as all tasks of a worker
  * [do in Dask](https://docs.dask.org/en/stable/delayed-best-practices.html#don-t-mutate-inputs). That also
  * holds for functions of a `remoteModule`. Values below 4 KiB are not shared. In a graph, write
- * `delayed(readOnly(fn))`.
+ * `delayed(readOnly(fn))`; the mark counts for a fused chain only if all its steps have it.
  *
  * If `fn` breaks the promise, later tasks of read-only functions may see the change. Other tasks don't, nor
  * does the Future. A worker with `distributed.worker.validate` fails a task that would see it.

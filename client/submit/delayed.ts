@@ -63,9 +63,9 @@ export type Computed<T> = T extends Delayed<infer R> ? Future<R>
 export interface GraphOptions {
   /**
    * Whether each linear chain runs as one task. Its steps then hand their results on in the memory of one
-   * thread, which saves encoding them. A task joins the one before it if it takes no other result, if nobody
-   * else takes that one, and if both have the same options, without `key` or `timeout`. Further rules are in
-   * `docs/guides/graphs.md`.
+   * thread, and get a copy only where they could tell the difference. A task joins the one before it if it
+   * takes no other result, if nobody else takes that one, and if both have the same options, without `key` or
+   * `timeout`. Further rules are in `docs/guides/graphs.md`.
    *
    * The steps have no keys of their own: a chain fails, is retried and is shown as a whole, and another graph
    * can't use what is in between. Default: the setting `optimization.fuse.delayed`, which is false. Source:
