@@ -19,8 +19,6 @@ export class WorkloadRunner implements AsyncDisposable {
   readonly processes: readonly TestProcess[];
   /** Address of the scheduler. */
   readonly address: string;
-  /** The cluster, for other clients. */
-  readonly cluster: Cluster;
   #asked = 0;
 
   private constructor(stack: AsyncDisposableStack, client: TestProcess, cluster: Cluster) {
@@ -28,7 +26,6 @@ export class WorkloadRunner implements AsyncDisposable {
     this.#client = client;
     this.processes = [client, cluster.scheduler, ...cluster.workers];
     this.address = cluster.address;
-    this.cluster = cluster;
   }
 
   /** Starts both. */

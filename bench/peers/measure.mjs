@@ -1,10 +1,8 @@
 // What all peers are asked: single tasks, one after the other, and many at once. Prints seconds as JSON.
-// With `--single` among the arguments, only the first.
-import process from "node:process";
 
 const SINGLE = 500;
 const MANY = 10_000;
-const ROUNDS = process.argv.includes("--single") ? 0 : 3;
+const ROUNDS = 3;
 
 /**
  * @param {(x: number) => Promise<number>} one
