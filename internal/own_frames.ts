@@ -10,8 +10,6 @@ import { PACKAGE } from "./package_files.ts";
 const INSIDE: readonly string[] = ["worker/executor/inside/", "simulation/"].map((folder) =>
   new URL(folder, PACKAGE).href
 );
-/** Frames of these files don't end a task's stack: tasks call them in place of built-ins. */
-const STAND_INS = /\/inside\/(?:array_loops|new_arrays)\.[jt]s/;
 /** What runs beside tasks in a worker. */
 const OWN: readonly string[] = ["internal/", "messages/", "protocol/", "worker/"].map((folder) =>
   new URL(folder, PACKAGE).href
@@ -20,9 +18,7 @@ const OWN: readonly string[] = ["internal/", "messages/", "protocol/", "worker/"
 /** Leaves out frames of this package, and all that called it to run the task. */
 export function withoutOwnFrames(stack: string): string {
   const lines = stack.split("\n");
-  const end = lines.findIndex((line) =>
-    isFrame(line) && INSIDE.some((folder) => line.includes(folder)) && !STAND_INS.test(line)
-  );
+  const end = lines.findIndex((line) => isFrame(line) && INSIDE.some((folder) => line.includes(folder)));
   return lines.slice(0, end < 0 ? lines.length : end)
     .filter((line) => !isFrame(line) || !OWN.some((folder) => line.includes(folder)))
     .join("\n");
