@@ -157,7 +157,8 @@ export class SchedulerShell {
     }, platform);
     this.#graphs = new GraphQueue({
       chooseWorker: (tried) => state.leastBusy("python", tried, clock.time()),
-      materialise: (graphs, worker, signal) => materialise(graphs, worker, pool, signal),
+      materialise: (graphs, worker, signal) =>
+        materialise(graphs, worker, state.freeMemory(worker), pool, signal),
       deliver: performer.clientSays,
       onWait: (client, count) => performer.handle([{ op: "graphs-wait", client, count }]),
       onMaking: (worker, isMaking) => performer.handle([{ op: "making-graphs", worker, isMaking }]),

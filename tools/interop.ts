@@ -85,6 +85,7 @@ async function main(args: readonly string[]): Promise<number> {
       "guides.ts",
       "versions.ts",
       "graph_source.ts",
+      "graph_reader.ts",
       "columns.ts",
       "libraries.ts",
     ].map((name) => new URL(name, folder).href);

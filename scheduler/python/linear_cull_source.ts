@@ -7,32 +7,20 @@
  * @module
  */
 
-/** Defines `linear_cull`, a context manager. Within it, and in its thread, a layer gets only its own keys. */
+/** Patches `MaterializedLayer.cull`, so that a layer gets only its own keys. */
 export const LINEAR_CULL = `
-import contextlib
-import contextvars
 import functools
 from dask.highlevelgraph import MaterializedLayer
-
-IS_LINEAR = contextvars.ContextVar("is_linear", default=False)
 
 dask_cull = MaterializedLayer.cull
 
 @functools.wraps(dask_cull)
 def cull_by_own_keys(layer, keys, *args, **kwargs):
     # Other kinds of layers can make more keys than they list.
-    if IS_LINEAR.get() and type(layer) is MaterializedLayer and isinstance(keys, set) and len(keys) > len(layer):
+    if type(layer) is MaterializedLayer and isinstance(keys, set) and len(keys) > len(layer):
         keys = keys.intersection(layer)
     return dask_cull(layer, keys, *args, **kwargs)
 
 # The class is changed, as optimizers make layers of their own.
 MaterializedLayer.cull = cull_by_own_keys
-
-@contextlib.contextmanager
-def linear_cull():
-    token = IS_LINEAR.set(True)
-    try:
-        yield
-    finally:
-        IS_LINEAR.reset(token)
 `;

@@ -18,6 +18,7 @@ import {
 import { argumentsOf, bodyOfSource, referencesOf } from "../../messages/packed_task.ts";
 import type { NativeSpec, TaskArguments } from "../../messages/run_spec.ts";
 import { decodeMsgpack } from "../../protocol/msgpack_decode.ts";
+import { sum } from "../../internal/sum.ts";
 import { encodeMsgpack } from "../../protocol/msgpack_encode.ts";
 import { joinFrames, ownBytes } from "../../protocol/payload.ts";
 import { Serialized } from "../../protocol/serialized.ts";
@@ -26,10 +27,11 @@ import { EVAL } from "../../protocol/python_source.ts";
 import { encodePickle, pickleBytesTuple } from "../../protocol/pickle_encode.ts";
 import { rawKey } from "../../protocol/keys.ts";
 import type { ConnectionPool } from "../../rpc/pool.ts";
-import { APART_BYTES, MATERIALISE } from "./materialise_source.ts";
+import { APART_BYTES } from "./materialise_source.ts";
+import { ALWAYS_FITS_BYTES, READ_GRAPHS } from "./reader_source.ts";
 
 /** The function, as the operation `run` wants it. */
-const FUNCTION = encodePickle(new PyObject(EVAL, MATERIALISE));
+const FUNCTION = encodePickle(new PyObject(EVAL, READ_GRAPHS));
 
 /** The pickle of nothing but an out-of-band buffer: PROTO 5, NEXT_BUFFER, STOP. */
 const ONE_BUFFER = Uint8Array.of(0x80, 5, 0x97, 0x2e);
@@ -52,17 +54,29 @@ interface RawAnswer {
 /**
  * Asks a Python worker for the rows of graphs, all in one request.
  *
+ * @param freeBytes Memory that the worker has left under its limit; `Infinity` if it has no limit.
  * @returns The rows of each graph, or the reason why it has none.
- * @throws If the worker can't be reached, or did not run the function.
+ * @throws If the worker can't be reached, has too little memory to receive the graphs, or did not run the
+ * function.
  */
 export async function materialise(
   graphs: readonly PickledGraph[],
   worker: Address,
+  freeBytes: number,
   pool: Pick<ConnectionPool, "call">,
   signal: AbortSignal,
 ): Promise<(PythonGraph | FailedGraph)[]> {
+  const bytes = sum(graphs, ({ expression }) => expression.nbytes);
+  if (bytes > ALWAYS_FITS_BYTES && 2 * bytes > freeBytes) {
+    throw new Error(
+      `Worker ${worker} has too little free memory to receive a graph of ${
+        Math.ceil(bytes / 2 ** 20)
+      } MiB. ` +
+        "Scatter large data first, load it in tasks, or give the workers more memory (--memory-limit).",
+    );
+  }
   const given: Uint8Array[] = [];
-  const questions = encodeMsgpack(graphs.map((graph) => questionOf(graph, given)));
+  const questions = encodeMsgpack(graphs.map((graph) => encodeMsgpack(questionOf(graph, given))));
   const request = {
     function: FUNCTION,
     args: asOneBuffer(pickleBytesTuple([questions, ...given])),

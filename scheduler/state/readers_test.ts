@@ -236,6 +236,17 @@ Deno.test("SchedulerState.leastBusy finds a worker that is late only if there is
   assertEquals([least(heard), least(heard, B), least(heard + 10)], [B, A, A]);
 });
 
+Deno.test("SchedulerState.leastBusy compares four workers, so that few start a process for graphs", () => {
+  const fixture = new SchedulerFixture();
+  const addresses = [1, 2, 3, 4, 5].map((port) => `tcp://10.0.0.1:${port}` as Address);
+  for (const address of addresses) fixture.addWorker(address);
+  for (const address of addresses.slice(0, 4)) {
+    fixture.client(ALICE, updateGraph([[address]], { workers: [address] }));
+  }
+  assertEquals(fixture.state.leastBusy("deno", new Set(), 0), addresses[0]);
+  assertEquals(fixture.state.leastBusy("deno", new Set(addresses.slice(0, 1)), 0), addresses[4]);
+});
+
 Deno.test("SchedulerState.runningFor finds what runs now for keys, also behind what waits", () => {
   const fixture = busyCluster();
   fixture.client(ALICE, updateGraph([["sum", ["y", "z"], "h"], ["last", ["sum"], "h"]]));

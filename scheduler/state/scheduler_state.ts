@@ -273,17 +273,24 @@ export class SchedulerState {
   /**
    * Returns the address of the least busy worker of a runtime that is not among `others`. One that pauses or
    * is about to leave is taken only if there is no other. Next to last come those that are late with their
-   * heartbeat at `now`: a task may hold Python's lock.
+   * heartbeat at `now`: a task may hold Python's lock. Only the first four candidates are compared, because
+   * each worker that is chosen to read a graph starts a process for that.
    */
   leastBusy(runtime: Runtime, others: ReadonlySet<Address>, now: number): Address | undefined {
     const left = this.#workersOf(runtime).filter(({ address }) => !others.has(address));
     const running = left.filter(({ status }) => status === "running");
     const punctual = running.filter((ws) => !isLate(this.#machine, ws, now));
     let found: WorkerState | undefined;
-    for (const ws of [punctual, running].find(({ length }) => length > 0) ?? left) {
+    for (const ws of ([punctual, running].find(({ length }) => length > 0) ?? left).slice(0, 4)) {
       if (found === undefined || ws.busy < found.busy) found = ws;
     }
     return found?.address;
+  }
+
+  /** Returns the bytes that a worker had left under its memory limit at its last heartbeat, or `Infinity`. */
+  freeMemory(worker: Address): number {
+    const ws = this.#machine.workers.get(worker);
+    return ws?.memoryLimit ? ws.memoryLimit - (ws.metrics?.memory ?? 0) : Infinity;
   }
 
   /** Returns the workers of a runtime, or of all, with the addresses of their nannies. */

@@ -1,17 +1,13 @@
 """Checks of the code with which Python workers make graphs for this scheduler. Its source is the first argument."""
 
-import asyncio
-import contextlib
 import pickle
 import random
 import sys
 import threading
-import types
 import unittest
 
 import dask
 import dask.array as da
-import msgpack
 from dask._task_spec import DataNode, Task, TaskRef
 from dask.base import collections_to_expr
 from dask.highlevelgraph import MaterializedLayer
@@ -158,25 +154,6 @@ class LargeParts(unittest.TestCase):
         self.assertEqual(results([Task("a", bytes, one) for one in values]), values)
 
 
-class Threads(unittest.IsolatedAsyncioTestCase):
-    async def test_graphs_are_made_while_other_code_has_all_threads_of_the_event_loop(self):
-        worker, free = types.SimpleNamespace(executors={}), threading.Event()
-        others = asyncio.gather(*[asyncio.to_thread(free.wait) for _ in range(40)])
-        await asyncio.sleep(0)
-        try:
-            made = source["make_tasks_of_graphs"](msgpack.dumps([]), dask_worker=worker)
-            self.assertEqual((await asyncio.wait_for(made, 60)).frames, [msgpack.dumps([])])
-        finally:
-            free.set()
-            await others
-        (threads,) = worker.executors.values()
-        closed = threading.Event()
-        graph = threads.submit(closed.wait, 60)
-        threads.shutdown(wait=True)  # as a worker does when it closes, which must not wait for a graph
-        closed.set()
-        self.assertTrue(graph.cancelled() or graph.result())
-
-
 class Culling(unittest.TestCase):
     def check(self, *collections):
         """Layers look through few keys, and the tasks are those that Dask makes."""
@@ -187,11 +164,6 @@ class Culling(unittest.TestCase):
         rows = source["rows_of"](graph, source["LargeBytes"](()))["rows"]
         self.assertLess(sum(keys_shown), 10 * len(rows))
         self.assertEqual({key for key, *_ in rows}, set(pickle.loads(pickled).__dask_graph__()))
-
-    def test_other_code_of_the_worker_culls_as_before(self):
-        with contextlib.suppress(KeyError):  # old releases take only keys of the layer
-            MaterializedLayer({"a": Task("a", int)}).cull({"a", "b"}, set())
-        self.assertEqual(keys_shown[-1], 2)
 
     def test_calls_of_delayed(self):
         self.check(*(dask.delayed(abs)(dask.delayed(abs)(i)) for i in NUMBERS))

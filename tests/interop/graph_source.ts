@@ -9,12 +9,10 @@ import { MATERIALISE } from "../../scheduler/python/materialise_source.ts";
 import { runToEnd } from "../../testing/processes.ts";
 import { pythonProgram } from "../../testing/python.ts";
 
-const [, { source = "" }] = MATERIALISE;
-
 for (const [release, variable] of [["current", "DASK_PYTHON"], ["oldest", "DASK_PYTHON_OLDEST"]] as const) {
   Deno.test(`MATERIALISE saves work, and changes no task, with the ${release} Dask`, async () => {
     const script = new URL("graph_source.py", import.meta.url).pathname;
-    const { code, stderr } = await runToEnd({ command: [pythonProgram(variable), script, source] });
+    const { code, stderr } = await runToEnd({ command: [pythonProgram(variable), script, MATERIALISE] });
     assertEquals(code, 0, stderr);
   });
 }
