@@ -13,10 +13,10 @@ import { runClient } from "./cli/client.ts";
 import { runProgram } from "./cli/run.ts";
 
 export { Client } from "./client/client.ts";
-export type { ClientOptions } from "./client/client_options.ts";
+export type { ClientOptions } from "./client/session/client_options.ts";
 export { Security } from "./security/security.ts";
 
-export { ActorLostError } from "./messages/actor_handles.ts";
+export { ActorLostError } from "./protocol/messages/requests/actor_handles.ts";
 export { FunctionSourceError } from "./client/functions/function_source.ts";
 export {
   FunctionLoadError,
@@ -29,13 +29,13 @@ export {
 } from "./client/futures/cluster_errors.ts";
 export { CancelledError, type RemoteTask, SchedulerClosed, TaskError } from "./client/futures/errors.ts";
 export { RunError } from "./client/run.ts";
-export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/errors.ts";
-export { ConfigError } from "./config/errors.ts";
+export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/core/errors.ts";
+export { ConfigError } from "./runtime/config/errors.ts";
 export { DistributedError, TimeoutError } from "./internal/errors.ts";
-export { MessageError } from "./messages/common.ts";
-export { MessageTooLarge } from "./protocol/message_limits.ts";
-export { SerializationError } from "./protocol/serialized.ts";
-export { RpcError } from "./rpc/errors.ts";
+export { MessageError } from "./protocol/messages/types/common.ts";
+export { MessageTooLarge } from "./protocol/framing/message_limits.ts";
+export { SerializationError } from "./protocol/msgpack/serialized.ts";
+export { RpcError } from "./comm/rpc/errors.ts";
 export { SecurityError } from "./security/material/errors.ts";
 
 if (import.meta.main) await runProgram("client", runClient);

@@ -15,9 +15,9 @@
  */
 
 export { type Actor, type ActorMaker } from "./client/actors.ts";
-export { ActorLostError } from "./messages/actor_handles.ts";
+export { ActorLostError } from "./protocol/messages/requests/actor_handles.ts";
 export { Client } from "./client/client.ts";
-export type { ClientOptions } from "./client/client_options.ts";
+export type { ClientOptions } from "./client/session/client_options.ts";
 export {
   ClusterControl,
   type MemoryManagerOrder,
@@ -88,7 +88,7 @@ export {
 } from "./client/futures/cluster_errors.ts";
 export { CancelledError, type RemoteTask, SchedulerClosed, TaskError } from "./client/futures/errors.ts";
 export { FunctionSourceError } from "./client/functions/function_source.ts";
-export { type WaitOptions } from "./internal/wait_options.ts";
+export { type WaitOptions } from "./internal/options/wait_options.ts";
 export { type CancelOptions, fireAndForget, Future } from "./client/futures/future.ts";
 export { type ErrorClass, registerErrorClass } from "./client/futures/error_classes.ts";
 export { readOnly } from "./client/functions/read_only.ts";
@@ -123,7 +123,7 @@ export type { MapStreamOptions, ResultStream } from "./client/submit/result_stre
 export type { RetryPolicy } from "./client/submit/retry_policy.ts";
 export { span, type TaskSpan } from "./client/submit/span.ts";
 export type { TaskOptions } from "./client/submit/task_options.ts";
-export type { PermissionName, TaskPermissions } from "./messages/permissions.ts";
+export type { PermissionName, TaskPermissions } from "./protocol/messages/types/permissions.ts";
 export type {
   ArgsOf,
   Fitting,
@@ -140,38 +140,43 @@ export type {
   WholeValue,
 } from "./client/submit/types.ts";
 export type { PythonFunction, Submitter } from "./client/submitter.ts";
-export type { LinkLimits } from "./comm/limits/limits.ts";
+export type { LinkLimits } from "./comm/core/limits/limits.ts";
 export type { PeerCertificate, TlsInfo } from "./security/peer.ts";
-export type { ClientAccess, Grant } from "./messages/grant.ts";
-export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/errors.ts";
-export { MessageError } from "./messages/common.ts";
-export { MessageTooLarge } from "./protocol/message_limits.ts";
-export { RpcError } from "./rpc/errors.ts";
+export type { ClientAccess, Grant } from "./protocol/messages/types/grant.ts";
+export { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "./comm/core/errors.ts";
+export { MessageError } from "./protocol/messages/types/common.ts";
+export { MessageTooLarge } from "./protocol/framing/message_limits.ts";
+export { RpcError } from "./comm/rpc/errors.ts";
 export { DistributedError, TimeoutError } from "./internal/errors.ts";
-export { Config, type ConfigLayer, type UnreadPlace } from "./config/config.ts";
-export { ConfigError } from "./config/errors.ts";
-export type { LogLevel } from "./config/logging.ts";
-export type { ConfigValue } from "./config/literal.ts";
-export { loadConfig, type LoadOptions } from "./config/load.ts";
-export type { ConfigEnvironment } from "./config/sources.ts";
-export type { ConfigSection } from "./config/tree.ts";
+export { Config, type ConfigLayer, type UnreadPlace } from "./runtime/config/config.ts";
+export { ConfigError } from "./runtime/config/errors.ts";
+export type { LogLevel } from "./runtime/config/logging.ts";
+export type { ConfigValue } from "./runtime/config/literal.ts";
+export { loadConfig, type LoadOptions } from "./runtime/config/load.ts";
+export type { ConfigEnvironment } from "./runtime/config/sources.ts";
+export type { ConfigSection } from "./runtime/config/tree.ts";
 export { Cluster } from "./deploy/cluster.ts";
 export { LocalCluster } from "./deploy/local_cluster.ts";
 export { SpecCluster, type SpecClusterOptions } from "./deploy/spec_cluster.ts";
 export { SSHCluster, type SSHClusterOptions } from "./deploy/ssh_cluster.ts";
-export type { Adaptive, AdaptOptions } from "./deploy/roles/adaptive.ts";
-export type { LocalClusterOptions } from "./deploy/roles/options.ts";
-export type { RemoteSchedulerOptions, RemoteWorkerOptions } from "./deploy/roles/remote_task.ts";
+export type { Adaptive, AdaptOptions } from "./launcher/adaptive.ts";
+export type { LocalClusterOptions } from "./launcher/options.ts";
+export type { RemoteSchedulerOptions, RemoteWorkerOptions } from "./launcher/remote_task.ts";
 export type {
   ClusterRole,
   SchedulerStart,
   StartScheduler,
   StartWorker,
   WorkerStart,
-} from "./deploy/roles/spec.ts";
-export type { SSHConnectOptions } from "./deploy/roles/ssh.ts";
-export type { CamelCased, CamelName, DeprecatedFields, WithDeprecatedFields } from "./messages/camel_case.ts";
-export type { Address, Brand, ClientId, Key, WorkerStatus } from "./messages/common.ts";
+} from "./launcher/spec.ts";
+export type { SSHConnectOptions } from "./launcher/ssh.ts";
+export type {
+  CamelCased,
+  CamelName,
+  DeprecatedFields,
+  WithDeprecatedFields,
+} from "./protocol/messages/types/camel_case.ts";
+export type { Address, Brand, ClientId, Key, WorkerStatus } from "./protocol/messages/types/common.ts";
 export type {
   CertificateFacts,
   LinkFacts,
@@ -184,10 +189,10 @@ export type {
   WaitingFacts,
   WorkerIdentity,
   WorkerMetrics,
-} from "./messages/facts.ts";
-export type { MemoryMeasure } from "./messages/diagnostics.ts";
+} from "./protocol/messages/types/facts.ts";
+export type { MemoryMeasure } from "./protocol/messages/requests/diagnostics.ts";
 export type { Profile } from "./client/profile.ts";
-export { Nanny, type NannyOptions } from "./nanny/nanny.ts";
+export { Nanny, type NannyOptions } from "./worker/nanny/nanny.ts";
 export type {
   NannyPlugin,
   PluginNanny,
@@ -196,9 +201,9 @@ export type {
   SchedulerPlugin,
   TransitionDetails,
   WorkerPlugin,
-} from "./plugins/plugins.ts";
-export type { RemoteErrorInfo } from "./protocol/remote_error.ts";
-export { SerializationError } from "./protocol/serialized.ts";
+} from "./runtime/plugins/plugins.ts";
+export type { RemoteErrorInfo } from "./protocol/values/remote_error.ts";
+export { SerializationError } from "./protocol/msgpack/serialized.ts";
 export {
   type DownscaleOptions,
   type RetireOptions,
@@ -211,6 +216,6 @@ export { type ExtraConnArgs, Security, type SecurityMakers } from "./security/se
 export type { TlsRole } from "./security/roles.ts";
 export type { TemporaryOptions } from "./security/material/temporary.ts";
 export { type CurrentTask, currentTask, Reschedule } from "./task.ts";
-export type { ExecutorChoice } from "./worker/executors.ts";
-export type { HttpOptions } from "./http/options.ts";
+export type { ExecutorChoice } from "./worker/driver/executors.ts";
+export type { HttpOptions } from "./comm/http/options.ts";
 export { Worker, type WorkerOptions } from "./worker/worker.ts";

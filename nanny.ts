@@ -12,10 +12,10 @@
 
 import { runRole } from "./cli/run.ts";
 import { startNannies } from "./cli/worker.ts";
-import type {} from "./client/worker_client.ts"; // for `deno install`: see `internal/package_files.ts`
+import type {} from "./client/worker_client.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 
-export { Nanny, type NannyOptions } from "./nanny/nanny.ts";
-export type { NannyPlugin, PluginNanny } from "./plugins/plugins.ts";
+export { Nanny, type NannyOptions } from "./worker/nanny/nanny.ts";
+export type { NannyPlugin, PluginNanny } from "./runtime/plugins/plugins.ts";
 export { Security } from "./security/security.ts";
 
 if (import.meta.main) await runRole("nanny", startNannies);

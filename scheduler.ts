@@ -18,8 +18,8 @@ export {
   Scheduler,
   type SchedulerOptions,
 } from "./scheduler/scheduler.ts";
-export type { HttpOptions } from "./http/options.ts";
-export type { PluginScheduler, SchedulerPlugin, TransitionDetails } from "./plugins/plugins.ts";
+export type { HttpOptions } from "./comm/http/options.ts";
+export type { PluginScheduler, SchedulerPlugin, TransitionDetails } from "./runtime/plugins/plugins.ts";
 export { Security } from "./security/security.ts";
 
 if (import.meta.main) await runRole("scheduler", startScheduler);

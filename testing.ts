@@ -14,12 +14,12 @@
  * @module
  */
 
-export type { Fault, FaultKind, RandomFaults } from "./simulation/faults.ts";
-export { simulate, type SimulateOptions, SimulationError } from "./simulation/simulate.ts";
+export type { Fault, FaultKind, RandomFaults } from "./testing/faults.ts";
+export { simulate, type SimulateOptions, SimulationError } from "./testing/simulate.ts";
 export {
   type KillOptions,
   type SlowWay,
   TestCluster,
   type TestClusterOptions,
   type TestWorkerOptions,
-} from "./simulation/test_cluster.ts";
+} from "./testing/test_cluster.ts";

@@ -11,13 +11,13 @@
 
 import { runRole } from "./cli/run.ts";
 import { startWorkers } from "./cli/worker.ts";
-import type {} from "./client/worker_client.ts"; // for `deno install`: see `internal/package_files.ts`
+import type {} from "./client/worker_client.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 
-export type { PluginWorker, TransitionDetails, WorkerPlugin } from "./plugins/plugins.ts";
+export type { PluginWorker, TransitionDetails, WorkerPlugin } from "./runtime/plugins/plugins.ts";
 export { Security } from "./security/security.ts";
-export type { PermissionName, TaskPermissions } from "./messages/permissions.ts";
-export type { HttpOptions } from "./http/options.ts";
-export type { ExecutorChoice } from "./worker/executors.ts";
+export type { PermissionName, TaskPermissions } from "./protocol/messages/types/permissions.ts";
+export type { HttpOptions } from "./comm/http/options.ts";
+export type { ExecutorChoice } from "./worker/driver/executors.ts";
 export { Worker, type WorkerOptions } from "./worker/worker.ts";
 
 if (import.meta.main) await runRole("worker", startWorkers);

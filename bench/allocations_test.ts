@@ -4,9 +4,9 @@
 import { assert } from "@std/assert";
 import { getHeapStatistics } from "node:v8";
 import { Client } from "../client/client.ts";
-import { listen } from "../comm/listen.ts";
-import { finishAtOnce } from "../testing/instant_scheduler.ts";
-import { computeTasks, live } from "../testing/worker_lives.ts";
+import { listen } from "../comm/core/listen.ts";
+import { finishAtOnce } from "../tests/support/instant_scheduler.ts";
+import { computeTasks, live } from "../tests/support/worker_lives.ts";
 import { WarmScheduler } from "./core.ts";
 
 const TASKS = 5000;

@@ -6,7 +6,7 @@
  */
 
 import { Security } from "../mod.ts";
-import { rolePermissions, runToEnd, type StartOptions, TestProcess } from "../testing/processes.ts";
+import { rolePermissions, runToEnd, type StartOptions, TestProcess } from "../tests/support/processes.ts";
 import { inspectFlag } from "./inspector.ts";
 
 /** Package of a cluster. */

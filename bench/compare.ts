@@ -9,8 +9,8 @@
  * @module
  */
 
-import { builtIn } from "../config/defaults.ts";
-import { TestProcess } from "../testing/processes.ts";
+import { builtIn } from "../runtime/config/defaults.ts";
+import { TestProcess } from "../tests/support/processes.ts";
 import { pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";

@@ -9,19 +9,19 @@
 
 import { getHeapStatistics } from "node:v8";
 import { wholeNumber } from "../cli/flags.ts";
-import { Config } from "../config/config.ts";
+import { Config } from "../runtime/config/config.ts";
 import {
   clientStreamParts,
   parseClientStreamMessage,
   type TaskRow,
   type UpdateGraph,
-} from "../messages/client_scheduler.ts";
-import type { Address, ClientId, FunctionHash, Key, RawMessage } from "../messages/common.ts";
-import type { TaskFinished } from "../messages/worker_scheduler.ts";
-import { schedulerSettings } from "../scheduler/options.ts";
-import { standardState } from "../scheduler/standard_state.ts";
+} from "../protocol/messages/streams/client_scheduler.ts";
+import type { Address, ClientId, FunctionHash, Key, RawMessage } from "../protocol/messages/types/common.ts";
+import type { TaskFinished } from "../protocol/messages/streams/worker_scheduler.ts";
+import { schedulerSettings } from "../scheduler/driver/options.ts";
+import { standardState } from "../scheduler/driver/standard_state.ts";
 import type { SchedulerState } from "../scheduler/state/scheduler_state.ts";
-import type { ClientMessage, SchedulerStimulus, WorkerMessages } from "../scheduler/state/stimulus.ts";
+import type { ClientMessage, SchedulerStimulus, WorkerMessages } from "../scheduler/state/model/stimulus.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 

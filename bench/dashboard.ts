@@ -9,9 +9,9 @@
  */
 
 import { wholeNumber } from "../cli/flags.ts";
-import { setLogLevel } from "../config/logging.ts";
+import { setLogLevel } from "../runtime/config/logging.ts";
 import { wait } from "../mod.ts";
-import { cpuSeconds } from "../testing/cpu.ts";
+import { cpuSeconds } from "../tests/support/cpu.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 import { makeCertificates } from "./clusters.ts";

@@ -8,9 +8,9 @@
  */
 
 import { wholeNumber } from "../cli/flags.ts";
-import { setLogLevel } from "../config/logging.ts";
+import { setLogLevel } from "../runtime/config/logging.ts";
 import { Scheduler } from "../mod.ts";
-import { TestBrowser } from "../testing/browser.ts";
+import { TestBrowser } from "../tests/support/browser.ts";
 import { findChromium } from "../tools/chromium.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";

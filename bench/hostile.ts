@@ -11,11 +11,11 @@
  */
 
 import { wholeNumber } from "../cli/flags.ts";
-import { setLogLevel } from "../config/logging.ts";
+import { setLogLevel } from "../runtime/config/logging.ts";
 import type { Client } from "../mod.ts";
-import { TestCa } from "../testing/pki/pki.ts";
-import { ProcessCluster } from "../testing/clusters/process_cluster.ts";
-import { runToEnd } from "../testing/processes.ts";
+import { TestCa } from "../tests/support/pki/pki.ts";
+import { ProcessCluster } from "../tests/support/clusters/process_cluster.ts";
+import { runToEnd } from "../tests/support/processes.ts";
 import { toolFlags } from "../tools/flags.ts";
 import type { Attacked } from "./attackers.ts";
 import { measureMessageAttacks } from "./message_attacks.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { TestProcess } from "../testing/processes.ts";
+import type { TestProcess } from "../tests/support/processes.ts";
 
 /** Flag of `deno run` for a process that can be inspected, on any free port. */
 export const inspectFlag = "--inspect=127.0.0.1:0";

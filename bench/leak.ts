@@ -8,7 +8,7 @@
  * @module
  */
 
-import { TestProcess } from "../testing/processes.ts";
+import { TestProcess } from "../tests/support/processes.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 import { makeCertificates, startCluster } from "./clusters.ts";
@@ -130,21 +130,21 @@ const start = performance.now();
 await runHalf(0); // caches fill, up to their limits
 const subjects = [
   await subject("scheduler", await inspect(cluster.scheduler), [
-    ["scheduler/state/task_state.ts", "TaskState"],
-    ["protocol/serialized.ts", "Serialized", ERRORS_KEPT],
+    ["scheduler/state/model/task_state.ts", "TaskState"],
+    ["protocol/msgpack/serialized.ts", "Serialized", ERRORS_KEPT],
   ]),
   ...await Promise.all(
     cluster.workers.map(async (worker, i) =>
       await subject(`worker ${i}`, await inspect(worker), [
         ["worker/state/task_state.ts", "TaskState"],
-        ["protocol/serialized.ts", "Serialized"],
+        ["protocol/msgpack/serialized.ts", "Serialized"],
       ])
     ),
   ),
   await subject("client", inClient, [
     ["client/futures/future.ts", "Future"],
     ["client/state/key_state.ts", "KeyRecord"],
-    ["protocol/serialized.ts", "Serialized"],
+    ["protocol/msgpack/serialized.ts", "Serialized"],
   ]),
 ];
 await checkThatHeldTasksAreSeen(subjects, inClient);

@@ -10,7 +10,7 @@
 
 import { Client, type Future, wait } from "../mod.ts";
 import { wholeNumber } from "../cli/flags.ts";
-import { TestProcess } from "../testing/processes.ts";
+import { TestProcess } from "../tests/support/processes.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 import { type Certificates, makeCertificates, securityOf, tlsFlags } from "./clusters.ts";

@@ -7,14 +7,14 @@
 
 import { connect as connectTcp } from "node:net";
 import { connect, type TLSSocket } from "node:tls";
-import { encodeFrames } from "../protocol/frames.ts";
-import { encodeMessage } from "../protocol/message.ts";
-import { encodeMsgpack } from "../protocol/msgpack.ts";
+import { encodeFrames } from "../protocol/framing/frames.ts";
+import { encodeMessage } from "../protocol/framing/message.ts";
+import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";
 import { loadTlsContext, type TlsContext } from "../security/live/context.ts";
-import { flat } from "../testing/fuzz/corpus.ts";
-import { PYTHON_HANDSHAKE, RawPeer } from "../testing/links.ts";
-import type { RawMessage } from "../messages/common.ts";
-import { fromTagged, loadVectors } from "../testing/vectors.ts";
+import { flat } from "../tests/support/fuzz/corpus.ts";
+import { PYTHON_HANDSHAKE, RawPeer } from "../tests/support/links.ts";
+import type { RawMessage } from "../protocol/messages/types/common.ts";
+import { fromTagged, loadVectors } from "../tests/support/vectors.ts";
 
 /** What to attack, and how. */
 export interface MessageAttack {
@@ -235,7 +235,7 @@ const REFERENCES = flat(encodeFrames([
   encodeMsgpack({ "num-sub-frames": 0, "x": Array(35_000).fill({}) }),
 ]));
 
-/** Names that V8 all gives the same hash (`internal/text_map.ts`). */
+/** Names that V8 all gives the same hash (`internal/collections/text_map.ts`). */
 const COLLIDING = Array.from({ length: 9000 }, (_, i) => String(1_000_000_000 + 131_072 * i));
 
 const ATTACKS: Readonly<Record<string, () => Promise<void>>> = {

@@ -13,9 +13,9 @@ import {
   generalName,
   leafExtensions,
   OddCa,
-} from "../testing/pki/odd_certificates.ts";
-import { RuledPki, RULES } from "../testing/pki/rules.ts";
-import { runToEnd, startRole, type TestProcess } from "../testing/processes.ts";
+} from "../tests/support/pki/odd_certificates.ts";
+import { RuledPki, RULES } from "../tests/support/pki/rules.ts";
+import { runToEnd, startRole, type TestProcess } from "../tests/support/processes.ts";
 import { keyPem, makeKeys } from "../security/x509/issue.ts";
 import type { MessageAttack } from "./message_attackers.ts";
 import { quantile } from "./report.ts";

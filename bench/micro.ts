@@ -4,7 +4,7 @@
  * @module
  */
 
-import { runToEnd } from "../testing/processes.ts";
+import { runToEnd } from "../tests/support/processes.ts";
 import type { Revision } from "./revisions.ts";
 import type { Sample } from "./verdict.ts";
 

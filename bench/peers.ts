@@ -11,8 +11,8 @@
 
 import { dirname } from "node:path";
 import { wholeNumber } from "../cli/flags.ts";
-import { freePort } from "../testing/free_port.ts";
-import { TestProcess } from "../testing/processes.ts";
+import { freePort } from "../tests/support/free_port.ts";
+import { TestProcess } from "../tests/support/processes.ts";
 import { installPackage } from "../tools/debian.ts";
 import { cacheFolder, pythonWithDask } from "../tools/interop.ts";
 import { toolFlags } from "../tools/flags.ts";

@@ -7,7 +7,7 @@
  * @module
  */
 
-import { TestProcess } from "../testing/processes.ts";
+import { TestProcess } from "../tests/support/processes.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 import { makeCertificates, startCluster } from "./clusters.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { runToEnd } from "../testing/processes.ts";
+import { runToEnd } from "../tests/support/processes.ts";
 import { copyRevision } from "./revisions.ts";
 
 async function filesOf(folder: URL): Promise<Record<string, string>> {

@@ -6,8 +6,8 @@
  */
 
 import { Client } from "../mod.ts";
-import { startRole, type TestProcess } from "../testing/processes.ts";
-import { SimulatedWorkers } from "../testing/simulated_workers.ts";
+import { startRole, type TestProcess } from "../tests/support/processes.ts";
+import { SimulatedWorkers } from "../tests/support/simulated_workers.ts";
 import { type Certificates, type Protocol, securityOf, tlsFlags } from "./clusters.ts";
 
 /** A running cluster. Disposing ends all of it. */

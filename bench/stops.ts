@@ -10,8 +10,8 @@
 
 import { wholeNumber } from "../cli/flags.ts";
 import type { Client, Future } from "../mod.ts";
-import { ProcessCluster, startWorkerProcess } from "../testing/clusters/process_cluster.ts";
-import { startRole } from "../testing/processes.ts";
+import { ProcessCluster, startWorkerProcess } from "../tests/support/clusters/process_cluster.ts";
+import { startRole } from "../tests/support/processes.ts";
 import { toolFlags } from "../tools/flags.ts";
 import { say } from "../tools/run.ts";
 import { machine, quantile, replaceSection, today } from "./report.ts";

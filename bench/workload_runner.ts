@@ -4,7 +4,7 @@
  * @module
  */
 
-import { TestProcess } from "../testing/processes.ts";
+import { TestProcess } from "../tests/support/processes.ts";
 import { type Cluster, type ClusterOptions, startCluster } from "./clusters.ts";
 import type { Sizes } from "./report.ts";
 

@@ -4,29 +4,29 @@
  * @module
  */
 
-import { addressHostPort, parseAddress } from "../comm/address.ts";
-import type { Comm } from "../comm/comm.ts";
-import { connect, type ConnectOptions } from "../comm/connect.ts";
+import { addressHostPort, parseAddress } from "../comm/core/address.ts";
+import type { Comm } from "../comm/core/comm.ts";
+import { connect, type ConnectOptions } from "../comm/core/connect.ts";
 import { messageOf, TimeoutError } from "../internal/errors.ts";
 import { printable } from "../internal/printable.ts";
 import { runtime } from "../internal/runtime.ts";
-import { call } from "../rpc/call.ts";
-import { dialTcp } from "../transport/tcp.ts";
-import { Deadline, orAborted } from "../internal/deadline.ts";
-import { type Grant, grantText } from "../messages/grant.ts";
-import { isRecord } from "../messages/common.ts";
-import { untyped } from "../messages/operations.ts";
+import { call } from "../comm/rpc/call.ts";
+import { dialTcp } from "../comm/transport/tcp.ts";
+import { Deadline, orAborted } from "../internal/async/deadline.ts";
+import { type Grant, grantText } from "../protocol/messages/types/grant.ts";
+import { isRecord } from "../protocol/messages/types/common.ts";
+import { untyped } from "../protocol/messages/types/operations.ts";
 import { encodingFault } from "../security/live/admission.ts";
 import { ownFaults, type TlsContext } from "../security/live/context.ts";
 import { diagnose } from "../security/x509/diagnosis.ts";
 import { findPath } from "../security/x509/path.ts";
-import { probe } from "../transport/tls/probe.ts";
+import { probe } from "../comm/transport/tls/probe.ts";
 import { type Certificate, certificateName, fingerprint256, nameText } from "../security/x509/certificate.ts";
 import { printText } from "./run.ts";
 import { parseQuestion, type Question, type Subcommand } from "./subcommand.ts";
 
 const DAY_MS = 86_400_000;
-/** Number of tries for a peer that ends the link, before this counts as a refusal (`comm/retry.ts`). */
+/** Number of tries for a peer that ends the link, before this counts as a refusal (`comm/core/retry.ts`). */
 const TRIES = 3;
 
 type Line = readonly [what: string, text: string];

@@ -4,15 +4,18 @@
  * @module
  */
 
-import type { Comm } from "../comm/comm.ts";
-import { isPython } from "../comm/handshake.ts";
-import { type CamelCased, camelCased } from "../messages/camel_case.ts";
-import { type Address, isRecord, MessageError } from "../messages/common.ts";
-import type { LinkFacts, SchedulerIdentity } from "../messages/facts.ts";
-import { type Operation, untyped } from "../messages/operations.ts";
-import { isSchedulerIdentity, SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { call } from "../rpc/call.ts";
-import { RpcError } from "../rpc/errors.ts";
+import type { Comm } from "../comm/core/comm.ts";
+import { isPython } from "../comm/core/handshake.ts";
+import { type CamelCased, camelCased } from "../protocol/messages/types/camel_case.ts";
+import { type Address, isRecord, MessageError } from "../protocol/messages/types/common.ts";
+import type { LinkFacts, SchedulerIdentity } from "../protocol/messages/types/facts.ts";
+import { type Operation, untyped } from "../protocol/messages/types/operations.ts";
+import {
+  isSchedulerIdentity,
+  SCHEDULER_OPERATIONS,
+} from "../protocol/messages/requests/scheduler_operations.ts";
+import { call } from "../comm/rpc/call.ts";
+import { RpcError } from "../comm/rpc/errors.ts";
 import type { TlsInfo } from "../security/peer.ts";
 
 /** Status of a cluster. */

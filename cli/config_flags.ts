@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { Config } from "../config/config.ts";
-import { loadConfig } from "../config/load.ts";
-import { setLogFormat } from "../config/logging.ts";
+import type { Config } from "../runtime/config/config.ts";
+import { loadConfig } from "../runtime/config/load.ts";
+import { setLogFormat } from "../runtime/config/logging.ts";
 import { choiceFrom, type Flags, type ParsedFlags } from "./flags.ts";
 
 /** The flags that say where settings are, and how the log looks. */

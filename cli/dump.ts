@@ -5,19 +5,19 @@
  * @module
  */
 
-import type { Comm } from "../comm/comm.ts";
-import { isPython } from "../comm/handshake.ts";
-import { getLogger } from "../config/logging.ts";
+import type { Comm } from "../comm/core/comm.ts";
+import { isPython } from "../comm/core/handshake.ts";
+import { getLogger } from "../runtime/config/logging.ts";
 import { messageOf } from "../internal/errors.ts";
 import { runtime } from "../internal/runtime.ts";
-import { isRecord, type Key } from "../messages/common.ts";
-import type { StoryRow } from "../messages/coordination.ts";
-import type { TaskExplanation } from "../messages/facts.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { canonicalKey, keyText } from "../protocol/keys.ts";
-import { similarKeys } from "../protocol/similar_keys.ts";
-import { call } from "../rpc/call.ts";
-import { isTooLarge } from "../rpc/in_parts.ts";
+import { isRecord, type Key } from "../protocol/messages/types/common.ts";
+import type { StoryRow } from "../protocol/messages/requests/coordination.ts";
+import type { TaskExplanation } from "../protocol/messages/types/facts.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { canonicalKey, keyText } from "../protocol/msgpack/keys.ts";
+import { similarKeys } from "../protocol/framing/similar_keys.ts";
+import { call } from "../comm/rpc/call.ts";
+import { isTooLarge } from "../comm/rpc/in_parts.ts";
 import { askStatus, type ClusterStatus } from "./cluster_status.ts";
 import { asciiJson } from "./json.ts";
 import { theOne } from "./meant_key.ts";

@@ -1,8 +1,8 @@
 import { assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
-import { linkOptions } from "../comm/secure.ts";
-import type { Address, Key } from "../messages/common.ts";
-import { startCluster } from "../testing/clusters/cluster.ts";
-import { LogWatch } from "../testing/logs.ts";
+import { linkOptions } from "../comm/core/secure.ts";
+import type { Address, Key } from "../protocol/messages/types/common.ts";
+import { startCluster } from "../tests/support/clusters/cluster.ts";
+import { LogWatch } from "../tests/support/logs.ts";
 import { fetchDump, placeIn, readDump, storyIn } from "./dump.ts";
 import { explanationFrom } from "./explain.ts";
 import { asciiJson } from "./json.ts";

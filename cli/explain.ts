@@ -4,14 +4,14 @@
  * @module
  */
 
-import { isPython } from "../comm/handshake.ts";
+import { isPython } from "../comm/core/handshake.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { printable } from "../internal/printable.ts";
-import type { Key } from "../messages/common.ts";
-import type { TaskExplanation, TaskReason } from "../messages/facts.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { keyText } from "../protocol/keys.ts";
-import { call } from "../rpc/call.ts";
+import type { Key } from "../protocol/messages/types/common.ts";
+import type { TaskExplanation, TaskReason } from "../protocol/messages/types/facts.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { keyText } from "../protocol/msgpack/keys.ts";
+import { call } from "../comm/rpc/call.ts";
 import { type ClusterDump, keyIn, placeIn } from "./dump.ts";
 import { parseLook } from "./look.ts";
 import { meantKey } from "./meant_key.ts";

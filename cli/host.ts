@@ -4,8 +4,8 @@
  * @module
  */
 
-import { listenAddress, parseAddress, splitAddress, withBrackets } from "../comm/address.ts";
-import { interfaceAddress } from "../comm/network_interfaces.ts";
+import { listenAddress, parseAddress, splitAddress, withBrackets } from "../comm/core/address.ts";
+import { interfaceAddress } from "../comm/core/network_interfaces.ts";
 import { messageOf } from "../internal/errors.ts";
 import { type Flags, type ParsedFlags, UsageError } from "./flags.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { checkHttpOptions, type HttpOptions } from "../http/options.ts";
+import { checkHttpOptions, type HttpOptions } from "../comm/http/options.ts";
 import type { Flags, ParsedFlags } from "./flags.ts";
 
 /** The flags. `port`: where the dashboard is by default. */

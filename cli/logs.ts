@@ -5,8 +5,8 @@
  */
 
 import { printableLines } from "../internal/printable.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { call } from "../rpc/call.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { call } from "../comm/rpc/call.ts";
 import { wholeNumber } from "./flags.ts";
 import { printText } from "./run.ts";
 import { parseQuestion, type Question, searchOf, type Subcommand } from "./subcommand.ts";

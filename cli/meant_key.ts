@@ -4,12 +4,12 @@
  * @module
  */
 
-import type { Comm } from "../comm/comm.ts";
-import { type Key, MessageError } from "../messages/common.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { keyText } from "../protocol/keys.ts";
-import { call } from "../rpc/call.ts";
-import { RpcError } from "../rpc/errors.ts";
+import type { Comm } from "../comm/core/comm.ts";
+import { type Key, MessageError } from "../protocol/messages/types/common.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { keyText } from "../protocol/msgpack/keys.ts";
+import { call } from "../comm/rpc/call.ts";
+import { RpcError } from "../comm/rpc/errors.ts";
 
 /** Ends the message that no key is similar. */
 const SEE_STORY = ' now. If it is gone, "client story" tells what became of it, by its whole key';

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { PreloadOptions } from "../plugins/preload.ts";
+import type { PreloadOptions } from "../runtime/plugins/preload.ts";
 import { type Flags, type ParsedFlags, UsageError } from "./flags.ts";
 
 /** The flag that names modules. */

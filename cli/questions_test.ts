@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { linkOptions } from "../comm/secure.ts";
-import type { Key } from "../messages/common.ts";
-import { startCluster, type TestCluster } from "../testing/clusters/cluster.ts";
+import { linkOptions } from "../comm/core/secure.ts";
+import type { Key } from "../protocol/messages/types/common.ts";
+import { startCluster, type TestCluster } from "../tests/support/clusters/cluster.ts";
 import { fetchExplanation } from "./explain.ts";
 import { UsageError } from "./flags.ts";
 import { fetchLogs, mergedLogs } from "./logs.ts";

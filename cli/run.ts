@@ -6,8 +6,8 @@
 
 import process from "node:process";
 import { isatty } from "node:tty";
-import { getLogger, logsJson, setLogWords } from "../config/logging.ts";
-import { systemClock } from "../internal/clock.ts";
+import { getLogger, logsJson, setLogWords } from "../runtime/config/logging.ts";
+import { systemClock } from "../internal/async/clock.ts";
 import { DistributedError } from "../internal/errors.ts";
 import { printableLines } from "../internal/printable.ts";
 import { needsDeno, type ProgramSignal, refuseOldDeno, runtime } from "../internal/runtime.ts";

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { runToEnd } from "../testing/processes.ts";
+import { runToEnd } from "../tests/support/processes.ts";
 
 Deno.test("runProgram ends quietly if the reader of its output has seen enough, such as head", {
   ignore: Deno.build.os === "windows",

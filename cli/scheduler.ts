@@ -4,8 +4,8 @@
  * @module
  */
 
-import { checkOptions } from "../internal/options.ts";
-import { SCHEDULER_OPTIONS, type SchedulerOptions } from "../scheduler/options.ts";
+import { checkOptions } from "../internal/options/options.ts";
+import { SCHEDULER_OPTIONS, type SchedulerOptions } from "../scheduler/driver/options.ts";
 import { SchedulerShell } from "../scheduler/shell.ts";
 import { hasAuthority, seedTls } from "../security/live/seeding.ts";
 import {

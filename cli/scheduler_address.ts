@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { SchedulerWish } from "../comm/scheduler_search.ts";
-import type { Config } from "../config/config.ts";
+import type { SchedulerWish } from "../comm/core/scheduler_search.ts";
+import type { Config } from "../runtime/config/config.ts";
 import { type Flags, type ParsedFlags, UsageError } from "./flags.ts";
 import { readableAddress } from "./host.ts";
 

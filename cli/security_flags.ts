@@ -4,8 +4,8 @@
  * @module
  */
 
-import { withConfigured } from "../comm/secure.ts";
-import type { Config } from "../config/config.ts";
+import { withConfigured } from "../comm/core/secure.ts";
+import type { Config } from "../runtime/config/config.ts";
 import { asksForTls, type Security } from "../security/security.ts";
 import { choiceFrom, type Flags, type ParsedFlags, UsageError } from "./flags.ts";
 

@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { linkOptions } from "../comm/secure.ts";
+import { linkOptions } from "../comm/core/secure.ts";
 import { CommAuthError, Scheduler, Security, Worker } from "../mod.ts";
-import { startCluster } from "../testing/clusters/cluster.ts";
-import { TestCa } from "../testing/pki/pki.ts";
-import { rolePermissions, runToEnd } from "../testing/processes.ts";
+import { startCluster } from "../tests/support/clusters/cluster.ts";
+import { TestCa } from "../tests/support/pki/pki.ts";
+import { rolePermissions, runToEnd } from "../tests/support/processes.ts";
 import type { ClusterStatus } from "./cluster_status.ts";
 import { asciiJson } from "./json.ts";
 import { fetchStatus, statusText } from "./status.ts";

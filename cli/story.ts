@@ -4,13 +4,13 @@
  * @module
  */
 
-import type { Comm } from "../comm/comm.ts";
+import type { Comm } from "../comm/core/comm.ts";
 import { printable } from "../internal/printable.ts";
-import type { Key } from "../messages/common.ts";
-import type { StoryRow } from "../messages/coordination.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { keyText } from "../protocol/keys.ts";
-import { call } from "../rpc/call.ts";
+import type { Key } from "../protocol/messages/types/common.ts";
+import type { StoryRow } from "../protocol/messages/requests/coordination.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { keyText } from "../protocol/msgpack/keys.ts";
+import { call } from "../comm/rpc/call.ts";
 import { type ClusterDump, keyIn, placeIn, storyIn } from "./dump.ts";
 import { parseLook } from "./look.ts";
 import { meantKey } from "./meant_key.ts";

@@ -4,15 +4,15 @@
  * @module
  */
 
-import { DEFAULT_PORT, formatAddress, parseAddress } from "../comm/address.ts";
-import type { LinkOptions } from "../comm/link_options.ts";
-import { defaultScheme } from "../comm/plain_text.ts";
-import { systemPlatform } from "../comm/platform.ts";
-import { type SchedulerPlace, schedulerPlace, SchedulerSearch } from "../comm/scheduler_search.ts";
-import { linkOptions } from "../comm/secure.ts";
-import { announceConfig } from "../config/load.ts";
-import { getLogger } from "../config/logging.ts";
-import type { Address } from "../messages/common.ts";
+import { DEFAULT_PORT, formatAddress, parseAddress } from "../comm/core/address.ts";
+import type { LinkOptions } from "../comm/core/link_options.ts";
+import { defaultScheme } from "../comm/core/plain_text.ts";
+import { systemPlatform } from "../comm/core/platform.ts";
+import { type SchedulerPlace, schedulerPlace, SchedulerSearch } from "../comm/core/scheduler_search.ts";
+import { linkOptions } from "../comm/core/secure.ts";
+import { announceConfig } from "../runtime/config/load.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import type { Address } from "../protocol/messages/types/common.ts";
 import { durationMs, type Flags, helpText, type ParsedFlags, parseFlags, UsageError } from "./flags.ts";
 import { CONFIG_FLAGS, configFromFlags } from "./config_flags.ts";
 import { printText, type RunningRole } from "./run.ts";

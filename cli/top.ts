@@ -5,13 +5,13 @@
  */
 
 import { metricsFrom, type PerformanceMetrics } from "../client/performance_metrics.ts";
-import type { Comm } from "../comm/comm.ts";
-import { isPython } from "../comm/handshake.ts";
+import type { Comm } from "../comm/core/comm.ts";
+import { isPython } from "../comm/core/handshake.ts";
 import { sum } from "../internal/sum.ts";
 import { bytesText, durationText } from "../internal/units.ts";
-import type { Address } from "../messages/common.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { call } from "../rpc/call.ts";
+import type { Address } from "../protocol/messages/types/common.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { call } from "../comm/rpc/call.ts";
 import { askStatus, type ClusterStatus } from "./cluster_status.ts";
 import { durationMs } from "./flags.ts";
 import { parseQuestion, type Subcommand } from "./subcommand.ts";

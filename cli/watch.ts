@@ -5,10 +5,10 @@
  */
 
 import process from "node:process";
-import type { Comm } from "../comm/comm.ts";
+import type { Comm } from "../comm/core/comm.ts";
 import { messageOf } from "../internal/errors.ts";
 import { printable } from "../internal/printable.ts";
-import { CommAuthError } from "../comm/errors.ts";
+import { CommAuthError } from "../comm/core/errors.ts";
 import type { Flags } from "./flags.ts";
 import { printText, type RunningRole } from "./run.ts";
 import { type Question, searchOf } from "./subcommand.ts";

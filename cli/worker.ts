@@ -4,16 +4,16 @@
  * @module
  */
 
-import { withoutPort } from "../comm/address.ts";
-import { RESOURCES } from "../messages/names.ts";
-import { EXECUTOR_OPTIONS, type ExecutorChoice } from "../worker/executors.ts";
-import type { Kind } from "../internal/kinds.ts";
-import { MEMORY_LIMIT, MOVING_MS, THREAD_HEAP } from "../worker/options.ts";
-import type { HttpOptions } from "../http/options.ts";
-import { mayHaveNanny } from "../nanny/may_have_nanny.ts";
-import { Nanny } from "../nanny/nanny.ts";
-import type { NannyOptions } from "../nanny/options.ts";
-import { announceOwnProcess } from "../worker/lost_threads.ts";
+import { withoutPort } from "../comm/core/address.ts";
+import { RESOURCES } from "../protocol/messages/types/names.ts";
+import { EXECUTOR_OPTIONS, type ExecutorChoice } from "../worker/driver/executors.ts";
+import type { Kind } from "../internal/options/kinds.ts";
+import { MEMORY_LIMIT, MOVING_MS, THREAD_HEAP } from "../worker/driver/options.ts";
+import type { HttpOptions } from "../comm/http/options.ts";
+import { mayHaveNanny } from "../worker/nanny/may_have_nanny.ts";
+import { Nanny } from "../worker/nanny/nanny.ts";
+import type { NannyOptions } from "../worker/nanny/options.ts";
+import { announceOwnProcess } from "../worker/registration/lost_threads.ts";
 import { Worker, type WorkerOptions } from "../worker/worker.ts";
 import {
   durationMs,

@@ -4,11 +4,11 @@
  * @module
  */
 
-import type { Comm } from "../comm/comm.ts";
+import type { Comm } from "../comm/core/comm.ts";
 import { printable } from "../internal/printable.ts";
 import { workerLabel } from "../internal/worker_label.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { call } from "../rpc/call.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { call } from "../comm/rpc/call.ts";
 
 /** Returns the name and address of a worker by its address. */
 export type WorkerNames = (address: string) => string;

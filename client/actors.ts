@@ -5,11 +5,11 @@
  * @module
  */
 
-import { CommClosed, isLinkFailure } from "../comm/errors.ts";
-import { type DeadlineOptions, orAborted } from "../internal/deadline.ts";
+import { CommClosed, isLinkFailure } from "../comm/core/errors.ts";
+import { type DeadlineOptions, orAborted } from "../internal/async/deadline.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
-import { Fifo } from "../internal/fifo.ts";
-import type { WaitOptions } from "../internal/wait_options.ts";
+import { Fifo } from "../internal/collections/fifo.ts";
+import type { WaitOptions } from "../internal/options/wait_options.ts";
 import {
   type ActorCaller,
   ActorLostError,
@@ -17,22 +17,27 @@ import {
   handleOf,
   serializeCall,
   takeCalls,
-} from "../messages/actor_handles.ts";
-import { type ActorReplies, type ActorReply, OUT_OF_REACH, type RelayedCalls } from "../messages/actors.ts";
-import type { Address, Key } from "../messages/common.ts";
-import type { FieldsOf } from "../messages/operations.ts";
-import type { TaskArguments } from "../messages/run_spec.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
-import type { ActorAddress } from "../protocol/clone_format.ts";
-import { decodeError } from "../protocol/remote_error.ts";
-import { serializeArguments } from "../protocol/values.ts";
-import { RpcError } from "../rpc/errors.ts";
+} from "../protocol/messages/requests/actor_handles.ts";
+import {
+  type ActorReplies,
+  type ActorReply,
+  OUT_OF_REACH,
+  type RelayedCalls,
+} from "../protocol/messages/requests/actors.ts";
+import type { Address, Key } from "../protocol/messages/types/common.ts";
+import type { FieldsOf } from "../protocol/messages/types/operations.ts";
+import type { TaskArguments } from "../protocol/messages/types/run_spec.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
+import type { ActorAddress } from "../protocol/pickle/clone_format.ts";
+import { decodeError } from "../protocol/values/remote_error.ts";
+import { serializeArguments } from "../protocol/values/values.ts";
+import { RpcError } from "../comm/rpc/errors.ts";
 import { isFailedDial, SHORT_DIAL } from "./fetch/worker_routes.ts";
 import { CancelledError } from "./futures/errors.ts";
 import { taskError } from "./futures/task_error.ts";
 import { type Future, isReleased, keyOfFuture, noteWaitedFor, stateOf } from "./futures/future.ts";
-import type { Session } from "./session.ts";
+import type { Session } from "./session/session.ts";
 import { extractFutures } from "./submit/arguments.ts";
 import { argumentsToSend } from "./submit/isolate.ts";
 

@@ -4,22 +4,22 @@
  * @module
  */
 
-import { CommClosed } from "../comm/errors.ts";
-import { currentConfig } from "../config/load.ts";
-import { getLogger } from "../config/logging.ts";
+import { CommClosed } from "../comm/core/errors.ts";
+import { currentConfig } from "../runtime/config/load.ts";
+import { getLogger } from "../runtime/config/logging.ts";
 import { showAs } from "../internal/inspect.ts";
-import { FUNCTION } from "../internal/kinds.ts";
-import { Deadline } from "../internal/deadline.ts";
+import { FUNCTION } from "../internal/options/kinds.ts";
+import { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, TimeoutError, wrongArgument } from "../internal/errors.ts";
-import { checkArgument, checkOptions } from "../internal/options.ts";
+import { checkArgument, checkOptions } from "../internal/options/options.ts";
 import { needsDeno, refuseOldDeno, refuseOtherRealm } from "../internal/runtime.ts";
-import type { Address, ClientId } from "../messages/common.ts";
-import { type AnyPlugin, PluginSet } from "../plugins/plugin_set.ts";
-import { preloadPlugins } from "../plugins/preload.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { adviseAgainstSending } from "../protocol/unsendable.ts";
+import type { Address, ClientId } from "../protocol/messages/types/common.ts";
+import { type AnyPlugin, PluginSet } from "../runtime/plugins/plugin_set.ts";
+import { preloadPlugins } from "../runtime/plugins/preload.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { adviseAgainstSending } from "../protocol/values/unsendable.ts";
 import type { Security } from "../security/security.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import {
   CANCEL_OPTIONS,
   type CancelOptions,
@@ -29,16 +29,16 @@ import {
   ownerOf,
   statesOf,
 } from "./futures/future.ts";
-import type { ClusterRoles } from "../deploy/roles/cluster_roles.ts";
+import type { ClusterRoles } from "../launcher/cluster_roles.ts";
 import type { GatherOptions } from "./fetch/gather.ts";
 import { Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
 import type { Actor, ActorMaker } from "./actors.ts";
 import { rebalance, type RebalanceOptions, replicate, type ReplicateOptions } from "./copies.ts";
-import { CLIENT_OPTIONS, type ClientOptions, SCHEDULER } from "./client_options.ts";
+import { CLIENT_OPTIONS, type ClientOptions, SCHEDULER } from "./session/client_options.ts";
 import { ClusterControl } from "./cluster_control.ts";
-import { noteOpen } from "./lingering.ts";
+import { noteOpen } from "./session/lingering.ts";
 import "./own_errors.ts";
-import { Session } from "./session.ts";
+import { Session } from "./session/session.ts";
 import type { KeyState } from "./state/key_state.ts";
 import { currentClient, noteCurrent, runAsCurrent } from "./submit/current.ts";
 import type { Computed, Delayed, GraphOptions } from "./submit/delayed.ts";
@@ -149,7 +149,7 @@ export class Client extends ClusterControl implements Submitter, AsyncDisposable
   static async #connectToOwn(options: ClientOptions): Promise<Client> {
     needsDeno("Client.connect without an address, which starts a cluster,");
     // Most clients have an address and never need this, so it is loaded on demand.
-    const { startLocal } = await import("../deploy/roles/local.ts");
+    const { startLocal } = await import("../launcher/local.ts");
     const cluster = await startLocal({ ...options, security: options.security ?? true });
     try {
       const { schedulerAddress, security, config } = cluster;

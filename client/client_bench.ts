@@ -5,8 +5,8 @@
  * @module
  */
 
-import { listen } from "../comm/listen.ts";
-import { finishAtOnce } from "../testing/instant_scheduler.ts";
+import { listen } from "../comm/core/listen.ts";
+import { finishAtOnce } from "../tests/support/instant_scheduler.ts";
 import { Client } from "./client.ts";
 
 const TASKS = 10_000;

@@ -5,13 +5,13 @@
  */
 
 import { messageOf, outOfRange, TimeoutError, wrongArgument } from "../internal/errors.ts";
-import { type Kind, oneOf } from "../internal/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../internal/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
-import type { Address } from "../messages/common.ts";
-import { ANY_PLACES, WORKER_COUNT } from "../messages/names.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { RpcError } from "../rpc/errors.ts";
+import { type Kind, oneOf } from "../internal/options/kinds.ts";
+import { checkArgument, checkOptions, type Kinds } from "../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
+import type { Address } from "../protocol/messages/types/common.ts";
+import { ANY_PLACES, WORKER_COUNT } from "../protocol/messages/types/names.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { RpcError } from "../comm/rpc/errors.ts";
 import { Coordinator } from "./coordinator.ts";
 import {
   type ClusterPlugin,
@@ -19,7 +19,7 @@ import {
   type RegisterPluginOptions,
   unregisterPlugin,
 } from "./plugins.ts";
-import type { Session } from "./session.ts";
+import type { Session } from "./session/session.ts";
 import { askWithin, withPatience } from "./shared/host.ts";
 
 /**

@@ -1,8 +1,8 @@
 import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
 import { TimeoutError } from "../internal/errors.ts";
-import type { Address } from "../messages/common.ts";
-import { RpcError } from "../rpc/errors.ts";
-import { ManualClock } from "../testing/manual_clock.ts";
+import type { Address } from "../protocol/messages/types/common.ts";
+import { RpcError } from "../comm/rpc/errors.ts";
+import { ManualClock } from "../tests/support/manual_clock.ts";
 import { ClusterControl } from "./cluster_control.ts";
 
 /** A client whose scheduler says that the time is over. */

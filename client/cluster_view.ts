@@ -4,30 +4,39 @@
  * @module
  */
 
-import { formatHostPort, parseAddress } from "../comm/address.ts";
-import { dashboardLinks } from "../comm/dashboard_link.ts";
-import { getLogger } from "../config/logging.ts";
-import type { DeadlineOptions } from "../internal/deadline.ts";
+import { formatHostPort, parseAddress } from "../comm/core/address.ts";
+import { dashboardLinks } from "../comm/core/dashboard_link.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import type { DeadlineOptions } from "../internal/async/deadline.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { BOOLEAN, type Kind, listOf, TEXT, whole } from "../internal/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../internal/options.ts";
+import { BOOLEAN, type Kind, listOf, TEXT, whole } from "../internal/options/kinds.ts";
+import { checkArgument, checkOptions, type Kinds } from "../internal/options/options.ts";
 import { ownVersions } from "../internal/versions.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
-import { type CamelCased, camelCased, type WithDeprecatedFields } from "../messages/camel_case.ts";
-import type { Address, Key } from "../messages/common.ts";
-import type { TaskRecord } from "../messages/diagnostics.ts";
-import type { LinkFacts, SchedulerIdentity, TaskExplanation, Versions } from "../messages/facts.ts";
-import { ANY_KEY, ANY_PLACES, PLACE, PLACES } from "../messages/names.ts";
-import type { FieldsOf, Operation } from "../messages/operations.ts";
-import type { Profile as WireProfile } from "../messages/profile.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
+import {
+  type CamelCased,
+  camelCased,
+  type WithDeprecatedFields,
+} from "../protocol/messages/types/camel_case.ts";
+import type { Address, Key } from "../protocol/messages/types/common.ts";
+import type { TaskRecord } from "../protocol/messages/requests/diagnostics.ts";
+import type {
+  LinkFacts,
+  SchedulerIdentity,
+  TaskExplanation,
+  Versions,
+} from "../protocol/messages/types/facts.ts";
+import { ANY_KEY, ANY_PLACES, PLACE, PLACES } from "../protocol/messages/types/names.ts";
+import type { FieldsOf, Operation } from "../protocol/messages/types/operations.ts";
+import type { Profile as WireProfile } from "../protocol/messages/types/profile.ts";
 import { type Profile, profileFrom } from "./profile.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { keysWritten } from "../protocol/keys.ts";
-import { inParts } from "../rpc/in_parts.ts";
-import { linksOf } from "../rpc/links.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { keysWritten } from "../protocol/msgpack/keys.ts";
+import { inParts } from "../comm/rpc/in_parts.ts";
+import { linksOf } from "../comm/rpc/links.ts";
 import { type Future, futuresOf, isFuture, keyOfFuture } from "./futures/future.ts";
 import { byShownKey, shownKey, shownKeys } from "./shown_keys.ts";
-import type { Session } from "./session.ts";
+import type { Session } from "./session/session.ts";
 import { metricsFrom, type PerformanceMetrics } from "./performance_metrics.ts";
 import { differences } from "./version_differences.ts";
 

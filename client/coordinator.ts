@@ -4,15 +4,15 @@
  * @module
  */
 
-import { type Kind, listOf, whole } from "../internal/kinds.ts";
-import { checkArgument, checkOptions } from "../internal/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
-import type { Key } from "../messages/common.ts";
-import { KEY, NAME, WORKER_COUNT } from "../messages/names.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { CONSOLE_TOPIC } from "../messages/scheduler_worker.ts";
-import { keyText } from "../protocol/keys.ts";
-import { adviseAgainstSending } from "../protocol/unsendable.ts";
+import { type Kind, listOf, whole } from "../internal/options/kinds.ts";
+import { checkArgument, checkOptions } from "../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
+import type { Key } from "../protocol/messages/types/common.ts";
+import { KEY, NAME, WORKER_COUNT } from "../protocol/messages/types/names.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { CONSOLE_TOPIC } from "../protocol/messages/streams/scheduler_worker.ts";
+import { keyText } from "../protocol/msgpack/keys.ts";
+import { adviseAgainstSending } from "../protocol/values/unsendable.ts";
 import { type Actor, existingActor } from "./actors.ts";
 import { ClusterView, sessionOf } from "./cluster_view.ts";
 import type { Future } from "./futures/future.ts";

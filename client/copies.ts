@@ -4,18 +4,18 @@
  * @module
  */
 
-import type { Deadline } from "../internal/deadline.ts";
+import type { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError } from "../internal/errors.ts";
-import { whole } from "../internal/kinds.ts";
-import { checkOptions, type Kinds } from "../internal/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
-import type { Key } from "../messages/common.ts";
-import type { CopyReply } from "../messages/coordination.ts";
-import { PLACES } from "../messages/names.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { inParts } from "../rpc/in_parts.ts";
+import { whole } from "../internal/options/kinds.ts";
+import { checkOptions, type Kinds } from "../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
+import type { Key } from "../protocol/messages/types/common.ts";
+import type { CopyReply } from "../protocol/messages/requests/coordination.ts";
+import { PLACES } from "../protocol/messages/types/names.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { inParts } from "../comm/rpc/in_parts.ts";
 import { firstError } from "./futures/future.ts";
-import type { Session } from "./session.ts";
+import type { Session } from "./session/session.ts";
 import type { KeyState } from "./state/key_state.ts";
 
 /** Options of {@linkcode Client.rebalance}. */

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { rebalance, type RebalanceOptions } from "./copies.ts";
-import type { Session } from "./session.ts";
+import type { Session } from "./session/session.ts";
 
 /** Returns the workers that Dask's own scheduler is asked to balance, if worker `b` has this status. */
 async function namedToDask(status: string, options: RebalanceOptions): Promise<unknown> {

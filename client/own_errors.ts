@@ -6,14 +6,14 @@
  * @module
  */
 
-import { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "../comm/errors.ts";
-import { ConfigError } from "../config/errors.ts";
+import { AddressError, CommAuthError, CommClosed, CommTimeoutError } from "../comm/core/errors.ts";
+import { ConfigError } from "../runtime/config/errors.ts";
 import { DistributedError, keepErrorClasses, TimeoutError } from "../internal/errors.ts";
-import { ActorLostError } from "../messages/actor_handles.ts";
-import { MessageError } from "../messages/common.ts";
-import { MessageTooLarge } from "../protocol/message_limits.ts";
-import { SerializationError } from "../protocol/serialized.ts";
-import { RpcError } from "../rpc/errors.ts";
+import { ActorLostError } from "../protocol/messages/requests/actor_handles.ts";
+import { MessageError } from "../protocol/messages/types/common.ts";
+import { MessageTooLarge } from "../protocol/framing/message_limits.ts";
+import { SerializationError } from "../protocol/msgpack/serialized.ts";
+import { RpcError } from "../comm/rpc/errors.ts";
 import { SecurityError } from "../security/material/errors.ts";
 import { TlsRefusedError } from "../security/verdict.ts";
 import { FunctionSourceError } from "./functions/function_source.ts";

@@ -5,7 +5,7 @@
  */
 
 import { sum } from "../internal/sum.ts";
-import type { DurationCounts, PerformanceFacts } from "../messages/performance.ts";
+import type { DurationCounts, PerformanceFacts } from "../protocol/messages/types/performance.ts";
 
 /** What all workers spent for one kind of thing. */
 export interface SpentSum {

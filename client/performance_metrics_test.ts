@@ -1,5 +1,5 @@
 import { assertAlmostEquals, assertEquals } from "@std/assert";
-import { Histogram } from "../internal/histogram.ts";
+import { Histogram } from "../internal/collections/histogram.ts";
 import { metricsFrom } from "./performance_metrics.ts";
 
 Deno.test("metricsFrom reads labels from both ends, as their number differs", () => {

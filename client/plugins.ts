@@ -5,23 +5,23 @@
  * @module
  */
 
-import { TIMER_MAX_MS } from "../internal/clock.ts";
+import { TIMER_MAX_MS } from "../internal/async/clock.ts";
 import { DistributedError } from "../internal/errors.ts";
-import { BOOLEAN, FINITE, FUNCTION, oneOf, RECORD, TIMEOUT } from "../internal/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../internal/options.ts";
-import { timeoutMs } from "../internal/deadline.ts";
+import { BOOLEAN, FINITE, FUNCTION, oneOf, RECORD, TIMEOUT } from "../internal/options/kinds.ts";
+import { checkArgument, checkOptions, type Kinds } from "../internal/options/options.ts";
+import { timeoutMs } from "../internal/async/deadline.ts";
 import { checkVariable } from "../internal/variables.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
-import { isRecord } from "../messages/common.ts";
-import { NAME } from "../messages/names.ts";
-import { untyped } from "../messages/operations.ts";
-import type { NannyPlugin, WorkerPlugin } from "../plugins/plugins.ts";
-import { encodeMsgpack } from "../protocol/msgpack.ts";
-import { decodeError } from "../protocol/remote_error.ts";
-import { SerializationError } from "../protocol/serialized.ts";
-import { serializeArguments } from "../protocol/values.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
+import { isRecord } from "../protocol/messages/types/common.ts";
+import { NAME } from "../protocol/messages/types/names.ts";
+import { untyped } from "../protocol/messages/types/operations.ts";
+import type { NannyPlugin, WorkerPlugin } from "../runtime/plugins/plugins.ts";
+import { encodeMsgpack } from "../protocol/msgpack/msgpack.ts";
+import { decodeError } from "../protocol/values/remote_error.ts";
+import { SerializationError } from "../protocol/msgpack/serialized.ts";
+import { serializeArguments } from "../protocol/values/values.ts";
 import { functionBody } from "./functions/function_source.ts";
-import type { Session } from "./session.ts";
+import type { Session } from "./session/session.ts";
 
 /** A plugin that can be sent. */
 export interface ClusterPlugin {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Profile as WireProfile } from "../messages/profile.ts";
+import type { Profile as WireProfile } from "../protocol/messages/types/profile.ts";
 
 /** A call, and the calls below it. */
 export interface Profile {

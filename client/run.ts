@@ -4,20 +4,20 @@
  * @module
  */
 
-import type { Deadline } from "../internal/deadline.ts";
+import type { Deadline } from "../internal/async/deadline.ts";
 import { DistributedError, wrongArgument } from "../internal/errors.ts";
-import { FUNCTION } from "../internal/kinds.ts";
-import { checkArgument } from "../internal/options.ts";
-import { sendActor } from "../messages/actor_handles.ts";
-import { type Address, isRecord, type Key } from "../messages/common.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { decodeError } from "../protocol/remote_error.ts";
-import { Serialized } from "../protocol/serialized.ts";
-import { deserializeValue, serializeArguments } from "../protocol/values.ts";
+import { FUNCTION } from "../internal/options/kinds.ts";
+import { checkArgument } from "../internal/options/options.ts";
+import { sendActor } from "../protocol/messages/requests/actor_handles.ts";
+import { type Address, isRecord, type Key } from "../protocol/messages/types/common.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { decodeError } from "../protocol/values/remote_error.ts";
+import { Serialized } from "../protocol/msgpack/serialized.ts";
+import { deserializeValue, serializeArguments } from "../protocol/values/values.ts";
 import { functionBody } from "./functions/function_source.ts";
 import { taskError } from "./futures/task_error.ts";
-import type { Session } from "./session.ts";
-import { lackOfWorkers, workersOfTypescript } from "./running_workers.ts";
+import type { Session } from "./session/session.ts";
+import { lackOfWorkers, workersOfTypescript } from "./session/running_workers.ts";
 import { extractFutures } from "./submit/arguments.ts";
 import { argumentsToSend } from "./submit/isolate.ts";
 import { annotationsOf, type TaskOptions } from "./submit/task_options.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Address, Key } from "../messages/common.ts";
-import { keyText } from "../protocol/keys.ts";
+import type { Address, Key } from "../protocol/messages/types/common.ts";
+import { keyText } from "../protocol/msgpack/keys.ts";
 
 /** Returns a key as programs see it. */
 export function shownKey(key: Key): Key {

@@ -5,9 +5,9 @@
  */
 
 import { wrongArgument } from "../internal/errors.ts";
-import { FUNCTION, type Kind, RECORD, text } from "../internal/kinds.ts";
-import { checkArgument, checkOptions } from "../internal/options.ts";
-import type { Address } from "../messages/common.ts";
+import { FUNCTION, type Kind, RECORD, text } from "../internal/options/kinds.ts";
+import { checkArgument, checkOptions } from "../internal/options/options.ts";
+import type { Address } from "../protocol/messages/types/common.ts";
 import { type Actor, type ActorMaker, actorOf } from "./actors.ts";
 import { gather, GATHER_OPTIONS, type GatherOptions } from "./fetch/gather.ts";
 import { SCATTER_OPTIONS, type Scatterer, type ScatterOptions } from "./fetch/scatter.ts";
@@ -15,7 +15,7 @@ import { makerOf, refuseAsTask } from "./functions/function_source.ts";
 import { pythonFunction } from "./functions/python_function.ts";
 import type { Future } from "./futures/future.ts";
 import { runOnWorkers } from "./run.ts";
-import type { Session } from "./session.ts";
+import type { Session } from "./session/session.ts";
 import {
   type Computed,
   type Delayed,

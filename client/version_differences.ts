@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Versions } from "../messages/facts.ts";
+import type { Versions } from "../protocol/messages/types/facts.ts";
 import type { ClusterVersions } from "./cluster_view.ts";
 
 /** Returns a line for each package of which there are several versions; empty if there is none. */

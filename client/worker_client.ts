@@ -4,24 +4,24 @@
  * @module
  */
 
-import { formatAddress, normalizeAddress, parseAddress } from "../comm/address.ts";
-import type { Comm } from "../comm/comm.ts";
-import type { ConnectOptions } from "../comm/connect.ts";
-import { CommClosed } from "../comm/errors.ts";
-import { type Platform, systemPlatform } from "../comm/platform.ts";
-import { greetingOf, openStreamComm } from "../comm/stream_comm.ts";
-import { Config } from "../config/config.ts";
-import { orAborted } from "../internal/deadline.ts";
+import { formatAddress, normalizeAddress, parseAddress } from "../comm/core/address.ts";
+import type { Comm } from "../comm/core/comm.ts";
+import type { ConnectOptions } from "../comm/core/connect.ts";
+import { CommClosed } from "../comm/core/errors.ts";
+import { type Platform, systemPlatform } from "../comm/core/platform.ts";
+import { greetingOf, openStreamComm } from "../comm/core/stream_comm.ts";
+import { Config } from "../runtime/config/config.ts";
+import { orAborted } from "../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
-import { BOOLEAN } from "../internal/kinds.ts";
-import { checkOptions, type Kinds } from "../internal/options.ts";
+import { BOOLEAN } from "../internal/options/kinds.ts";
+import { checkOptions, type Kinds } from "../internal/options/options.ts";
 import { findPlace, type TaskPlace } from "../internal/task_place.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
-import type { Address, Key } from "../messages/common.ts";
-import { SharedLinks } from "../rpc/shared_links.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
+import type { Address, Key } from "../protocol/messages/types/common.ts";
+import { SharedLinks } from "../comm/rpc/shared_links.ts";
 import { type Client, clientOf } from "./client.ts";
 import { SchedulerClosed } from "./futures/errors.ts";
-import { Session } from "./session.ts";
+import { Session } from "./session/session.ts";
 
 /** Why the client of a task fails that is to end. */
 export const STOPPED = "This client is closed, as its task was stopped";

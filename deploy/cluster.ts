@@ -5,16 +5,16 @@
  */
 
 import { Client, onceClosed } from "../client/client.ts";
-import { CLIENT_OPTIONS, type ClientOptions } from "../client/client_options.ts";
-import type { Config } from "../config/config.ts";
+import { CLIENT_OPTIONS, type ClientOptions } from "../client/session/client_options.ts";
+import type { Config } from "../runtime/config/config.ts";
 import { showAs } from "../internal/inspect.ts";
-import { type Kind, whole } from "../internal/kinds.ts";
-import { checkArgument, checkOptions } from "../internal/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
-import type { Address } from "../messages/common.ts";
+import { type Kind, whole } from "../internal/options/kinds.ts";
+import { checkArgument, checkOptions } from "../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
+import type { Address } from "../protocol/messages/types/common.ts";
 import type { Security } from "../security/security.ts";
-import { ADAPT_OPTIONS, type Adaptive, type AdaptOptions } from "./roles/adaptive.ts";
-import type { ClusterRoles } from "./roles/cluster_roles.ts";
+import { ADAPT_OPTIONS, type Adaptive, type AdaptOptions } from "../launcher/adaptive.ts";
+import type { ClusterRoles } from "../launcher/cluster_roles.ts";
 
 /** The cluster's certificates are the only ones that its scheduler accepts. */
 const { security: _, ...CONNECT_OPTIONS } = CLIENT_OPTIONS;

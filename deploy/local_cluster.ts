@@ -5,11 +5,11 @@
  * @module
  */
 
-import { checkOptions } from "../internal/options.ts";
+import { checkOptions } from "../internal/options/options.ts";
 import { needsDeno } from "../internal/runtime.ts";
 import { Cluster } from "./cluster.ts";
-import { startLocal } from "./roles/local.ts";
-import { LOCAL_CLUSTER_OPTIONS, type LocalClusterOptions } from "./roles/options.ts";
+import { startLocal } from "../launcher/local.ts";
+import { LOCAL_CLUSTER_OPTIONS, type LocalClusterOptions } from "../launcher/options.ts";
 
 /**
  * A scheduler in this program, and workers in its threads or in processes, on loopback. Source:

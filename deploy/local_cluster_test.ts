@@ -15,9 +15,9 @@ import {
   Security,
   workerClient,
 } from "../mod.ts";
-import { TestCa } from "../testing/pki/pki.ts";
-import { pollUntil } from "../testing/poll.ts";
-import { programCommand, rolePermissions, runToEnd } from "../testing/processes.ts";
+import { TestCa } from "../tests/support/pki/pki.ts";
+import { pollUntil } from "../tests/support/poll.ts";
+import { programCommand, rolePermissions, runToEnd } from "../tests/support/processes.ts";
 
 const SCHEMES = ["tls", "tcp", "inproc"] as const;
 
@@ -32,7 +32,7 @@ async function sumOfSquares(client: Client, count: number): Promise<number> {
 
 for (const protocol of SCHEMES) {
   Deno.test("A program ends after a client has shut its LocalCluster down", async () => {
-    const program = new URL("../testing/fixtures/shut_down_program.ts", import.meta.url).href;
+    const program = new URL("../tests/support/fixtures/shut_down_program.ts", import.meta.url).href;
     const { code, stdout, stderr } = await runToEnd({
       command: [Deno.execPath(), "run", "-A", "--no-check", program],
     });

@@ -1,10 +1,10 @@
 /** Clusters whose workers have processes of their own. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { getLogger } from "../config/logging.ts";
+import { getLogger } from "../runtime/config/logging.ts";
 import { Config, DistributedError, LocalCluster } from "../mod.ts";
-import { captureLog } from "../testing/logs.ts";
-import { isAlive, programCommand, runToEnd, TestProcess, untilEnded } from "../testing/processes.ts";
+import { captureLog } from "../tests/support/logs.ts";
+import { isAlive, programCommand, runToEnd, TestProcess, untilEnded } from "../tests/support/processes.ts";
 
 const MOD = new URL("../mod.ts", import.meta.url).href;
 const HAS_PROC = Deno.build.os === "linux";

@@ -4,16 +4,16 @@
  * @module
  */
 
-import { CONFIG, type Config } from "../config/config.ts";
-import { currentConfig } from "../config/load.ts";
+import { CONFIG, type Config } from "../runtime/config/config.ts";
+import { currentConfig } from "../runtime/config/load.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { FUNCTION, type Kind, RECORD } from "../internal/kinds.ts";
-import { checkOptions, type Kinds } from "../internal/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
+import { FUNCTION, type Kind, RECORD } from "../internal/options/kinds.ts";
+import { checkOptions, type Kinds } from "../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import type { Security } from "../security/security.ts";
 import { Cluster, SIZE } from "./cluster.ts";
-import { ClusterRoles } from "./roles/cluster_roles.ts";
-import type { StartScheduler, StartWorker } from "./roles/spec.ts";
+import { ClusterRoles } from "../launcher/cluster_roles.ts";
+import type { StartScheduler, StartWorker } from "../launcher/spec.ts";
 
 /** Options of {@linkcode SpecCluster.start}. */
 export interface SpecClusterOptions extends WaitOptions {

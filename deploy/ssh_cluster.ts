@@ -4,29 +4,29 @@
  * @module
  */
 
-import { CONFIG, type Config } from "../config/config.ts";
-import { currentConfig } from "../config/load.ts";
-import type { LogLevel } from "../config/logging.ts";
+import { CONFIG, type Config } from "../runtime/config/config.ts";
+import { currentConfig } from "../runtime/config/load.ts";
+import type { LogLevel } from "../runtime/config/logging.ts";
 import { wrongArgument } from "../internal/errors.ts";
-import { type Kind, listOf, RECORD, text } from "../internal/kinds.ts";
-import { checkOptions, type Kinds } from "../internal/options.ts";
-import { needsPackageFiles, PACKAGE } from "../internal/package_files.ts";
+import { type Kind, listOf, RECORD, text } from "../internal/options/kinds.ts";
+import { checkOptions, type Kinds } from "../internal/options/options.ts";
+import { needsPackageFiles, PACKAGE } from "../internal/modules/package_files.ts";
 import { needsDeno } from "../internal/runtime.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../internal/wait_options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../internal/options/wait_options.ts";
 import { Security } from "../security/security.ts";
 import { Cluster, SIZE } from "./cluster.ts";
-import { ClusterRoles } from "./roles/cluster_roles.ts";
-import { SILENCE } from "./roles/options.ts";
-import { RemoteRole } from "./roles/remote_role.ts";
+import { ClusterRoles } from "../launcher/cluster_roles.ts";
+import { SILENCE } from "../launcher/options.ts";
+import { RemoteRole } from "../launcher/remote_role.ts";
 import {
   REMOTE_SCHEDULER_OPTIONS,
   REMOTE_WORKER_OPTIONS,
   type RemoteRoleSpec,
   type RemoteSchedulerOptions,
   type RemoteWorkerOptions,
-} from "./roles/remote_task.ts";
-import type { ClusterRole, StartWorker } from "./roles/spec.ts";
-import { hostnameOf, SSH_CONNECT_OPTIONS, sshCommand, type SSHConnectOptions } from "./roles/ssh.ts";
+} from "../launcher/remote_task.ts";
+import type { ClusterRole, StartWorker } from "../launcher/spec.ts";
+import { hostnameOf, SSH_CONNECT_OPTIONS, sshCommand, type SSHConnectOptions } from "../launcher/ssh.ts";
 
 /** Options of {@linkcode SSHCluster.start}. */
 export interface SSHClusterOptions extends WaitOptions {

@@ -2,9 +2,9 @@
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { DistributedError, SSHCluster } from "../mod.ts";
-import { pollUntil } from "../testing/poll.ts";
-import { isAlive, programCommand, runToEnd, TestProcess, untilEnded } from "../testing/processes.ts";
-import { SSHD, SshServer } from "../testing/ssh_server.ts";
+import { pollUntil } from "../tests/support/poll.ts";
+import { isAlive, programCommand, runToEnd, TestProcess, untilEnded } from "../tests/support/processes.ts";
+import { SSHD, SshServer } from "../tests/support/ssh_server.ts";
 
 const MOD = new URL("../mod.ts", import.meta.url).href;
 const HOSTS = ["127.0.0.1", "127.0.0.1", "127.0.0.1"];

@@ -7,17 +7,17 @@ import {
   loadVectors,
   PythonOnly,
   type Vector,
-} from "../testing/vectors.ts";
-import { compressionSetting, decompress, maybeCompress } from "./compression.ts";
-import { encodeFrames, FrameReader } from "./frames.ts";
-import { decodeMessage, encodeMessage, MsgpackError } from "./message.ts";
-import { decodeMsgpack, encodeMsgpack } from "./msgpack.ts";
-import { SHARD_BYTES, splitFrame, splitPayload } from "./payload.ts";
-import { decodePickle } from "./pickle.ts";
-import { plainFromPython } from "./python_values.ts";
-import { decodeError } from "./remote_error.ts";
-import { Pickled, SerializationError, Serialized } from "./serialized.ts";
-import { bytesPayload, deserializeValue } from "./values.ts";
+} from "../tests/support/vectors.ts";
+import { compressionSetting, decompress, maybeCompress } from "./framing/compression.ts";
+import { encodeFrames, FrameReader } from "./framing/frames.ts";
+import { decodeMessage, encodeMessage, MsgpackError } from "./framing/message.ts";
+import { decodeMsgpack, encodeMsgpack } from "./msgpack/msgpack.ts";
+import { SHARD_BYTES, splitFrame, splitPayload } from "./framing/payload.ts";
+import { decodePickle } from "./pickle/pickle.ts";
+import { plainFromPython } from "./values/python_values.ts";
+import { decodeError } from "./values/remote_error.ts";
+import { Pickled, SerializationError, Serialized } from "./msgpack/serialized.ts";
+import { bytesPayload, deserializeValue } from "./values/values.ts";
 
 /** Messages of one file, in any of its fields. */
 interface MessageVector {

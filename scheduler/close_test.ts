@@ -1,8 +1,8 @@
 import { assertRejects } from "@std/assert";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { connect } from "../comm/connect.ts";
-import { CommClosed } from "../comm/errors.ts";
-import { call } from "../rpc/call.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { connect } from "../comm/core/connect.ts";
+import { CommClosed } from "../comm/core/errors.ts";
+import { call } from "../comm/rpc/call.ts";
 import { Scheduler } from "./scheduler.ts";
 
 Deno.test("Scheduler.close ends a scatter that waits for workers", async () => {

@@ -4,24 +4,24 @@
  * @module
  */
 
-import { currentConfig } from "../config/load.ts";
+import { currentConfig } from "../runtime/config/load.ts";
 import { showAs } from "../internal/inspect.ts";
-import { BOOLEAN, FINITE } from "../internal/kinds.ts";
-import { checkOptions, type Kinds } from "../internal/options.ts";
+import { BOOLEAN, FINITE } from "../internal/options/kinds.ts";
+import { checkOptions, type Kinds } from "../internal/options/options.ts";
 import { needsDeno } from "../internal/runtime.ts";
-import type { Address } from "../messages/common.ts";
-import { camelCased, type WithDeprecatedFields } from "../messages/camel_case.ts";
-import type { LinkFacts, SchedulerIdentity, WorkerIdentity } from "../messages/facts.ts";
-import { ANY_PLACES, REASON, WORKER_COUNT } from "../messages/names.ts";
+import type { Address } from "../protocol/messages/types/common.ts";
+import { camelCased, type WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
+import type { LinkFacts, SchedulerIdentity, WorkerIdentity } from "../protocol/messages/types/facts.ts";
+import { ANY_PLACES, REASON, WORKER_COUNT } from "../protocol/messages/types/names.ts";
 import { whileSeeding } from "../security/live/seeding.ts";
 import type { Security } from "../security/security.ts";
-import { identities } from "./identity.ts";
-import { SCHEDULER_OPTIONS, type SchedulerOptions } from "./options.ts";
+import { identities } from "./handlers/identity.ts";
+import { SCHEDULER_OPTIONS, type SchedulerOptions } from "./driver/options.ts";
 import type { SchedulerShell } from "./shell.ts";
-import type { RetireOptions } from "./state/retirement.ts";
+import type { RetireOptions } from "./state/model/retirement.ts";
 
-export type { SchedulerOptions } from "./options.ts";
-export type { DownscaleOptions, RetireOptions } from "./state/retirement.ts";
+export type { SchedulerOptions } from "./driver/options.ts";
+export type { DownscaleOptions, RetireOptions } from "./state/model/retirement.ts";
 
 const RETIRE_OPTIONS: Kinds<RetireOptions> = {
   workers: ANY_PLACES,

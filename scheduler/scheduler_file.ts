@@ -6,8 +6,8 @@
  */
 
 import { messageOf } from "../internal/errors.ts";
-import { getLogger } from "../config/logging.ts";
-import type { SchedulerIdentity } from "../messages/facts.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import type { SchedulerIdentity } from "../protocol/messages/types/facts.ts";
 
 const logger = getLogger("distributed.scheduler");
 

@@ -4,13 +4,13 @@
  * @module
  */
 
-import { getLogger } from "../config/logging.ts";
-import type { Clock } from "../internal/clock.ts";
-import type { Address } from "../messages/common.ts";
-import { PluginSet } from "../plugins/plugin_set.ts";
-import type { PluginScheduler, SchedulerPlugin } from "../plugins/plugins.ts";
-import { passTransitions, type TransitionSource } from "../plugins/transitions.ts";
-import type { SchedulerEvent } from "./state/effects.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import type { Clock } from "../internal/async/clock.ts";
+import type { Address } from "../protocol/messages/types/common.ts";
+import { PluginSet } from "../runtime/plugins/plugin_set.ts";
+import type { PluginScheduler, SchedulerPlugin } from "../runtime/plugins/plugins.ts";
+import { passTransitions, type TransitionSource } from "../runtime/plugins/transitions.ts";
+import type { SchedulerEvent } from "./state/model/effects.ts";
 
 const logger = getLogger("distributed.scheduler");
 

@@ -1,16 +1,16 @@
 import { assertEquals, assertInstanceOf, assertRejects } from "@std/assert";
-import type { Comm } from "../comm/comm.ts";
-import { CommClosed } from "../comm/errors.ts";
-import { connect, type ConnectOptions } from "../comm/connect.ts";
-import { systemPlatform } from "../comm/platform.ts";
-import { type Clock, systemClock } from "../internal/clock.ts";
-import { SCHEDULER_OPERATIONS } from "../messages/scheduler_operations.ts";
-import { call } from "../rpc/call.ts";
-import { RawPeer } from "../testing/links.ts";
-import { registration } from "../testing/matrix/speech.ts";
+import type { Comm } from "../comm/core/comm.ts";
+import { CommClosed } from "../comm/core/errors.ts";
+import { connect, type ConnectOptions } from "../comm/core/connect.ts";
+import { systemPlatform } from "../comm/core/platform.ts";
+import { type Clock, systemClock } from "../internal/async/clock.ts";
+import { SCHEDULER_OPERATIONS } from "../protocol/messages/requests/scheduler_operations.ts";
+import { call } from "../comm/rpc/call.ts";
+import { RawPeer } from "../tests/support/links.ts";
+import { registration } from "../tests/support/matrix/speech.ts";
 import { Scheduler } from "./scheduler.ts";
 import { SchedulerShell } from "./shell.ts";
-import type { RetireOptions } from "./state/retirement.ts";
+import type { RetireOptions } from "./state/model/retirement.ts";
 
 /** A clock whose time stands still until it is told, and whose timers never run out. */
 class StoppedClock implements Clock {

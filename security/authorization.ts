@@ -6,9 +6,9 @@
  * @module
  */
 
-import type { ClientAccess, Grant } from "../messages/grant.ts";
+import type { ClientAccess, Grant } from "../protocol/messages/types/grant.ts";
 import { SecurityError } from "./material/errors.ts";
-import { nearest } from "../internal/nearest.ts";
+import { nearest } from "../internal/options/nearest.ts";
 import type { TlsRole } from "./roles.ts";
 import { hexFingerprints } from "./x509/twins.ts";
 import { type Certificate, hexOf } from "./x509/certificate.ts";

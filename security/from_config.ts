@@ -4,7 +4,7 @@
  * @module
  */
 
-import { type Config, shown } from "../config/config.ts";
+import { type Config, shown } from "../runtime/config/config.ts";
 import { SecurityError } from "./material/errors.ts";
 
 const TLS = "distributed.comm.tls";

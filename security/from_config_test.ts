@@ -1,9 +1,9 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
-import { withConfigured } from "../comm/secure.ts";
-import { Config, type ConfigLayer } from "../config/config.ts";
-import { ConfigError } from "../config/errors.ts";
-import { loadConfig } from "../config/load.ts";
-import { loadVectors, type Vector } from "../testing/vectors.ts";
+import { withConfigured } from "../comm/core/secure.ts";
+import { Config, type ConfigLayer } from "../runtime/config/config.ts";
+import { ConfigError } from "../runtime/config/errors.ts";
+import { loadConfig } from "../runtime/config/load.ts";
+import { loadVectors, type Vector } from "../tests/support/vectors.ts";
 import { SecurityError } from "./material/errors.ts";
 import { asksForTls, requiresEncryption, Security } from "./security.ts";
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Grant } from "../messages/grant.ts";
+import type { Grant } from "../protocol/messages/types/grant.ts";
 
 /** Facts about the certificate of the peer of a `tls://` link. */
 export interface PeerCertificate {

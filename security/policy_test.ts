@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch, assertThrows } from "@std/assert";
-import { TestCa } from "../testing/pki/pki.ts";
+import { TestCa } from "../tests/support/pki/pki.ts";
 import { TlsRefusedError } from "./verdict.ts";
 import { checkPeer, type HandshakeFacts } from "./policy.ts";
 import { parseCertificate } from "./x509/certificate.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { Certificates } from "../testing/clusters/process_cluster.ts";
+import { Certificates } from "../tests/support/clusters/process_cluster.ts";
 import { SecurityError } from "./material/errors.ts";
 import { portable } from "./portable.ts";
 import { readPem } from "./x509/pem.ts";

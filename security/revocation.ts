@@ -6,9 +6,9 @@
  */
 
 import { createHash } from "node:crypto";
-import { getLogger } from "../config/logging.ts";
+import { getLogger } from "../runtime/config/logging.ts";
 import { messageOf } from "../internal/errors.ts";
-import { described } from "../internal/options.ts";
+import { described } from "../internal/options/options.ts";
 import { hexOf } from "./x509/certificate.ts";
 import { DerReader, Tag } from "./x509/der.ts";
 import { SecurityError } from "./material/errors.ts";

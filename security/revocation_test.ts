@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects, assertStrictEquals, assertThrows } from "@std/assert";
-import { TestCa } from "../testing/pki/pki.ts";
+import { TestCa } from "../tests/support/pki/pki.ts";
 import { SecurityError } from "./material/errors.ts";
 import { pem } from "./x509/pem.ts";
 import { checkLists, checkRevoked, parseLists, readLists, Revocation } from "./revocation.ts";

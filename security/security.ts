@@ -6,14 +6,14 @@
 
 import { type Authorization, checkAuthorization } from "./authorization.ts";
 import { parseCiphers } from "./ciphers/ciphers.ts";
-import { CONFIG, type Config } from "../config/config.ts";
-import { currentConfig } from "../config/load.ts";
+import { CONFIG, type Config } from "../runtime/config/config.ts";
+import { currentConfig } from "../runtime/config/load.ts";
 import { ContradictionError, SecurityError } from "./material/errors.ts";
 import { securityFromConfig } from "./from_config.ts";
 import { hidden } from "./material/hidden.ts";
-import { nearest } from "../internal/nearest.ts";
-import { BOOLEAN, oneOf, text } from "../internal/kinds.ts";
-import { checkArgument, checkOptions, described, type Kinds } from "../internal/options.ts";
+import { nearest } from "../internal/options/nearest.ts";
+import { BOOLEAN, oneOf, text } from "../internal/options/kinds.ts";
+import { checkArgument, checkOptions, described, type Kinds } from "../internal/options/options.ts";
 import { isPemText } from "./material/pem.ts";
 import { checkRevoked } from "./revocation.ts";
 import { type TemporaryOptions, temporaryPems } from "./material/temporary.ts";

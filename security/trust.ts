@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Grant } from "../messages/grant.ts";
+import type { Grant } from "../protocol/messages/types/grant.ts";
 import type { Rules } from "./authorization.ts";
 import type { RefusalKind } from "./verdict.ts";
 import { findPath, type PathDemands } from "./x509/path.ts";

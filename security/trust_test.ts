@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { Grant } from "../messages/grant.ts";
-import { captureLog } from "../testing/logs.ts";
-import { TestCa } from "../testing/pki/pki.ts";
+import type { Grant } from "../protocol/messages/types/grant.ts";
+import { captureLog } from "../tests/support/logs.ts";
+import { TestCa } from "../tests/support/pki/pki.ts";
 import { type Authorization, Rules } from "./authorization.ts";
 import { LivingLinks } from "./live/living_links.ts";
 import { parseLists, Revocation } from "./revocation.ts";

@@ -3,7 +3,7 @@
 import { assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { LocalCluster } from "../mod.ts";
-import { runToEnd } from "../testing/processes.ts";
+import { runToEnd } from "./support/processes.ts";
 
 const PROGRAM = `import { Client, Nanny, SSHCluster, Worker } from "${import.meta.resolve("../mod.ts")}";
 const [address] = Deno.args;

@@ -7,14 +7,14 @@
 import { assertEquals } from "@std/assert";
 import { connect, type ConnectionOptions, createServer, type TLSSocket } from "node:tls";
 import type { AddressInfo } from "node:net";
-import { freeIfNeverConnected, shownCertificates, tcpBelow } from "../transport/tls/node_internals.ts";
+import { freeIfNeverConnected, shownCertificates, tcpBelow } from "../comm/transport/tls/node_internals.ts";
 import { isReadable } from "../security/x509/webpki.ts";
 import { parseCertificate } from "../security/x509/certificate.ts";
-import { claim, NULL, OddCa } from "../testing/pki/odd_certificates.ts";
-import { TestCa, type TestPair } from "../testing/pki/pki.ts";
-import { IS_TLS_STRICT } from "../testing/pki/strict_tls.ts";
-import { runToEnd } from "../testing/processes.ts";
-import { concat, RawServer } from "../testing/raw_tls/raw_tls.ts";
+import { claim, NULL, OddCa } from "./support/pki/odd_certificates.ts";
+import { TestCa, type TestPair } from "./support/pki/pki.ts";
+import { IS_TLS_STRICT } from "./support/pki/strict_tls.ts";
+import { runToEnd } from "./support/processes.ts";
+import { concat, RawServer } from "./support/raw_tls/raw_tls.ts";
 
 function tell(fact: string, is: boolean, wanted: boolean): void {
   const line = `${is === wanted ? "as known" : "CHANGED "}  ${is ? "yes" : "no "}  ${fact}\n`;

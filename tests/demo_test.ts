@@ -4,7 +4,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { inflateSync } from "node:zlib";
 import { fileURLToPath } from "node:url";
 import { fractal, SEAHORSES } from "../examples/demo/fractal.ts";
-import { runToEnd, TestProcess } from "../testing/processes.ts";
+import { runToEnd, TestProcess } from "./support/processes.ts";
 
 const demo = new URL("../examples/demo.ts", import.meta.url).href;
 const sources = fileURLToPath(new URL("../examples", import.meta.url));

@@ -1,8 +1,8 @@
 /** A module from the Web as a task's, where the package itself came from a registry. */
 
 import { assertEquals } from "@std/assert";
-import { runToEnd } from "../testing/processes.ts";
-import { checkoutPackages, startRegistry } from "../testing/registry/registry.ts";
+import { runToEnd } from "./support/processes.ts";
+import { checkoutPackages, startRegistry } from "./support/registry/registry.ts";
 
 const MODULE = `const half = (x) => x / 2;
 export function quarter(x) { return half(half(x)); }

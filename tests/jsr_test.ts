@@ -4,8 +4,8 @@
 
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { runToEnd, TestProcess } from "../testing/processes.ts";
-import { checkoutPackages, startRegistry } from "../testing/registry/registry.ts";
+import { runToEnd, TestProcess } from "./support/processes.ts";
+import { checkoutPackages, startRegistry } from "./support/registry/registry.ts";
 
 const readme = await Deno.readTextFile(new URL("../README.md", import.meta.url));
 const blocks = [...readme.matchAll(/^```(\w+)\n(.*?)^```$/gms)].map(([, language, text]) => ({

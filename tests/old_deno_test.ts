@@ -2,7 +2,7 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { runToEnd } from "../testing/processes.ts";
+import { runToEnd } from "./support/processes.ts";
 
 const PROGRAM = `
 import { Client, Scheduler } from "${import.meta.resolve("../mod.ts")}";

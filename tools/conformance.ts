@@ -12,7 +12,7 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { TestCa } from "../testing/pki/pki.ts";
+import { TestCa } from "../tests/support/pki/pki.ts";
 import { pythonWithDask, QUICK_PYTHON } from "./interop.ts";
 import { root } from "./package.ts";
 import { toolFlags } from "./flags.ts";

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { runToEnd } from "../testing/processes.ts";
+import { runToEnd } from "../tests/support/processes.ts";
 
 /** Runs the simulator, which stands for all tools. */
 async function simulate(flag: string): Promise<{ code: number; stdout: string; stderr: string }> {

@@ -8,11 +8,11 @@
  */
 
 import { wholeNumber } from "../cli/flags.ts";
-import { setLogLevel } from "../config/logging.ts";
-import { runToEnd } from "../testing/processes.ts";
-import { coverageOf, describeCoverage } from "../testing/fuzz/coverage.ts";
-import { describeReport, FuzzFinding, type FuzzReport, pastFraming } from "../testing/fuzz/fuzz.ts";
-import { describeLive, fuzzLive, type LiveReport } from "../testing/fuzz/live.ts";
+import { setLogLevel } from "../runtime/config/logging.ts";
+import { runToEnd } from "../tests/support/processes.ts";
+import { coverageOf, describeCoverage } from "../tests/support/fuzz/coverage.ts";
+import { describeReport, FuzzFinding, type FuzzReport, pastFraming } from "../tests/support/fuzz/fuzz.ts";
+import { describeLive, fuzzLive, type LiveReport } from "../tests/support/fuzz/live.ts";
 import { toolFlags } from "./flags.ts";
 import { say } from "./run.ts";
 
@@ -26,14 +26,14 @@ const seed = wholeNumber("seed", text["seed"] ?? "1", 0, 2 ** 31);
 const inputs = wholeNumber("inputs", text["inputs"] ?? "1000000", 1, 2 ** 40);
 const live = wholeNumber("live", text["live"] ?? "40000", 0, 2 ** 40);
 
-/** Output of {@linkcode "../testing/fuzz/offline.ts"}. */
+/** Output of {@linkcode "../tests/support/fuzz/offline.ts"}. */
 interface OfflineReport extends FuzzReport {
   readonly messages: number;
   readonly rss: number;
 }
 
 async function offline(coverage: string): Promise<OfflineReport> {
-  const program = new URL("../testing/fuzz/offline.ts", import.meta.url).href;
+  const program = new URL("../tests/support/fuzz/offline.ts", import.meta.url).href;
   const { code, stdout, stderr } = await runToEnd({
     command: [
       Deno.execPath(),

@@ -11,7 +11,11 @@
 import { pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";
 import ts from "typescript";
-import { checkoutPackages, type RegistryPackage, replaceSpecifiers } from "../testing/registry/registry.ts";
+import {
+  checkoutPackages,
+  type RegistryPackage,
+  replaceSpecifiers,
+} from "../tests/support/registry/registry.ts";
 import { say } from "./run.ts";
 
 /** A package for npm. */

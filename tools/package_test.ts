@@ -4,8 +4,8 @@ import { warnings } from "./stage.ts";
 
 Deno.test("globExpression knows files, folders, one star and two", () => {
   assert(globExpression("*.ts").test("mod.ts"));
-  assertFalse(globExpression("*.ts").test("comm/comm.ts"));
-  assert(globExpression("comm/**/*.ts").test("comm/comm.ts"));
+  assertFalse(globExpression("*.ts").test("comm/core/comm.ts"));
+  assert(globExpression("comm/**/*.ts").test("comm/core/comm.ts"));
   assert(globExpression("comm/**/*.ts").test("comm/deep/er/comm.ts"));
   assertFalse(globExpression("comm/**/*.ts").test("comm/comm_ts"));
   assert(globExpression("docs").test("docs/wire.md"));
@@ -16,7 +16,7 @@ Deno.test("publishedFiles holds neither tests nor what only development needs", 
   assert(files.includes("deno.json"));
   assert(files.includes("mod.ts"));
   const strangers = files.filter((path) =>
-    /_(test|bench)\.ts$/.test(path) || /^(testing|tests|tools|links|docs|examples)\//.test(path)
+    /_(test|bench)\.ts$/.test(path) || /^(tests|tools|links|docs|examples)\//.test(path)
   );
   assertEquals(strangers, []);
 });

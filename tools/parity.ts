@@ -11,7 +11,7 @@ import { fileURLToPath } from "node:url";
 import type { Flags } from "../cli/flags.ts";
 import { SCHEDULER_FLAGS } from "../cli/scheduler.ts";
 import { WORKER_FLAGS } from "../cli/worker.ts";
-import { builtIn, UNUSED } from "../config/defaults.ts";
+import { builtIn, UNUSED } from "../runtime/config/defaults.ts";
 import { root } from "./package.ts";
 import { FLAGS, type Note, NOTES, SETTINGS, type State } from "./parity/notes.ts";
 import {

@@ -9,11 +9,11 @@
 
 import type { Page } from "playwright-core";
 import { wholeNumber } from "../cli/flags.ts";
-import { currentConfig } from "../config/load.ts";
-import { setLogLevel } from "../config/logging.ts";
+import { currentConfig } from "../runtime/config/load.ts";
+import { setLogLevel } from "../runtime/config/logging.ts";
 import { Client, type Future, Scheduler } from "../mod.ts";
-import { TestBrowser } from "../testing/browser.ts";
-import { SimulatedWorkers } from "../testing/simulated_workers.ts";
+import { TestBrowser } from "../tests/support/browser.ts";
+import { SimulatedWorkers } from "../tests/support/simulated_workers.ts";
 import { findChromium } from "./chromium.ts";
 import { root } from "./package.ts";
 import { toolFlags } from "./flags.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { SSHD } from "../testing/ssh_server.ts";
+import { SSHD } from "../tests/support/ssh_server.ts";
 import { findChromium } from "./chromium.ts";
 import { extractProgram, installPackage } from "./debian.ts";
 import { cacheFolder, pythonWithDask } from "./interop.ts";

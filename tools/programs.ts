@@ -7,10 +7,10 @@
 
 import { wholeNumber } from "../cli/flags.ts";
 import { Client } from "../mod.ts";
-import { ProcessCluster, startWorkerProcess } from "../testing/clusters/process_cluster.ts";
-import { runOnCluster } from "../testing/programs/clients.ts";
-import { runOnMachines } from "../testing/programs/machines.ts";
-import { makeProgram, type Program } from "../testing/programs/program.ts";
+import { ProcessCluster, startWorkerProcess } from "../tests/support/clusters/process_cluster.ts";
+import { runOnCluster } from "../tests/support/programs/clients.ts";
+import { runOnMachines } from "../tests/support/programs/machines.ts";
+import { makeProgram, type Program } from "../tests/support/programs/program.ts";
 import { toolFlags } from "./flags.ts";
 import { say } from "./run.ts";
 

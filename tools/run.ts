@@ -25,7 +25,7 @@ export interface RunOptions {
 }
 
 /** Flags of `deno test` with which a test that hangs fails its module, and other modules go on. */
-export const TIME_LIMIT = ["--preload", "testing/time_limit.ts"] as const;
+export const TIME_LIMIT = ["--preload", "tests/support/time_limit.ts"] as const;
 
 /** Prints a line to stdout. */
 export function say(line: string): void {

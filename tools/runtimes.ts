@@ -7,7 +7,7 @@
  * @module
  */
 
-import { installAll, VARIABLE } from "../testing/runtimes/installed.ts";
+import { installAll, VARIABLE } from "../tests/support/runtimes/installed.ts";
 import { root } from "./package.ts";
 import { run, say, TIME_LIMIT } from "./run.ts";
 import { closingLine, type Counts, denoCounts, none } from "./summary.ts";

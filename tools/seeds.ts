@@ -8,9 +8,9 @@
 
 import { constants, setPriority } from "node:os";
 import { wholeNumber } from "../cli/flags.ts";
-import { SimulationFailure } from "../simulation/world/world.ts";
-import { SERIES, type Series, USUAL } from "../testing/simulation/seeds.ts";
-import { repeatCommand, runSimulation } from "../testing/simulation/simulation.ts";
+import { SimulationFailure } from "../testing/world/world.ts";
+import { SERIES, type Series, USUAL } from "../tests/support/simulation/seeds.ts";
+import { repeatCommand, runSimulation } from "../tests/support/simulation/simulation.ts";
 import { toolFlags } from "./flags.ts";
 import { root } from "./package.ts";
 import { run, say } from "./run.ts";

@@ -1,5 +1,5 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { Parts } from "../testing/simulation/setting.ts";
+import { Parts } from "../tests/support/simulation/setting.ts";
 import { runRest, seedsOfCommit } from "./seeds.ts";
 
 const series = { what: "", options: { steps: 5 }, tested: 5, last: 7 };

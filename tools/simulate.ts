@@ -5,9 +5,9 @@
  */
 
 import { wholeNumber } from "../cli/flags.ts";
-import { parseProfile } from "../testing/simulation/profile.ts";
-import { runSimulation, Simulation } from "../testing/simulation/simulation.ts";
-import { SimulationFailure } from "../simulation/world/world.ts";
+import { parseProfile } from "../tests/support/simulation/profile.ts";
+import { runSimulation, Simulation } from "../tests/support/simulation/simulation.ts";
+import { SimulationFailure } from "../testing/world/world.ts";
 import { toolFlags } from "./flags.ts";
 import { say } from "./run.ts";
 

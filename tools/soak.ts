@@ -12,10 +12,10 @@
 
 import { wholeNumber } from "../cli/flags.ts";
 import { asCompleted, type Client, type Future } from "../mod.ts";
-import { ProcessCluster, startWorkerProcess } from "../testing/clusters/process_cluster.ts";
-import type { TestProcess } from "../testing/processes.ts";
+import { ProcessCluster, startWorkerProcess } from "../tests/support/clusters/process_cluster.ts";
+import type { TestProcess } from "../tests/support/processes.ts";
 import { Random } from "../internal/random.ts";
-import { SilentProxy } from "../testing/silent_proxy.ts";
+import { SilentProxy } from "../tests/support/silent_proxy.ts";
 import { toolFlags } from "./flags.ts";
 import { say } from "./run.ts";
 import { closingLine, none } from "./summary.ts";

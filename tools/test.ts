@@ -116,7 +116,7 @@ function writeGroups(folder: string, groups: readonly (readonly string[])[]): Pr
 }
 
 /** A test fails if it leaves a timer, an operation or a resource open. Deno looks only if it is asked. */
-const LEAKS = ["--sanitize-ops", "--sanitize-resources", "--preload", "testing/after_each.ts"] as const;
+const LEAKS = ["--sanitize-ops", "--sanitize-resources", "--preload", "tests/support/after_each.ts"] as const;
 
 /** A child process that a test starts as `deno` is the same Deno as the test. */
 const PATH = [dirname(Deno.execPath()), Deno.env.get("PATH") ?? ""].join(delimiter);
@@ -160,7 +160,14 @@ const steps: readonly Step[] = [
   ["publish", publish],
   command("format", "fmt", "--check"),
   command("lint", "lint"),
-  command("page", "check", "--no-lock", "--config", "http/dashboard/browser.json", "http/dashboard/page.js"),
+  command(
+    "page",
+    "check",
+    "--no-lock",
+    "--config",
+    "comm/http/dashboard/browser.json",
+    "comm/http/dashboard/page.js",
+  ),
   ["docs", documentation],
   ["layers", async () => found((await checkCheckout()).problems)],
 ];

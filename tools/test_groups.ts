@@ -15,7 +15,7 @@ const APART = /\/(?:hostile_values|message|allocations|thread_executor|fused_fun
 const KINDS: readonly (readonly [paths: RegExp, together: number])[] = [
   [APART, 1],
   [/^tests\/simulation\//, 30], // V8 takes ten seconds to optimize the simulator
-  [/^(?:tests|worker\/executor|deploy|tools|bench|testing)\//, 14], // they start roles, processes or threads
+  [/^(?:tests|worker\/executor|deploy|launcher|tools|bench)\//, 14], // they start roles, processes or threads
   [/^/, 24],
 ];
 

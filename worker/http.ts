@@ -5,25 +5,25 @@
  * @module
  */
 
-import { parseAddress } from "../comm/address.ts";
-import { linkLimits } from "../comm/limits/limits.ts";
-import { currentConfig } from "../config/load.ts";
-import { getLogger, recentLines } from "../config/logging.ts";
-import { EXPOSITION, exposition } from "../http/exposition.ts";
-import { htmlPage, STYLE_ROUTE, table } from "../http/html.ts";
-import { json, type RoutedRequest, type Routes, text } from "../http/http_side.ts";
-import { healthRoutes, HttpSides } from "../http/http_sides.ts";
-import { metricsNamespace } from "../http/settings.ts";
-import { Ticks } from "../http/process_metrics.ts";
-import { systemClock } from "../internal/clock.ts";
+import { parseAddress } from "../comm/core/address.ts";
+import { linkLimits } from "../comm/core/limits/limits.ts";
+import { currentConfig } from "../runtime/config/load.ts";
+import { getLogger, recentLines } from "../runtime/config/logging.ts";
+import { EXPOSITION, exposition } from "../comm/http/exposition.ts";
+import { htmlPage, STYLE_ROUTE, table } from "../comm/http/html.ts";
+import { json, type RoutedRequest, type Routes, text } from "../comm/http/http_side.ts";
+import { healthRoutes, HttpSides } from "../comm/http/http_sides.ts";
+import { metricsNamespace } from "../comm/http/settings.ts";
+import { Ticks } from "../comm/http/process_metrics.ts";
+import { systemClock } from "../internal/async/clock.ts";
 import { markup } from "../internal/markup.ts";
 import { bytesText } from "../internal/units.ts";
-import type { ClientAccess } from "../messages/grant.ts";
+import type { ClientAccess } from "../protocol/messages/types/grant.ts";
 import type { Credentials } from "../security/live/credentials.ts";
-import type { WorkerCredentials } from "./credentials.ts";
+import type { WorkerCredentials } from "./driver/credentials.ts";
 import { identityOf, type ServedWorker } from "./operations.ts";
-import type { WorkerOptions } from "./options.ts";
-import { type MeasuredWorker, workerMetrics } from "./prometheus.ts";
+import type { WorkerOptions } from "./driver/options.ts";
+import { type MeasuredWorker, workerMetrics } from "./monitoring/prometheus.ts";
 
 const logger = getLogger("distributed.worker");
 

@@ -4,31 +4,31 @@
  * @module
  */
 
-import { recentLines } from "../config/logging.ts";
+import { recentLines } from "../runtime/config/logging.ts";
 import { assert } from "../internal/assert.ts";
-import { systemClock } from "../internal/clock.ts";
+import { systemClock } from "../internal/async/clock.ts";
 import { sum } from "../internal/sum.ts";
-import { sameHost } from "../comm/host.ts";
-import type { Comm } from "../comm/comm.ts";
-import { isPython } from "../comm/handshake.ts";
+import { sameHost } from "../comm/core/host.ts";
+import type { Comm } from "../comm/core/comm.ts";
+import { isPython } from "../comm/core/handshake.ts";
 import { ownVersions } from "../internal/versions.ts";
-import { type Address, type Key, MessageError } from "../messages/common.ts";
-import type { ActorExecute, ActorReplies } from "../messages/actors.ts";
-import type { LinkFacts, SecurityFacts, WorkerSelf } from "../messages/facts.ts";
-import { CONFIRMATION } from "../messages/operations.ts";
-import type { GetData, GetDataReply, UpdateWorkerDataReply } from "../messages/results.ts";
-import type { Run, RunReply, WORKER_OPERATIONS } from "../messages/worker_operations.ts";
-import { tooLarge } from "../protocol/message_limits.ts";
-import { errorReply } from "../protocol/remote_error.ts";
-import type { Serialized } from "../protocol/serialized.ts";
-import { toInline } from "../protocol/payload_kinds.ts";
-import { payloadForPython } from "../protocol/python_payloads.ts";
-import { DONT_REPLY, type Handlers, ReadAhead } from "../rpc/handlers.ts";
-import type { Diagnostics } from "./diagnostics.ts";
+import { type Address, type Key, MessageError } from "../protocol/messages/types/common.ts";
+import type { ActorExecute, ActorReplies } from "../protocol/messages/requests/actors.ts";
+import type { LinkFacts, SecurityFacts, WorkerSelf } from "../protocol/messages/types/facts.ts";
+import { CONFIRMATION } from "../protocol/messages/types/operations.ts";
+import type { GetData, GetDataReply, UpdateWorkerDataReply } from "../protocol/messages/requests/results.ts";
+import type { Run, RunReply, WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
+import { tooLarge } from "../protocol/framing/message_limits.ts";
+import { errorReply } from "../protocol/values/remote_error.ts";
+import type { Serialized } from "../protocol/msgpack/serialized.ts";
+import { toInline } from "../protocol/values/payload_kinds.ts";
+import { payloadForPython } from "../protocol/values/python_payloads.ts";
+import { DONT_REPLY, type Handlers, ReadAhead } from "../comm/rpc/handlers.ts";
+import type { Diagnostics } from "./monitoring/diagnostics.ts";
 import { TRANSFER_SHARE } from "./memory/memory_pressure.ts";
 import type { Held, Store } from "./memory/store.ts";
 import { daskRequests, type DaskWorker } from "./python/dask_requests.ts";
-import { LARGE_BYTES, Transfers } from "./transfers.ts";
+import { LARGE_BYTES, Transfers } from "./driver/transfers.ts";
 import type { WorkerPlugins } from "./worker_plugins.ts";
 
 /** Answer to `ping`. */

@@ -5,27 +5,27 @@
  * @module
  */
 
-import { startSteadily } from "../comm/steady_start.ts";
-import { currentConfig, reloadConfig } from "../config/load.ts";
-import { getLogger } from "../config/logging.ts";
-import { type Clock, systemClock } from "../internal/clock.ts";
-import { timeoutMs } from "../internal/deadline.ts";
+import { startSteadily } from "../comm/core/steady_start.ts";
+import { currentConfig, reloadConfig } from "../runtime/config/load.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import { type Clock, systemClock } from "../internal/async/clock.ts";
+import { timeoutMs } from "../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../internal/errors.ts";
-import { asksForHttp, checkHttpOptions } from "../http/options.ts";
-import { Ticks } from "../http/process_metrics.ts";
+import { asksForHttp, checkHttpOptions } from "../comm/http/options.ts";
+import { Ticks } from "../comm/http/process_metrics.ts";
 import type { Security } from "../security/security.ts";
-import { meter } from "../telemetry/api.ts";
-import { ExportedNumbers } from "../telemetry/exported_numbers.ts";
-import { WorkerCredentials } from "./credentials.ts";
+import { meter } from "../runtime/telemetry/api.ts";
+import { ExportedNumbers } from "../runtime/telemetry/exported_numbers.ts";
+import { WorkerCredentials } from "./driver/credentials.ts";
 import type { WorkerHttp } from "./http.ts";
-import type { WorkerOptions } from "./options.ts";
-import { Lifetime, lifetimeOf, type LifetimeOptions } from "./lifetime.ts";
-import type { WorkerParts } from "./parts.ts";
-import { processUsage } from "./metrics.ts";
-import { workerMetrics } from "./prometheus.ts";
-import type { LeaveOptions } from "./retirement.ts";
+import type { WorkerOptions } from "./driver/options.ts";
+import { Lifetime, lifetimeOf, type LifetimeOptions } from "./registration/lifetime.ts";
+import type { WorkerParts } from "./driver/parts.ts";
+import { processUsage } from "./monitoring/metrics.ts";
+import { workerMetrics } from "./monitoring/prometheus.ts";
+import type { LeaveOptions } from "./registration/retirement.ts";
 import { Restarted, WorkerShell } from "./shell.ts";
-import { monitorSettings, SystemMonitor } from "./system_monitor.ts";
+import { monitorSettings, SystemMonitor } from "./driver/system_monitor.ts";
 
 const logger = getLogger("distributed.worker");
 

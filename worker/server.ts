@@ -4,11 +4,11 @@
  * @module
  */
 
-import { WORKER_OPERATIONS } from "../messages/worker_operations.ts";
-import { accessGuard } from "../rpc/guard.ts";
-import { type Handlers, serve } from "../rpc/handlers.ts";
-import { Server } from "../rpc/server.ts";
-import type { Made } from "./parts.ts";
+import { WORKER_OPERATIONS } from "../protocol/messages/requests/worker_operations.ts";
+import { accessGuard } from "../comm/rpc/guard.ts";
+import { type Handlers, serve } from "../comm/rpc/handlers.ts";
+import { Server } from "../comm/rpc/server.ts";
+import type { Made } from "./driver/parts.ts";
 
 /** Returns a server that does not listen yet. */
 export function workerServer(

@@ -4,15 +4,15 @@
  * @module
  */
 
-import type { Logger } from "../config/logging.ts";
+import type { Logger } from "../runtime/config/logging.ts";
 import { messageOf } from "../internal/errors.ts";
-import { isRecord, MessageError } from "../messages/common.ts";
-import type { PluginReply } from "../messages/plugins.ts";
-import type { AnyPlugin, PluginSet } from "../plugins/plugin_set.ts";
-import { decodeMsgpack } from "../protocol/msgpack.ts";
-import { encodeError } from "../protocol/remote_error.ts";
-import { deserializeArguments } from "../protocol/values.ts";
-import { loadFunction } from "./executor/inside/load_function.ts";
+import { isRecord, MessageError } from "../protocol/messages/types/common.ts";
+import type { PluginReply } from "../protocol/messages/requests/plugins.ts";
+import type { AnyPlugin, PluginSet } from "../runtime/plugins/plugin_set.ts";
+import { decodeMsgpack } from "../protocol/msgpack/msgpack.ts";
+import { encodeError } from "../protocol/values/remote_error.ts";
+import { deserializeArguments } from "../protocol/values/values.ts";
+import { loadFunction } from "./executor/guest/loading/load_function.ts";
 
 /** The first byte of a pickle. What clients of this package send begins with another one. */
 const PICKLE = 0x80;

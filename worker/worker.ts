@@ -6,23 +6,23 @@
 
 import { messageOf, wrongArgument } from "../internal/errors.ts";
 import { showAs } from "../internal/inspect.ts";
-import { applyErrorLength } from "../comm/settings.ts";
-import { announceConfig, currentConfig } from "../config/load.ts";
-import { getLogger } from "../config/logging.ts";
-import type { DeadlineOptions } from "../internal/deadline.ts";
-import { SIGNAL, TIMEOUT } from "../internal/kinds.ts";
-import { checkArgument, checkOptions, described, type Kinds, listFrom } from "../internal/options.ts";
+import { applyErrorLength } from "../comm/core/settings.ts";
+import { announceConfig, currentConfig } from "../runtime/config/load.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import type { DeadlineOptions } from "../internal/async/deadline.ts";
+import { SIGNAL, TIMEOUT } from "../internal/options/kinds.ts";
+import { checkArgument, checkOptions, described, type Kinds, listFrom } from "../internal/options/options.ts";
 import { needsDeno } from "../internal/runtime.ts";
-import type { Address } from "../messages/common.ts";
-import { camelCased, type WithDeprecatedFields } from "../messages/camel_case.ts";
-import type { LinkFacts, SecurityFacts } from "../messages/facts.ts";
+import type { Address } from "../protocol/messages/types/common.ts";
+import { camelCased, type WithDeprecatedFields } from "../protocol/messages/types/camel_case.ts";
+import type { LinkFacts, SecurityFacts } from "../protocol/messages/types/facts.ts";
 import { whileSeeding } from "../security/live/seeding.ts";
 import type { Security } from "../security/security.ts";
-import { SCHEDULER } from "../messages/names.ts";
-import { WORKER_OPTIONS, type WorkerOptions } from "./options.ts";
+import { SCHEDULER } from "../protocol/messages/types/names.ts";
+import { WORKER_OPTIONS, type WorkerOptions } from "./driver/options.ts";
 import type { RejoiningWorker } from "./rejoining.ts";
 
-export type { WorkerOptions } from "./options.ts";
+export type { WorkerOptions } from "./driver/options.ts";
 
 const LEAVING: Kinds<DeadlineOptions> = { signal: SIGNAL, timeout: TIMEOUT };
 

@@ -4,14 +4,14 @@
  * @module
  */
 
-import { getLogger } from "../config/logging.ts";
-import type { Clock } from "../internal/clock.ts";
-import { isName } from "../messages/common.ts";
-import { NAME } from "../messages/names.ts";
-import type { PluginReply } from "../messages/plugins.ts";
-import { PluginSet } from "../plugins/plugin_set.ts";
-import type { PluginWorker, WorkerPlugin } from "../plugins/plugins.ts";
-import { passTransitions, type TransitionSource } from "../plugins/transitions.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import type { Clock } from "../internal/async/clock.ts";
+import { isName } from "../protocol/messages/types/common.ts";
+import { NAME } from "../protocol/messages/types/names.ts";
+import type { PluginReply } from "../protocol/messages/requests/plugins.ts";
+import { PluginSet } from "../runtime/plugins/plugin_set.ts";
+import type { PluginWorker, WorkerPlugin } from "../runtime/plugins/plugins.ts";
+import { passTransitions, type TransitionSource } from "../runtime/plugins/transitions.ts";
 import { addShipped, isPickle, replyOf } from "./shipped_plugin.ts";
 
 const logger = getLogger("distributed.worker");

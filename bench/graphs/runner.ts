@@ -4,8 +4,8 @@
  * @module
  */
 
-import { CAN_SEE_CPU, untilIdle } from "../../testing/cpu.ts";
-import { TestProcess } from "../../testing/processes.ts";
+import { CAN_SEE_CPU, untilIdle } from "../../tests/support/cpu.ts";
+import { TestProcess } from "../../tests/support/processes.ts";
 import { type Cluster, type ClusterOptions, startCluster } from "../clusters.ts";
 import type { Graph } from "./graph.ts";
 

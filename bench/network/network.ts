@@ -5,7 +5,7 @@
  * @module
  */
 
-import { TestProcess } from "../../testing/processes.ts";
+import { TestProcess } from "../../tests/support/processes.ts";
 import type { Machine } from "../clusters.ts";
 
 /** Names of machines, as in `relay.py`. `firewalled` is a client whose packets to workers are dropped. */

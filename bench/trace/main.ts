@@ -8,7 +8,7 @@
  */
 
 import { wholeNumber } from "../../cli/flags.ts";
-import { TestProcess } from "../../testing/processes.ts";
+import { TestProcess } from "../../tests/support/processes.ts";
 import { toolFlags } from "../../tools/flags.ts";
 import { say } from "../../tools/run.ts";
 import { type Certificates, makeCertificates, startCluster } from "../clusters.ts";

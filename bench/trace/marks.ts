@@ -7,10 +7,10 @@
 
 import { writeFileSync } from "node:fs";
 import { ClientState } from "../../client/state/client_state.ts";
-import { FrameReader } from "../../protocol/frames.ts";
+import { FrameReader } from "../../protocol/framing/frames.ts";
 import { SchedulerState } from "../../scheduler/state/scheduler_state.ts";
-import { NodeStream } from "../../transport/tls/node_stream.ts";
-import { Line } from "../../worker/executor/inside/line.ts";
+import { NodeStream } from "../../comm/transport/tls/node_stream.ts";
+import { Line } from "../../worker/executor/channel/line.ts";
 import { WorkerState } from "../../worker/state/worker_state.ts";
 import type { Mark, MarkName } from "./steps.ts";
 

@@ -6,8 +6,8 @@
 
 import { type Markup, printableMarkup as markup } from "../../internal/markup.ts";
 import { bytesText } from "../../internal/units.ts";
-import { keySplit } from "../../messages/key_split.ts";
-import { keyText } from "../../protocol/keys.ts";
+import { keySplit } from "../../protocol/messages/types/key_split.ts";
+import { keyText } from "../../protocol/msgpack/keys.ts";
 import type { TaskRun } from "../cluster_view.ts";
 
 /** Width of all charts; a browser scales them. */

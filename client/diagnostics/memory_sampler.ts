@@ -4,11 +4,11 @@
  * @module
  */
 
-import { timeoutMs } from "../../internal/deadline.ts";
-import { BOOLEAN, type Kind, oneOf, text, TIMEOUT } from "../../internal/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../../internal/options.ts";
-import { MEMORY_MEASURES, type MemoryMeasure } from "../../messages/diagnostics.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
+import { timeoutMs } from "../../internal/async/deadline.ts";
+import { BOOLEAN, type Kind, oneOf, text, TIMEOUT } from "../../internal/options/kinds.ts";
+import { checkArgument, checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { MEMORY_MEASURES, type MemoryMeasure } from "../../protocol/messages/requests/diagnostics.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Client } from "../client.ts";
 import { sessionOf } from "../cluster_view.ts";
 import { WATCH_OPTIONS, type WatchOptions } from "./which_client.ts";

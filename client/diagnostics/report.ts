@@ -6,8 +6,8 @@
 
 import { dirname } from "node:path";
 import { outOfRange } from "../../internal/errors.ts";
-import { type Kind, PATH } from "../../internal/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../../internal/options.ts";
+import { type Kind, PATH } from "../../internal/options/kinds.ts";
+import { checkArgument, checkOptions, type Kinds } from "../../internal/options/options.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { Client } from "../client.ts";
 import { type SchedulerInfo, sessionOf } from "../cluster_view.ts";

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
-import type { Address, Key } from "../../messages/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import type { SchedulerInfo, TaskRun } from "../cluster_view.ts";
 import { type ReportFacts, reportPage, totalsOf } from "./report_page.ts";
 

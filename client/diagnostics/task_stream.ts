@@ -4,12 +4,12 @@
  * @module
  */
 
-import { checkOptions, type Kinds } from "../../internal/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
+import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Client } from "../client.ts";
 import { sessionOf, type TaskRun, taskRuns } from "../cluster_view.ts";
-import type { Session } from "../session.ts";
+import type { Session } from "../session/session.ts";
 import { WATCH_OPTIONS, type WatchOptions } from "./which_client.ts";
 
 /** Runs of tasks from its beginning to its end. */

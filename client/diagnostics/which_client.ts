@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Kind } from "../../internal/kinds.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
+import type { Kind } from "../../internal/options/kinds.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { Client } from "../client.ts";
 
 /** Which client watches. */

@@ -4,14 +4,14 @@
  * @module
  */
 
-import type { Comm } from "../../comm/comm.ts";
-import { CommClosed } from "../../comm/errors.ts";
-import type { LinkOptions } from "../../comm/link_options.ts";
-import type { Platform } from "../../comm/platform.ts";
-import { type DeadlineOptions, orAborted } from "../../internal/deadline.ts";
-import { type Address, isRecord, type Key } from "../../messages/common.ts";
-import { keyFromWire } from "../../messages/keys.ts";
-import { MessageTooLarge } from "../../protocol/message_limits.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import type { LinkOptions } from "../../comm/core/link_options.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import { type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
+import { type Address, isRecord, type Key } from "../../protocol/messages/types/common.ts";
+import { keyFromWire } from "../../protocol/messages/types/keys.ts";
+import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import { type EndWatch, OutcomePause } from "../futures/outcome_pause.ts";
 import { type ProgressReport, reportOf, type TaskCounts } from "../futures/progress_report.ts";
 import type { KeyState } from "../state/key_state.ts";

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { type Deadline, orAborted } from "../../internal/deadline.ts";
-import { oneOf } from "../../internal/kinds.ts";
-import type { Kinds } from "../../internal/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
+import { type Deadline, orAborted } from "../../internal/async/deadline.ts";
+import { oneOf } from "../../internal/options/kinds.ts";
+import type { Kinds } from "../../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { CancelledError, TaskError } from "../futures/errors.ts";
 import { type Future, type FutureOwner, noteWaitedFor, ownerOf, stateOf } from "../futures/future.ts";
 import { Source } from "../submit/source.ts";

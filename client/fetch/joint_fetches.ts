@@ -5,12 +5,12 @@
  * @module
  */
 
-import { CommTimeoutError } from "../../comm/errors.ts";
-import { orAborted } from "../../internal/deadline.ts";
-import { TextMap } from "../../internal/text_map.ts";
-import type { Address, Key } from "../../messages/common.ts";
-import { isolated } from "../../protocol/payload_copies.ts";
-import type { Serialized } from "../../protocol/serialized.ts";
+import { CommTimeoutError } from "../../comm/core/errors.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import { TextMap } from "../../internal/collections/text_map.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import { isolated } from "../../protocol/framing/payload_copies.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { KeyState } from "../state/key_state.ts";
 
 /** Up to this many fetches run alone, so that no result waits for a much larger one. */

@@ -1,8 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Address, Key } from "../../messages/common.ts";
-import { Serialized } from "../../protocol/serialized.ts";
-import { deserializeValue, serializeValue } from "../../protocol/values.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { deserializeValue, serializeValue } from "../../protocol/values/values.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { type Fetched, JointFetches } from "./joint_fetches.ts";
 

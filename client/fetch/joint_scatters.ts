@@ -5,10 +5,10 @@
  * @module
  */
 
-import type { Key } from "../../messages/common.ts";
-import { MessageTooLarge } from "../../protocol/message_limits.ts";
-import type { Serialized } from "../../protocol/serialized.ts";
-import type { Values } from "../../rpc/scatter_to_workers.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
+import type { Values } from "../../comm/rpc/scatter_to_workers.ts";
 
 /** Maximum number of values in one request. */
 const JOINT_MAX = 256;

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../messages/common.ts";
-import { MessageTooLarge } from "../../protocol/message_limits.ts";
-import { serializeValue } from "../../protocol/values.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
+import { serializeValue } from "../../protocol/values/values.ts";
 import { JointScatters } from "./joint_scatters.ts";
 
 Deno.test("JointScatters joins by target, and fails only the value that is too large by itself", async () => {

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { onAbort } from "../../internal/abort.ts";
-import { TextMap } from "../../internal/text_map.ts";
+import { onAbort } from "../../internal/async/abort.ts";
+import { TextMap } from "../../internal/collections/text_map.ts";
 
 /** Ends the wait of a call: with a hold of its own, or without if it has to store the value itself. */
 type Follower<Hold> = (hold: Hold | undefined) => void;

@@ -8,7 +8,7 @@
  * @module
  */
 
-import type { Clock } from "../../internal/clock.ts";
+import type { Clock } from "../../internal/async/clock.ts";
 
 /** Milliseconds between checks. */
 const LOOK_MS = 2000;

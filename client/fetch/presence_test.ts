@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { systemClock } from "../../internal/clock.ts";
+import { systemClock } from "../../internal/async/clock.ts";
 import { whilePresent } from "./presence.ts";
 
 Deno.test("whilePresent aborts nothing after a quick call: that would build an error each time", async () => {

@@ -5,23 +5,23 @@
  * @module
  */
 
-import type { Platform } from "../../comm/platform.ts";
-import { CommClosed, CommTimeoutError, isLinkFailure } from "../../comm/errors.ts";
-import { orAborted } from "../../internal/deadline.ts";
-import { TextMap } from "../../internal/text_map.ts";
-import { isolated } from "../../protocol/payload_copies.ts";
-import { gatherFromWorkers, type Results, untilFree } from "../../rpc/gather_from_workers.ts";
-import { RpcError } from "../../rpc/errors.ts";
-import { inParts } from "../../rpc/in_parts.ts";
-import type { ConnectionPool, DialLimits } from "../../rpc/pool.ts";
-import { looksRefused } from "../../comm/retry.ts";
-import { getLogger } from "../../config/logging.ts";
-import type { Address, Key } from "../../messages/common.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
-import type { GetDataReply } from "../../messages/results.ts";
-import { Serialized } from "../../protocol/serialized.ts";
-import { deserializeInline, deserializeValue } from "../../protocol/values.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import { CommClosed, CommTimeoutError, isLinkFailure } from "../../comm/core/errors.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import { TextMap } from "../../internal/collections/text_map.ts";
+import { isolated } from "../../protocol/framing/payload_copies.ts";
+import { gatherFromWorkers, type Results, untilFree } from "../../comm/rpc/gather_from_workers.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
+import { inParts } from "../../comm/rpc/in_parts.ts";
+import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
+import { looksRefused } from "../../comm/core/retry.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import type { GetDataReply } from "../../protocol/messages/requests/results.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { deserializeInline, deserializeValue } from "../../protocol/values/values.ts";
 import { sharesMemory } from "../submit/isolate.ts";
 import type { FetchWindow } from "../futures/fetch_window.ts";
 import { type Fetched, JointFetches } from "./joint_fetches.ts";

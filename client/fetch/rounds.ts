@@ -4,7 +4,7 @@
  * @module
  */
 
-import { CommClosed } from "../../comm/errors.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
 import type { KeyState } from "../state/key_state.ts";
 
 /** Number of consecutive rounds with the same holders after which a wait fails. */

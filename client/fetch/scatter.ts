@@ -5,21 +5,21 @@
  * @module
  */
 
-import { CommClosed, isLinkFailure } from "../../comm/errors.ts";
+import { CommClosed, isLinkFailure } from "../../comm/core/errors.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
-import type { Platform } from "../../comm/platform.ts";
-import { getLogger } from "../../config/logging.ts";
-import { type Deadline, type DeadlineOptions, orAborted } from "../../internal/deadline.ts";
-import { BOOLEAN, either, whole } from "../../internal/kinds.ts";
-import type { Kinds } from "../../internal/options.ts";
-import type { Address, ClientId, Key } from "../../messages/common.ts";
-import { PLACES } from "../../messages/names.ts";
-import type { Scatter, UpdateWorkerDataReply } from "../../messages/results.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
-import { isBorrowed } from "../../protocol/payload_copies.ts";
-import { convertForPython, pickleValue } from "../../protocol/python_payloads.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { type Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
+import { BOOLEAN, either, whole } from "../../internal/options/kinds.ts";
+import type { Kinds } from "../../internal/options/options.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
+import { PLACES } from "../../protocol/messages/types/names.ts";
+import type { Scatter, UpdateWorkerDataReply } from "../../protocol/messages/requests/results.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import { isBorrowed } from "../../protocol/framing/payload_copies.ts";
+import { convertForPython, pickleValue } from "../../protocol/values/python_payloads.ts";
 import {
   COPIES_SENT,
   copiesOf,
@@ -28,14 +28,14 @@ import {
   scatterToWorkers,
   timeToTake,
   type Values,
-} from "../../rpc/scatter_to_workers.ts";
-import { RpcError } from "../../rpc/errors.ts";
-import type { ConnectionPool } from "../../rpc/pool.ts";
+} from "../../comm/rpc/scatter_to_workers.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import type { KeyState } from "../state/key_state.ts";
 import type { Announce } from "../state/stimulus.ts";
-import type { Serialized } from "../../protocol/serialized.ts";
-import { serializeValue, serializeWithoutColumns, typenameOf } from "../../protocol/values.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { serializeValue, serializeWithoutColumns, typenameOf } from "../../protocol/values/values.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { type Future, stateOf } from "../futures/future.ts";
 import { keyOf, valueToken, valueTokenInTurns } from "../submit/token.ts";
 import { JointScatters } from "./joint_scatters.ts";

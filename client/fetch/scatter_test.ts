@@ -1,9 +1,9 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { CommClosed } from "../../comm/errors.ts";
-import { systemPlatform } from "../../comm/platform.ts";
-import type { Address } from "../../messages/common.ts";
-import { RpcError } from "../../rpc/errors.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import { systemPlatform } from "../../comm/core/platform.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
 import { type FutureOwner, makeFuture } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { Scatterer, type ScatterHost, type ScatterOptions } from "./scatter.ts";

@@ -7,8 +7,8 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { isolated } from "../../protocol/payload_copies.ts";
-import { Serialized } from "../../protocol/serialized.ts";
+import { isolated } from "../../protocol/framing/payload_copies.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
 
 /** Smaller copies always get new memory. */
 const LARGE = 2 ** 20;

@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { Serialized } from "../../protocol/serialized.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { SpareMemory } from "./spare_memory.ts";
 
 const MIB = 2 ** 20;

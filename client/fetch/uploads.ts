@@ -5,10 +5,10 @@
  * @module
  */
 
-import { CommAuthError } from "../../comm/errors.ts";
+import { CommAuthError } from "../../comm/core/errors.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import { Gate } from "../../internal/gate.ts";
-import type { Address } from "../../messages/common.ts";
+import { Gate } from "../../internal/async/gate.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
 
 /** Uploads at a time to one worker. */
 export const UPLOADS_MAX = 16;

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { CommClosed } from "../../comm/errors.ts";
-import type { Platform } from "../../comm/platform.ts";
-import type { Deadline, DeadlineOptions } from "../../internal/deadline.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import type { Deadline, DeadlineOptions } from "../../internal/async/deadline.ts";
 import type { FetchWindow } from "../futures/fetch_window.ts";
 import { describeTasks, type KeyState } from "../state/key_state.ts";
 import type { ClientStimulus } from "../state/stimulus.ts";

@@ -6,14 +6,14 @@
  * @module
  */
 
-import { CommTimeoutError } from "../../comm/errors.ts";
-import { getLogger } from "../../config/logging.ts";
-import type { Clock } from "../../internal/clock.ts";
-import type { Address } from "../../messages/common.ts";
-import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
-import type { Distance } from "../../rpc/distance.ts";
-import { UnansweredError } from "../../rpc/pace.ts";
-import type { ConnectionPool, DialLimits } from "../../rpc/pool.ts";
+import { CommTimeoutError } from "../../comm/core/errors.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import type { Distance } from "../../comm/rpc/distance.ts";
+import { UnansweredError } from "../../comm/rpc/pace.ts";
+import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
 
 const logger = getLogger("distributed.client");
 

@@ -1,9 +1,9 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import type { Comm } from "../../comm/comm.ts";
-import { CommTimeoutError } from "../../comm/errors.ts";
-import type { Address } from "../../messages/common.ts";
-import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
-import { ManualClock } from "../../testing/manual_clock.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { CommTimeoutError } from "../../comm/core/errors.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import { ManualClock } from "../../tests/support/manual_clock.ts";
 import { WorkerRoutes } from "./worker_routes.ts";
 
 const [SCHEDULER, ONE, OTHER] = ["tcp://s:1", "tcp://a:1", "tcp://b:1"] as [Address, Address, Address];

@@ -12,9 +12,9 @@
 import { SourceMap } from "node:module";
 import { isAbsolute } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { tryResolveHere } from "../../internal/import_module.ts";
-import { IS_BUNDLED, PACKAGE } from "../../internal/package_files.ts";
-import { type RawFrame, type Stack, withRawStacks } from "../../internal/raw_stacks.ts";
+import { tryResolveHere } from "../../internal/modules/import_module.ts";
+import { IS_BUNDLED, PACKAGE } from "../../internal/modules/package_files.ts";
+import { type RawFrame, type Stack, withRawStacks } from "../../internal/v8/raw_stacks.ts";
 import { runtime } from "../../internal/runtime.ts";
 import { localTexts } from "./module_graph.ts";
 
@@ -28,7 +28,9 @@ const FILES_MAX = 1000;
 const FRAMES_MAX = 6;
 /** The same where a function is refused, which is some calls deeper. */
 const REFUSAL_FRAMES_MAX = 30;
-/** Digits of a function's hash in the name of its text; see `worker/executor/inside/load_function.ts`. */
+/**
+ * Digits of a function's hash in the name of its text; see `worker/executor/guest/loading/load_function.ts`.
+ */
 const DIGITS = 16;
 /**
  * Such as `at eval (task:inc/0123456789abcdef, <anonymous>:3:11)`; V8 names the outermost function "eval".

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { IS_BUNDLED } from "../../internal/package_files.ts";
+import { IS_BUNDLED } from "../../internal/modules/package_files.ts";
 import type { NameUse } from "../../internal/syntax/free_variables.ts";
 import { asNode, childrenOf, type SyntaxNode } from "../../internal/syntax/node.ts";
 import { TASK_NAMES } from "./thread_globals.ts";

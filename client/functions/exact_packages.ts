@@ -5,8 +5,8 @@
  * @module
  */
 
-import { locksFor } from "../../internal/lock_file.ts";
-import { isRange, lockedPackage, packageName } from "../../internal/package_versions.ts";
+import { locksFor } from "../../internal/modules/lock_file.ts";
+import { isRange, lockedPackage, packageName } from "../../internal/modules/package_versions.ts";
 
 /**
  * Returns the specifier of a package with its exact version; other specifiers as they are. Returns undefined

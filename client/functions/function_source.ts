@@ -14,10 +14,10 @@ import {
   type PropertyTest,
 } from "../../internal/syntax/own_properties.ts";
 import { findSharing } from "../../internal/syntax/plain_reads.ts";
-import type { Sharing } from "../../messages/input_use.ts";
+import type { Sharing } from "../../protocol/messages/types/input_use.ts";
 import { findSelfAssignment } from "../../internal/syntax/writes.ts";
 import { findStrictDifference } from "../../internal/syntax/strict_mode.ts";
-import { encodeMsgpack } from "../../protocol/msgpack.ts";
+import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "./body_hash.ts";
 import { currentCall, type Later, rememberSite } from "./call_sites.ts";
 import { adviceForCompiled, isCompiledImport, noteOnMinified, withWrittenImports } from "./compiled_names.ts";
@@ -25,7 +25,7 @@ import { findDependencies, type NameUse } from "../../internal/syntax/free_varia
 import { findImpurity } from "./impurity.ts";
 import type { FunctionBody } from "../state/stimulus.ts";
 import { NAME_KEEPER, withoutKeptNames } from "./kept_names.ts";
-import type { StopPoints } from "../../messages/stop_points.ts";
+import type { StopPoints } from "../../protocol/messages/types/stop_points.ts";
 import { findTestedVariable } from "./tested_names.ts";
 import { findStopPoints } from "./stop_points.ts";
 import { TASK_NAMES, THREAD_GLOBALS } from "./thread_globals.ts";

@@ -5,7 +5,7 @@
  */
 
 import { shortName } from "../../internal/short_names.ts";
-import { encodeMsgpack } from "../../protocol/msgpack.ts";
+import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "./body_hash.ts";
 import { type NamedFunctionBody, registerBody } from "./function_source.ts";
 

@@ -5,10 +5,10 @@
  * @module
  */
 
-import { tryResolveHere } from "../../internal/import_module.ts";
-import { foldersAbove, programUrl, readText } from "../../internal/local_text.ts";
+import { tryResolveHere } from "../../internal/modules/import_module.ts";
+import { foldersAbove, programUrl, readText } from "../../internal/modules/local_text.ts";
 import { runtime } from "../../internal/runtime.ts";
-import { isRecord } from "../../messages/common.ts";
+import { isRecord } from "../../protocol/messages/types/common.ts";
 import { exactPackage } from "./exact_packages.ts";
 
 /** Returns what `name` means in the module at `importer`; undefined if it means the same as everywhere. */

@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertNotEquals, assertStringIncludes, assertThrows } from "@std/assert";
 import { runtime } from "../../internal/runtime.ts";
-import { captureLog } from "../../testing/logs.ts";
+import { captureLog } from "../../tests/support/logs.ts";
 import { readModuleGraph } from "./module_graph.ts";
 
 /** Writes files into a folder that is gone at the end of its scope. */

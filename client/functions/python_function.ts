@@ -5,16 +5,16 @@
  */
 
 import { shortName } from "../../internal/short_names.ts";
-import { PyGlobal, PyObject } from "../../protocol/pickle.ts";
-import { encodePickle } from "../../protocol/pickle_encode.ts";
-import { definedBy, EVAL } from "../../protocol/python_source.ts";
-import { valueForPython } from "../../protocol/python_values.ts";
+import { PyGlobal, PyObject } from "../../protocol/pickle/pickle.ts";
+import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
+import { definedBy, EVAL } from "../../protocol/pickle/python_source.ts";
+import { valueForPython } from "../../protocol/values/python_values.ts";
 import { bodyHash } from "./body_hash.ts";
 import type { NamedFunctionBody } from "./function_source.ts";
 
 /** A function of Python, and the call that makes it on a worker. */
 export interface PythonFunctionBody extends NamedFunctionBody {
-  /** Description of the function; see `protocol/pickle.ts`. */
+  /** Description of the function; see `protocol/pickle/pickle.ts`. */
   readonly callable: PyGlobal | PyObject;
 }
 

@@ -5,8 +5,8 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack.ts";
-import { typenameOf } from "../../protocol/values.ts";
+import { decodeMsgpack, encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
+import { typenameOf } from "../../protocol/values/values.ts";
 import { bodyHash } from "./body_hash.ts";
 import { shareSite } from "./call_sites.ts";
 import { functionBody, type NamedFunctionBody, registerBody } from "./function_source.ts";

@@ -5,10 +5,10 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { BOOLEAN } from "../../internal/kinds.ts";
-import { checkOptions, type Kinds } from "../../internal/options.ts";
+import { BOOLEAN } from "../../internal/options/kinds.ts";
+import { checkOptions, type Kinds } from "../../internal/options/options.ts";
 import { shortName } from "../../internal/short_names.ts";
-import { encodeMsgpack } from "../../protocol/msgpack.ts";
+import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import { bodyHash } from "./body_hash.ts";
 import { adviceFor, exactPackage } from "./exact_packages.ts";
 import { registerBody } from "./function_source.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { StopPoint, type StopPoints } from "../../messages/stop_points.ts";
+import { StopPoint, type StopPoints } from "../../protocol/messages/types/stop_points.ts";
 import { asNode, childrenOf, nodesIn, type SyntaxNode } from "../../internal/syntax/node.ts";
 
 const LOOPS: ReadonlySet<string> = new Set([

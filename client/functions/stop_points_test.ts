@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { loadFunction } from "../../worker/executor/inside/load_function.ts";
-import { STOP } from "../../worker/executor/inside/slots.ts";
-import { announceChecks, CHECKS, withoutChecks } from "../../worker/executor/inside/stop_checks.ts";
+import { loadFunction } from "../../worker/executor/guest/loading/load_function.ts";
+import { STOP } from "../../worker/executor/channel/slots.ts";
+import { announceChecks, CHECKS, withoutChecks } from "../../worker/executor/guest/loading/stop_checks.ts";
 import { functionBody } from "./function_source.ts";
 
 type AnyFunction = (...args: never[]) => unknown;

@@ -15,6 +15,6 @@ Deno.test("THREAD_GLOBALS are all there in a thread", async () => {
   });
   await worker.terminate();
   const there = new Set(names);
-  there.add("self"); // which `worker/executor/inside/entry.ts` defines
+  there.add("self"); // which `worker/executor/guest/entry.ts` defines
   assertEquals([...THREAD_GLOBALS].filter((name) => !there.has(name)), []);
 });

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
-import { type Lock, locksFor } from "../../internal/lock_file.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { type Lock, locksFor } from "../../internal/modules/lock_file.ts";
 
 const logger = getLogger("distributed.client");
 

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Address, Key } from "../../messages/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import { TaskError } from "./errors.ts";
 
 /** The worker that died last, in the words of our schedulers, and of Dask's. */

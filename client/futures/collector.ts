@@ -4,7 +4,7 @@
  * @module
  */
 
-import { systemClock } from "../../internal/clock.ts";
+import { systemClock } from "../../internal/async/clock.ts";
 
 /** Collects garbage when it is asked to. */
 export interface Collector {
@@ -36,7 +36,7 @@ class ProgramCollector implements Collector {
 
   #requestOfV8(): void {
     this.#isRequested = true;
-    this.#collectInV8 ??= import("../../internal/garbage.ts").then(({ collectGarbage, onCollected }) => {
+    this.#collectInV8 ??= import("../../internal/v8/garbage.ts").then(({ collectGarbage, onCollected }) => {
       onCollected(() => {
         if (this.#isRequested) this.count++;
         this.#isRequested = false;

@@ -4,13 +4,13 @@
  * @module
  */
 
-import { type Clock, systemClock } from "../../internal/clock.ts";
+import { type Clock, systemClock } from "../../internal/async/clock.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
-import { Fifo } from "../../internal/fifo.ts";
-import { Deadline, orAborted, timeoutMs } from "../../internal/deadline.ts";
-import { oneOf } from "../../internal/kinds.ts";
-import { checkOptions, type Kinds } from "../../internal/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
+import { Fifo } from "../../internal/collections/fifo.ts";
+import { Deadline, orAborted, timeoutMs } from "../../internal/async/deadline.ts";
+import { oneOf } from "../../internal/options/kinds.ts";
+import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { type Future, futuresOf, isFuture, isReleased, ownerOf, stateOf, whenDone } from "./future.ts";
 
 /** Options of {@linkcode wait}. */

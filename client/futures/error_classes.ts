@@ -5,9 +5,9 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { checkArgument } from "../../internal/options.ts";
-import { FUNCTION } from "../../internal/kinds.ts";
-import { ErrorBuilder, type ErrorClass, isErrorClass } from "../../protocol/error_builder.ts";
+import { checkArgument } from "../../internal/options/options.ts";
+import { FUNCTION } from "../../internal/options/kinds.ts";
+import { ErrorBuilder, type ErrorClass, isErrorClass } from "../../protocol/values/error_builder.ts";
 import { withOwnLines } from "../functions/call_sites.ts";
 
 export type { ErrorClass };

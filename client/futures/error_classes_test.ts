@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { runToEnd } from "../../testing/processes.ts";
+import { runToEnd } from "../../tests/support/processes.ts";
 
 Deno.test("PROGRAM_ERRORS.classOf knows no class of another name, also without WebAssembly", async () => {
   const program = `import { PROGRAM_ERRORS } from ${

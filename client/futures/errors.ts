@@ -4,10 +4,10 @@
  * @module
  */
 
-import { CommClosed } from "../../comm/errors.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
 import { DistributedError } from "../../internal/errors.ts";
-import type { Address, Key } from "../../messages/common.ts";
-import { keyText } from "../../protocol/keys.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import { keyText } from "../../protocol/msgpack/keys.ts";
 
 /** Marks the errors that come from tasks. */
 export const OF_TASK = Symbol("error of a task");

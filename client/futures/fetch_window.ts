@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Serialized } from "../../protocol/serialized.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 
 /** Number of results at first, and if they are large. */
 const AHEAD_MIN = 8;

@@ -7,8 +7,8 @@
  */
 
 import { sum } from "../../internal/sum.ts";
-import { TextMap } from "../../internal/text_map.ts";
-import type { Key } from "../../messages/common.ts";
+import { TextMap } from "../../internal/collections/text_map.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
 import { type Collector, PROGRAM_COLLECTOR } from "./collector.ts";
 
 /** Smaller results are added up, and each time that they reach this size it is noted for the last of them. */

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Key } from "../../messages/common.ts";
-import { runToEnd } from "../../testing/processes.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { runToEnd } from "../../tests/support/processes.ts";
 import { ForgottenResults } from "./forgotten_results.ts";
 
 /** Returns the rounds with a collection, of 40 that each make a result. */

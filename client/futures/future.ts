@@ -4,18 +4,24 @@
  * @module
  */
 
-import type { Platform } from "../../comm/platform.ts";
-import { getLogger } from "../../config/logging.ts";
-import type { Deadline, DeadlineOptions } from "../../internal/deadline.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Deadline, DeadlineOptions } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
-import { BOOLEAN, FUNCTION } from "../../internal/kinds.ts";
+import { BOOLEAN, FUNCTION } from "../../internal/options/kinds.ts";
 import { showAs } from "../../internal/inspect.ts";
-import { checkArgument, checkOptions, described, type Kinds, listFrom } from "../../internal/options.ts";
-import { TextSet } from "../../internal/text_map.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import type { Address, Key } from "../../messages/common.ts";
-import { REASON } from "../../messages/names.ts";
-import { keyText } from "../../protocol/keys.ts";
+import {
+  checkArgument,
+  checkOptions,
+  described,
+  type Kinds,
+  listFrom,
+} from "../../internal/options/options.ts";
+import { TextSet } from "../../internal/collections/text_map.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import { REASON } from "../../protocol/messages/types/names.ts";
+import { keyText } from "../../protocol/msgpack/keys.ts";
 import type { FetchWindow } from "./fetch_window.ts";
 import { describeTasks, type FutureStatus, type KeyState } from "../state/key_state.ts";
 import type { ProgressReport } from "./progress_report.ts";
@@ -90,7 +96,7 @@ export function statesOf(futures: readonly Future<unknown>[]): KeyState[] {
   return states;
 }
 
-/** The key of a Future as messages have it; see `protocol/keys.ts`. */
+/** The key of a Future as messages have it; see `protocol/msgpack/keys.ts`. */
 export function keyOfFuture(future: Future<unknown>): Key {
   return stateOf(future).key;
 }

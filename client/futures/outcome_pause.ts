@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Clock } from "../../internal/clock.ts";
+import type { Clock } from "../../internal/async/clock.ts";
 import type { KeyState } from "../state/key_state.ts";
 
 /** Tells when tasks end. */

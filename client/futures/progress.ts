@@ -7,10 +7,10 @@
 
 import { isatty } from "node:tty";
 import { wrongArgument } from "../../internal/errors.ts";
-import { BOOLEAN, TIMEOUT } from "../../internal/kinds.ts";
-import { timeoutMs } from "../../internal/deadline.ts";
-import { checkOptions, type Kinds } from "../../internal/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
+import { BOOLEAN, TIMEOUT } from "../../internal/options/kinds.ts";
+import { timeoutMs } from "../../internal/async/deadline.ts";
+import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { type Future, futuresOf, ownerOf, statesOf } from "./future.ts";
 import { ProgressBars } from "./progress_bars.ts";
 import type { ProgressReport } from "./progress_report.ts";

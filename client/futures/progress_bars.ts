@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Clock } from "../../internal/clock.ts";
+import type { Clock } from "../../internal/async/clock.ts";
 import { printable } from "../../internal/printable.ts";
 import { runtime } from "../../internal/runtime.ts";
 import type { ProgressReport, TaskCounts } from "./progress_report.ts";

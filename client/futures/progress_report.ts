@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Key } from "../../messages/common.ts";
-import { keyText } from "../../protocol/keys.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { keyText } from "../../protocol/msgpack/keys.ts";
 
 /** Numbers of tasks. */
 export interface TaskCounts {

@@ -5,10 +5,10 @@
  */
 
 import { DISTRIBUTED, DistributedError } from "../../internal/errors.ts";
-import { isRecord, type Key } from "../../messages/common.ts";
-import type { Blame } from "../../messages/scheduler_client.ts";
-import { keyText } from "../../protocol/keys.ts";
-import type { RemoteErrorInfo } from "../../protocol/remote_error.ts";
+import { isRecord, type Key } from "../../protocol/messages/types/common.ts";
+import type { Blame } from "../../protocol/messages/streams/scheduler_client.ts";
+import { keyText } from "../../protocol/msgpack/keys.ts";
+import type { RemoteErrorInfo } from "../../protocol/values/remote_error.ts";
 import { clusterErrorClass } from "./cluster_errors.ts";
 import { type ErrorClass, PROGRAM_ERRORS } from "./error_classes.ts";
 import { OF_TASK, type RemoteTask, TaskError } from "./errors.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertInstanceOf } from "@std/assert";
 import type { RemoteTask } from "../../client.ts";
 import * as api from "../../mod.ts";
-import type { Address, Key } from "../../messages/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import {
   ActorLost,
   InputsTooLarge,
@@ -9,10 +9,10 @@ import {
   KilledWorker as LastWorkerDied,
   NoWorkerError,
   TaskTooLarge,
-} from "../../scheduler/state/errors.ts";
-import { canonicalKey } from "../../protocol/keys.ts";
-import { decodeError, encodeError, errorInfo } from "../../protocol/remote_error.ts";
-import { FunctionLoadError } from "../../worker/executor/inside/load_function.ts";
+} from "../../scheduler/state/model/errors.ts";
+import { canonicalKey } from "../../protocol/msgpack/keys.ts";
+import { decodeError, encodeError, errorInfo } from "../../protocol/values/remote_error.ts";
+import { FunctionLoadError } from "../../worker/executor/guest/loading/load_function.ts";
 import { TaskPermissionError } from "../../worker/executor/processes/permission_error.ts";
 import { ProcessEndedError } from "../../worker/executor/processes/process_executor.ts";
 import { ThreadEndedError } from "../../worker/executor/threads/thread_executor.ts";

@@ -5,11 +5,11 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
-import type { Clock } from "../../internal/clock.ts";
-import { keySplit } from "../../messages/key_split.ts";
-import { keyText } from "../../protocol/keys.ts";
-import { decodeError } from "../../protocol/remote_error.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { keySplit } from "../../protocol/messages/types/key_split.ts";
+import { keyText } from "../../protocol/msgpack/keys.ts";
+import { decodeError } from "../../protocol/values/remote_error.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { taskError } from "./task_error.ts";
 

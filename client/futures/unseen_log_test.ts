@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import type { Key } from "../../messages/common.ts";
-import { errorReply } from "../../protocol/remote_error.ts";
-import { captureLog } from "../../testing/logs.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { errorReply } from "../../protocol/values/remote_error.ts";
+import { captureLog } from "../../tests/support/logs.ts";
 import { UnseenLog } from "./unseen_log.ts";
 
 Deno.test("UnseenLog counts each place of an error apart, and logs again after a minute", () => {

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../messages/common.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
 import { KeyRecord, Want } from "../state/key_state.ts";
 import { Watchers } from "./watchers.ts";
 

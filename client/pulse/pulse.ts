@@ -5,12 +5,12 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
-import type { Clock } from "../../internal/clock.ts";
-import { mayLoadPackage } from "../../internal/package_files.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { mayLoadPackage } from "../../internal/modules/package_files.ts";
 import { runtime } from "../../internal/runtime.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import type { ConnectionPool } from "../../rpc/pool.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { TlsContext } from "../../security/live/context.ts";
 import { SharedThread } from "./shared_thread.ts";
 import type { PulseTask } from "./thread.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { PACKAGE } from "../../internal/package_files.ts";
+import { PACKAGE } from "../../internal/modules/package_files.ts";
 import { runtime, type Thread } from "../../internal/runtime.ts";
 import type { PulseCommand, PulseFailure, PulseTask } from "./thread.ts";
 

@@ -1,11 +1,11 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { EventEmitter, once } from "node:events";
-import type { Comm } from "../../comm/comm.ts";
+import type { Comm } from "../../comm/core/comm.ts";
 import { runtime } from "../../internal/runtime.ts";
-import type { Address, ClientId } from "../../messages/common.ts";
-import { Server } from "../../rpc/server.ts";
+import type { Address, ClientId } from "../../protocol/messages/types/common.ts";
+import { Server } from "../../comm/rpc/server.ts";
 import type { Security } from "../../security/security.ts";
-import { served } from "../../testing/served.ts";
+import { served } from "../../tests/support/served.ts";
 import { SharedThread } from "./shared_thread.ts";
 
 Deno.test("SharedThread serves all clients with one thread, also after one has failed or left", async () => {

@@ -4,19 +4,19 @@
  * @module
  */
 
-import { connect } from "../../comm/connect.ts";
-import type { LinkOptions } from "../../comm/link_options.ts";
-import { SchedulerRoute } from "../../comm/scheduler_route.ts";
-import { linkOptions } from "../../comm/secure.ts";
-import { Config } from "../../config/config.ts";
-import { setLogLevel } from "../../config/logging.ts";
-import { systemClock } from "../../internal/clock.ts";
+import { connect } from "../../comm/core/connect.ts";
+import type { LinkOptions } from "../../comm/core/link_options.ts";
+import { SchedulerRoute } from "../../comm/core/scheduler_route.ts";
+import { linkOptions } from "../../comm/core/secure.ts";
+import { Config } from "../../runtime/config/config.ts";
+import { setLogLevel } from "../../runtime/config/logging.ts";
+import { systemClock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/runtime.ts";
-import type { Address, ClientId } from "../../messages/common.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { call } from "../../rpc/call.ts";
-import { RpcError } from "../../rpc/errors.ts";
+import type { Address, ClientId } from "../../protocol/messages/types/common.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { call } from "../../comm/rpc/call.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
 import type { Security } from "../../security/security.ts";
 
 /** Data that the thread gets, and again whenever the client has other certificates. */

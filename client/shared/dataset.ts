@@ -4,21 +4,21 @@
  * @module
  */
 
-import { Deadline } from "../../internal/deadline.ts";
+import { Deadline } from "../../internal/async/deadline.ts";
 import { DistributedError, TimeoutError } from "../../internal/errors.ts";
-import { BOOLEAN } from "../../internal/kinds.ts";
-import { checkOptions, type Kinds } from "../../internal/options.ts";
-import { TextMap } from "../../internal/text_map.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import type { Key } from "../../messages/common.ts";
-import { keyFromWire } from "../../messages/keys.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { MessageTooLarge } from "../../protocol/message_limits.ts";
-import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
-import { pythonKey } from "../../protocol/python_values.ts";
-import { Serialized } from "../../protocol/serialized.ts";
-import { pickleValue } from "../../protocol/python_payloads.ts";
-import { deserializeValue } from "../../protocol/values.ts";
+import { BOOLEAN } from "../../internal/options/kinds.ts";
+import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { TextMap } from "../../internal/collections/text_map.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { keyFromWire } from "../../protocol/messages/types/keys.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
+import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle/pickle.ts";
+import { pythonKey } from "../../protocol/values/python_values.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { pickleValue } from "../../protocol/values/python_payloads.ts";
+import { deserializeValue } from "../../protocol/values/values.ts";
 import { type Future, ownerOf } from "../futures/future.ts";
 import { replaceFutures, WITHOUT_PATHS } from "../submit/structure.ts";
 import { said, type SharedHost, sharedKey } from "./host.ts";

@@ -4,10 +4,10 @@
  * @module
  */
 
-import { checkOptions } from "../../internal/options.ts";
-import type { Key } from "../../messages/common.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
+import { checkOptions } from "../../internal/options/options.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { askWithin, gaveUp, type SharedHost, SHORT_SILENCE_MS } from "./host.ts";
 
 /**

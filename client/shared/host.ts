@@ -4,15 +4,15 @@
  * @module
  */
 
-import { isLinkFailure } from "../../comm/errors.ts";
-import type { Platform } from "../../comm/platform.ts";
-import type { Config } from "../../config/config.ts";
-import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/deadline.ts";
+import { isLinkFailure } from "../../comm/core/errors.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import type { Config } from "../../runtime/config/config.ts";
+import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/async/deadline.ts";
 import { TimeoutError, wrongArgument } from "../../internal/errors.ts";
-import type { Address, ClientId, Key } from "../../messages/common.ts";
-import type { CoordinationMessage, TopicEvent } from "../../messages/coordination.ts";
-import type { FieldsOf, Operation } from "../../messages/operations.ts";
-import { RpcError } from "../../rpc/errors.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
+import type { CoordinationMessage, TopicEvent } from "../../protocol/messages/requests/coordination.ts";
+import type { FieldsOf, Operation } from "../../protocol/messages/types/operations.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
 import { SchedulerClosed } from "../futures/errors.ts";
 import { type Future, keyOfFuture, whyUnusable } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";

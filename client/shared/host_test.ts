@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { CommClosed } from "../../comm/errors.ts";
-import type { Address } from "../../messages/common.ts";
-import { RpcError } from "../../rpc/errors.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
 import { giveBack } from "./host.ts";
 
 Deno.test("giveBack asks again if a link broke under the request, but not for ever", async () => {

@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { Config } from "../../config/config.ts";
-import { systemPlatform } from "../../comm/platform.ts";
+import { Config } from "../../runtime/config/config.ts";
+import { systemPlatform } from "../../comm/core/platform.ts";
 import { codeOf, messageOf } from "../../internal/errors.ts";
 import type { SharedHost } from "./host.ts";
 import { holdLease } from "./lease.ts";

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { checkOptions } from "../../internal/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import type { Key } from "../../messages/common.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { RpcError } from "../../rpc/errors.ts";
+import { checkOptions } from "../../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
 import type { SharedHost } from "./host.ts";
 import { type PlainValue, takePlain } from "./plain.ts";
 

@@ -5,11 +5,11 @@
  */
 
 import { outOfRange } from "../../internal/errors.ts";
-import { whole } from "../../internal/kinds.ts";
-import { checkOptions, type Kinds } from "../../internal/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import type { Key } from "../../messages/common.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
+import { whole } from "../../internal/options/kinds.ts";
+import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { askWithin, gaveUp, orGiveBack, type SharedHost, SHORT_SILENCE_MS } from "./host.ts";
 import { holdLease, type Lease } from "./lease.ts";
 

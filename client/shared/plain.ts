@@ -4,11 +4,11 @@
  * @module
  */
 
-import { MARK } from "../../protocol/keys.ts";
-import { TEXT_BYTES } from "../../protocol/message.ts";
-import { isBareArray, isMarker } from "../../protocol/plain_data.ts";
-import { SerializationError, shownPath } from "../../protocol/serialized.ts";
-import { stepTo } from "../../protocol/structured_clone.ts";
+import { MARK } from "../../protocol/msgpack/keys.ts";
+import { TEXT_BYTES } from "../../protocol/framing/message.ts";
+import { isBareArray, isMarker } from "../../protocol/msgpack/plain_data.ts";
+import { SerializationError, shownPath } from "../../protocol/msgpack/serialized.ts";
+import { stepTo } from "../../protocol/values/structured_clone.ts";
 
 /** What every program can read, in Python, too. */
 export type PlainValue =

@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
-import { SerializationError } from "../../protocol/serialized.ts";
+import { SerializationError } from "../../protocol/msgpack/serialized.ts";
 import { takePlain } from "./plain.ts";
 
 const cycle: { next?: unknown } = {};

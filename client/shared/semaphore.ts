@@ -5,14 +5,14 @@
  * @module
  */
 
-import type { Config } from "../../config/config.ts";
-import { Deadline, orAborted, timeoutMs } from "../../internal/deadline.ts";
+import type { Config } from "../../runtime/config/config.ts";
+import { Deadline, orAborted, timeoutMs } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import { Gate } from "../../internal/gate.ts";
-import { checkOptions } from "../../internal/options.ts";
-import type { Key } from "../../messages/common.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
+import { Gate } from "../../internal/async/gate.ts";
+import { checkOptions } from "../../internal/options/options.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
 import { askWithin, orGiveBack, type SharedHost, withPatience } from "./host.ts";
 import { holdLease, type Lease } from "./lease.ts";
 

@@ -1,6 +1,6 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { systemPlatform } from "../../comm/platform.ts";
-import { Config } from "../../config/config.ts";
+import { systemPlatform } from "../../comm/core/platform.ts";
+import { Config } from "../../runtime/config/config.ts";
 import type { SharedHost } from "./host.ts";
 import { Semaphore } from "./semaphore.ts";
 

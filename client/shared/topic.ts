@@ -6,12 +6,12 @@
  */
 
 import { DistributedError } from "../../internal/errors.ts";
-import { Fifo } from "../../internal/fifo.ts";
-import { checkOptions } from "../../internal/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import type { TopicEvent } from "../../messages/coordination.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { RpcError } from "../../rpc/errors.ts";
+import { Fifo } from "../../internal/collections/fifo.ts";
+import { checkOptions } from "../../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import type { TopicEvent } from "../../protocol/messages/requests/coordination.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
 import type { SharedHost } from "./host.ts";
 import { type PlainValue, takePlain } from "./plain.ts";
 

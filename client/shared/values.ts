@@ -5,15 +5,15 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
-import { Deadline, orAborted, timeoutMs } from "../../internal/deadline.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { Deadline, orAborted, timeoutMs } from "../../internal/async/deadline.ts";
 import { DistributedError, messageOf } from "../../internal/errors.ts";
-import { checkOptions } from "../../internal/options.ts";
-import type { Key } from "../../messages/common.ts";
-import type { SharedRecord } from "../../messages/coordination.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { RpcError } from "../../rpc/errors.ts";
+import { checkOptions } from "../../internal/options/options.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import type { SharedRecord } from "../../protocol/messages/requests/coordination.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
 import { type Future, isFuture, isReleased, ownerOf, stateOf } from "../futures/future.ts";
 import {
   askWithin,

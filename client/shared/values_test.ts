@@ -1,10 +1,10 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { systemPlatform } from "../../comm/platform.ts";
-import { Deadline, type DeadlineOptions, orAborted } from "../../internal/deadline.ts";
+import { systemPlatform } from "../../comm/core/platform.ts";
+import { Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
 import { TimeoutError } from "../../internal/errors.ts";
-import type { Address } from "../../messages/common.ts";
-import { RpcError } from "../../rpc/errors.ts";
-import { ManualClock } from "../../testing/manual_clock.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
+import { ManualClock } from "../../tests/support/manual_clock.ts";
 import type { SharedHost } from "./host.ts";
 import { Queue, Variable } from "./values.ts";
 

@@ -6,9 +6,9 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { Fifo } from "../../internal/fifo.ts";
-import { TextMap } from "../../internal/text_map.ts";
-import type { Key } from "../../messages/common.ts";
+import { Fifo } from "../../internal/collections/fifo.ts";
+import { TextMap } from "../../internal/collections/text_map.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
 import type { Want } from "./key_state.ts";
 
 const NONE: readonly never[] = [];

@@ -7,10 +7,14 @@
  */
 
 import { assert, assertTask, unreachable } from "../../internal/assert.ts";
-import { KeyTable } from "../../internal/key_table.ts";
-import { awaitedKeys, type ClientStreamMessage } from "../../messages/client_scheduler.ts";
-import type { CancelledKeys, KeyInMemory, StillWanted } from "../../messages/scheduler_client.ts";
-import type { ClientId, FunctionHash, Key } from "../../messages/common.ts";
+import { KeyTable } from "../../internal/collections/key_table.ts";
+import { awaitedKeys, type ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
+import type {
+  CancelledKeys,
+  KeyInMemory,
+  StillWanted,
+} from "../../protocol/messages/streams/scheduler_client.ts";
+import type { ClientId, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
 import { Cancellations, reasonByInput } from "./cancellations.ts";
 import type { ClientEffects } from "./effects.ts";
 import { FunctionUses } from "./function_uses.ts";

@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { FunctionHash } from "../../messages/common.ts";
+import type { FunctionHash } from "../../protocol/messages/types/common.ts";
 
 /** Counts wanted keys by function. */
 export class FunctionUses {

@@ -5,8 +5,8 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import type { Blame } from "../../messages/scheduler_client.ts";
-import type { Address, FunctionHash, Key } from "../../messages/common.ts";
+import type { Blame } from "../../protocol/messages/streams/scheduler_client.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
 
 /** Status of a task as its client knows it, in Dask's words. */
 export type FutureStatus = "pending" | "finished" | "error" | "cancelled" | "lost";

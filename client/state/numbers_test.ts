@@ -1,7 +1,7 @@
 /** Waits for the scheduler end when the last number is heard, whatever becomes of its message. */
 
 import { assertEquals } from "@std/assert";
-import type { ClientId, Key } from "../../messages/common.ts";
+import type { ClientId, Key } from "../../protocol/messages/types/common.ts";
 import { ClientState } from "./client_state.ts";
 
 function withTwoMessages() {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { ClientId } from "../../messages/common.ts";
+import type { ClientId } from "../../protocol/messages/types/common.ts";
 
 /** Options of a machine. */
 export interface ClientStateOptions {

@@ -8,7 +8,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { KeyTable } from "../../internal/key_table.ts";
+import { KeyTable } from "../../internal/collections/key_table.ts";
 import {
   type CancelKeys,
   type ClientDesiresKeys,
@@ -20,10 +20,10 @@ import {
   type UpdateData,
   type UpdateGraph,
   VARIANTS_MAX,
-} from "../../messages/client_scheduler.ts";
-import type { Key } from "../../messages/common.ts";
-import type { HashedBody } from "../../messages/run_spec.ts";
-import type { CoordinationMessage } from "../../messages/coordination.ts";
+} from "../../protocol/messages/streams/client_scheduler.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import type { HashedBody } from "../../protocol/messages/types/run_spec.ts";
+import type { CoordinationMessage } from "../../protocol/messages/requests/coordination.ts";
 import type { FunctionBody } from "./stimulus.ts";
 import { isSameData } from "./same_data.ts";
 

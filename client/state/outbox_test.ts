@@ -1,7 +1,11 @@
 import { assertEquals } from "@std/assert";
-import type { GraphAnnotations, TaskRow, UpdateGraph } from "../../messages/client_scheduler.ts";
-import type { FunctionHash, Key } from "../../messages/common.ts";
-import type { RetryPolicy } from "../../messages/retry_policy.ts";
+import type {
+  GraphAnnotations,
+  TaskRow,
+  UpdateGraph,
+} from "../../protocol/messages/streams/client_scheduler.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { RetryPolicy } from "../../protocol/messages/types/retry_policy.ts";
 import { Outbox } from "./outbox.ts";
 
 const fn = { hash: "aa" as FunctionHash, body: new Uint8Array([1]) };

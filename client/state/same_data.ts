@@ -4,7 +4,7 @@
  * @module
  */
 
-import { isRecord } from "../../messages/common.ts";
+import { isRecord } from "../../protocol/messages/types/common.ts";
 
 /** Whether two annotations, or parts of them, are equal. They hold only what JSON can. */
 export function isSameData(a: unknown, b: unknown): boolean { // hot: per task

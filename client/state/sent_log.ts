@@ -9,8 +9,8 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { Fifo } from "../../internal/fifo.ts";
-import type { ClientStreamMessage } from "../../messages/client_scheduler.ts";
+import { Fifo } from "../../internal/collections/fifo.ts";
+import type { ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
 
 /** Sent messages, the oldest first. */
 export class SentLog {

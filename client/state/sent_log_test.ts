@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import type { ClientStreamMessage } from "../../messages/client_scheduler.ts";
-import type { Key } from "../../messages/common.ts";
+import type { ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
 import { SentLog } from "./sent_log.ts";
 
 const HEARTBEAT: ClientStreamMessage = { op: "heartbeat-client" };

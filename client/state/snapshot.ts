@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { FunctionHash, Key } from "../../messages/common.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
 import type { FutureStatus } from "./key_state.ts";
 
 /** A copy of a machine's state. */

@@ -10,10 +10,10 @@ import type {
   ClientStreamMessage,
   GraphAnnotations,
   TaskRow,
-} from "../../messages/client_scheduler.ts";
-import type { ClientReport } from "../../messages/scheduler_client.ts";
-import type { Address, FunctionHash, Key } from "../../messages/common.ts";
-import type { CoordinationMessage } from "../../messages/coordination.ts";
+} from "../../protocol/messages/streams/client_scheduler.ts";
+import type { ClientReport } from "../../protocol/messages/streams/scheduler_client.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { CoordinationMessage } from "../../protocol/messages/requests/coordination.ts";
 import type { WantRef } from "./key_state.ts";
 
 /** A function as it is sent. */

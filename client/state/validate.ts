@@ -5,7 +5,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { FunctionHash, Key } from "../../messages/common.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
 import type { FunctionUses } from "./function_uses.ts";
 import type { KeyRecord } from "./key_state.ts";
 

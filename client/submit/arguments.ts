@@ -5,9 +5,9 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import type { Key } from "../../messages/common.ts";
-import type { Reference } from "../../messages/run_spec.ts";
-import { keyText, MARK } from "../../protocol/keys.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Reference } from "../../protocol/messages/types/run_spec.ts";
+import { keyText, MARK } from "../../protocol/msgpack/keys.ts";
 import { type Future, keyOfFuture } from "../futures/future.ts";
 import { type PathStep, pathText, replaceFutures, type ReplaceOptions } from "./structure.ts";
 

@@ -1,6 +1,6 @@
 import { assertEquals, assertNotStrictEquals, assertStrictEquals, assertThrows } from "@std/assert";
-import { systemPlatform } from "../../comm/platform.ts";
-import type { Address, Key } from "../../messages/common.ts";
+import { systemPlatform } from "../../comm/core/platform.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import { extractFutures } from "./arguments.ts";
 import { type Future, type FutureOwner, makeFuture } from "../futures/future.ts";
 import { KeyRecord, Want } from "../state/key_state.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import { onAbort } from "../../internal/abort.ts";
+import { onAbort } from "../../internal/async/abort.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { reasonByInput } from "../state/cancellations.ts";
 import type { KeyState } from "../state/key_state.ts";

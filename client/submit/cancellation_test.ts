@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../messages/common.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
 import { KeyRecord, type KeyState, Want } from "../state/key_state.ts";
 import { Cancellation, type CancellationHost, inheritedSignal, noteInputs } from "./cancellation.ts";
 

@@ -6,21 +6,25 @@
  */
 
 import type { Ids } from "../../internal/ids.ts";
-import type { ClientStreamMessage, GraphAnnotations, UpdateGraph } from "../../messages/client_scheduler.ts";
+import type {
+  ClientStreamMessage,
+  GraphAnnotations,
+  UpdateGraph,
+} from "../../protocol/messages/streams/client_scheduler.ts";
 import {
   type FunctionHash,
   isRecord,
   type Key,
   MessageError,
   type RawMessage,
-} from "../../messages/common.ts";
-import { LOOSE_ANNOTATION, packTask, RUNTIME_ANNOTATION } from "../../messages/packed_task.ts";
-import type { Reference, TaskArguments } from "../../messages/run_spec.ts";
-import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
-import { encodePickle } from "../../protocol/pickle_encode.ts";
-import { EVAL } from "../../protocol/python_source.ts";
-import { pythonKey } from "../../protocol/python_values.ts";
-import { Pickled, Serialized } from "../../protocol/serialized.ts";
+} from "../../protocol/messages/types/common.ts";
+import { LOOSE_ANNOTATION, packTask, RUNTIME_ANNOTATION } from "../../protocol/messages/types/packed_task.ts";
+import type { Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
+import { PyGlobal, PyObject, PyTuple } from "../../protocol/pickle/pickle.ts";
+import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
+import { EVAL } from "../../protocol/pickle/python_source.ts";
+import { pythonKey } from "../../protocol/values/python_values.ts";
+import { Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
 import { aliasOf, pickleOf, TASK } from "./python_task.ts";
 import { SentTasks } from "./sent_tasks.ts";
 

@@ -1,12 +1,17 @@
 import { assertEquals, assertMatch, assertNotEquals, assertThrows } from "@std/assert";
 import { systemIds } from "../../internal/ids.ts";
-import type { UpdateGraph } from "../../messages/client_scheduler.ts";
-import { type FunctionHash, type Key, MessageError, type RawMessage } from "../../messages/common.ts";
-import { unpackTask } from "../../messages/packed_task.ts";
-import { decodeMessage, encodeMessage } from "../../protocol/message.ts";
-import { decodePickle, type PyObject } from "../../protocol/pickle.ts";
-import { pythonNameOf } from "../../protocol/python_values.ts";
-import type { Pickled, Serialized } from "../../protocol/serialized.ts";
+import type { UpdateGraph } from "../../protocol/messages/streams/client_scheduler.ts";
+import {
+  type FunctionHash,
+  type Key,
+  MessageError,
+  type RawMessage,
+} from "../../protocol/messages/types/common.ts";
+import { unpackTask } from "../../protocol/messages/types/packed_task.ts";
+import { decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
+import { decodePickle, type PyObject } from "../../protocol/pickle/pickle.ts";
+import { pythonNameOf } from "../../protocol/values/python_values.ts";
+import type { Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
 import { DaskMessages } from "./dask_graph.ts";
 import { pythonTask } from "./python_task.ts";
 

@@ -6,10 +6,10 @@
  */
 
 import { showAs } from "../../internal/inspect.ts";
-import { BOOLEAN, FUNCTION } from "../../internal/kinds.ts";
-import { checkArgument, checkOptions, type Kinds } from "../../internal/options.ts";
-import { WAIT_OPTIONS, type WaitOptions } from "../../internal/wait_options.ts";
-import { adviseAgainstSending } from "../../protocol/unsendable.ts";
+import { BOOLEAN, FUNCTION } from "../../internal/options/kinds.ts";
+import { checkArgument, checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { WAIT_OPTIONS, type WaitOptions } from "../../internal/options/wait_options.ts";
+import { adviseAgainstSending } from "../../protocol/values/unsendable.ts";
 import { functionBody, refuseAsTask } from "../functions/function_source.ts";
 import { type Future, isFuture } from "../futures/future.ts";
 import { currentClient } from "./current.ts";

@@ -5,10 +5,15 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import { getLogger } from "../../config/logging.ts";
-import { encodeSteps, type FusedStep } from "../../messages/fused_steps.ts";
-import { type InputUse, inputUseOf, sharesValues, useOfChain } from "../../messages/input_use.ts";
-import { decodeMsgpack } from "../../protocol/msgpack.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { encodeSteps, type FusedStep } from "../../protocol/messages/types/fused_steps.ts";
+import {
+  type InputUse,
+  inputUseOf,
+  sharesValues,
+  useOfChain,
+} from "../../protocol/messages/types/input_use.ts";
+import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
 import { fusedStandIn } from "../functions/fused_body.ts";
 import type { Delayed, DelayedCall } from "./delayed.ts";

@@ -6,7 +6,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { wrongArgument } from "../../internal/errors.ts";
-import type { Reference } from "../../messages/run_spec.ts";
+import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 import { type Future, isFuture, isReleased, noteRun, stateOf } from "../futures/future.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { isFlat, referenceAt, referenceTo } from "./arguments.ts";

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { sendActor } from "../../messages/actor_handles.ts";
-import type { Key } from "../../messages/common.ts";
-import type { Reference } from "../../messages/run_spec.ts";
-import { toInline } from "../../protocol/payload_kinds.ts";
-import { serializeArguments } from "../../protocol/values.ts";
+import { sendActor } from "../../protocol/messages/requests/actor_handles.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Reference } from "../../protocol/messages/types/run_spec.ts";
+import { toInline } from "../../protocol/values/payload_kinds.ts";
+import { serializeArguments } from "../../protocol/values/values.ts";
 import { functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
 import { isFuture } from "../futures/future.ts";
 import { referenceAt, referenceTo } from "./arguments.ts";

@@ -1,7 +1,7 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { systemPlatform } from "../../comm/platform.ts";
-import type { Address, Key } from "../../messages/common.ts";
-import { UNLIMITED } from "../../protocol/message_limits.ts";
+import { systemPlatform } from "../../comm/core/platform.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import { UNLIMITED } from "../../protocol/framing/message_limits.ts";
 import { type Future, type FutureOwner, makeFuture } from "../futures/future.ts";
 import { KeyRecord, type KeyState, Want } from "../state/key_state.ts";
 import { type Delayed, delayed } from "./delayed.ts";

@@ -1,16 +1,16 @@
 /**
- * Links inside one program pass bytes by reference (`comm/inproc.ts`). A program may change the arguments
- * that it passed and the results that it received, so both are copied.
+ * Links inside one program pass bytes by reference (`comm/core/inproc.ts`). A program may change the
+ * arguments that it passed and the results that it received, so both are copied.
  *
  * @module
  */
 
-import type { Address } from "../../messages/common.ts";
-import type { TaskArguments } from "../../messages/run_spec.ts";
-import { BIG_FRAME_BYTES } from "../../protocol/frames.ts";
-import { isBorrowed, isolated } from "../../protocol/payload_copies.ts";
-import { PayloadKind, payloadOfKind } from "../../protocol/payload_kinds.ts";
-import { Serialized } from "../../protocol/serialized.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import type { TaskArguments } from "../../protocol/messages/types/run_spec.ts";
+import { BIG_FRAME_BYTES } from "../../protocol/framing/frames.ts";
+import { isBorrowed, isolated } from "../../protocol/framing/payload_copies.ts";
+import { PayloadKind, payloadOfKind } from "../../protocol/values/payload_kinds.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
 
 /** Whether payloads must be copied on links to `address`. */
 export function sharesMemory(address: Address): boolean {

@@ -1,6 +1,6 @@
 import { assertEquals, assertNotStrictEquals, assertStrictEquals } from "@std/assert";
-import { Serialized } from "../../protocol/serialized.ts";
-import { deserializeArguments, serializeArguments } from "../../protocol/values.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { deserializeArguments, serializeArguments } from "../../protocol/values/values.ts";
 import { argumentsToSend } from "./isolate.ts";
 
 Deno.test("argumentsToSend copies the buffers of the program, and a body only for links inside of it", () => {

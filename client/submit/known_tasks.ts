@@ -4,9 +4,9 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
-import type { GraphAnnotations } from "../../messages/client_scheduler.ts";
-import type { FunctionHash } from "../../messages/common.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { GraphAnnotations } from "../../protocol/messages/streams/client_scheduler.ts";
+import type { FunctionHash } from "../../protocol/messages/types/common.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
 import type { KeyState } from "../state/key_state.ts";
 import { isSameData } from "../state/same_data.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
 import { bytesText } from "../../internal/units.ts";
 import type { NamedFunctionBody } from "../functions/function_source.ts";
 

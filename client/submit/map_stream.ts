@@ -4,8 +4,8 @@
  * @module
  */
 
-import { onAbort } from "../../internal/abort.ts";
-import { Gate } from "../../internal/gate.ts";
+import { onAbort } from "../../internal/async/abort.ts";
+import { Gate } from "../../internal/async/gate.ts";
 import type { Future } from "../futures/future.ts";
 import { Change, Source, type StreamHost } from "./source.ts";
 import type { UploadPace } from "./upload_pace.ts";

@@ -4,14 +4,14 @@
  * @module
  */
 
-import type { Key } from "../../messages/common.ts";
-import type { OpaqueSpec } from "../../messages/run_spec.ts";
-import { PERSISTENT, PyGlobal, PyObject, PyTuple } from "../../protocol/pickle.ts";
-import { encodePickle } from "../../protocol/pickle_encode.ts";
-import { EVAL } from "../../protocol/python_source.ts";
-import { pythonKey, valueForPython } from "../../protocol/python_values.ts";
-import { TEXT_ATTRIBUTE } from "../../protocol/remote_error.ts";
-import { Pickled } from "../../protocol/serialized.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import type { OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
+import { PERSISTENT, PyGlobal, PyObject, PyTuple } from "../../protocol/pickle/pickle.ts";
+import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
+import { EVAL } from "../../protocol/pickle/python_source.ts";
+import { pythonKey, valueForPython } from "../../protocol/values/python_values.ts";
+import { TEXT_ATTRIBUTE } from "../../protocol/values/remote_error.ts";
+import { Pickled } from "../../protocol/msgpack/serialized.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
 
 const ALIAS = new PyGlobal("dask._task_spec", "Alias");

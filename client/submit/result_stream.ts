@@ -5,11 +5,11 @@
  * @module
  */
 
-import { onAbort } from "../../internal/abort.ts";
-import { orAborted } from "../../internal/deadline.ts";
-import { Fifo } from "../../internal/fifo.ts";
-import { BOOLEAN, SIGNAL, whole } from "../../internal/kinds.ts";
-import type { Kinds } from "../../internal/options.ts";
+import { onAbort } from "../../internal/async/abort.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import { Fifo } from "../../internal/collections/fifo.ts";
+import { BOOLEAN, SIGNAL, whole } from "../../internal/options/kinds.ts";
+import type { Kinds } from "../../internal/options/options.ts";
 import { FetchWindow } from "../futures/fetch_window.ts";
 import { type Future, ownerOf, stateOf } from "../futures/future.ts";
 import { Change, Source, type StreamHost } from "./source.ts";

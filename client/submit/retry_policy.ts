@@ -4,12 +4,12 @@
  * @module
  */
 
-import { timeoutMs } from "../../internal/deadline.ts";
+import { timeoutMs } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
-import { either, type Kind, listOf, text, TIMEOUT, whole } from "../../internal/kinds.ts";
-import { checkOptions, type Kinds } from "../../internal/options.ts";
+import { either, type Kind, listOf, text, TIMEOUT, whole } from "../../internal/options/kinds.ts";
+import { checkOptions, type Kinds } from "../../internal/options/options.ts";
 import type { ErrorClass } from "../futures/error_classes.ts";
-import { ERRORS_MAX, type RetryPolicy as PolicyMessage } from "../../messages/retry_policy.ts";
+import { ERRORS_MAX, type RetryPolicy as PolicyMessage } from "../../protocol/messages/types/retry_policy.ts";
 
 /**
  * How failed tasks run again; `retries` of `Client.with`. The scheduler waits, so no worker is held up

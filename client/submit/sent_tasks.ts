@@ -4,9 +4,9 @@
  * @module
  */
 
-import { TextMap } from "../../internal/text_map.ts";
-import type { Key } from "../../messages/common.ts";
-import type { Reference } from "../../messages/run_spec.ts";
+import { TextMap } from "../../internal/collections/text_map.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Reference } from "../../protocol/messages/types/run_spec.ts";
 
 interface SentTask {
   readonly key: Key;

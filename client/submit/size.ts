@@ -4,9 +4,9 @@
  * @module
  */
 
-import type { Key } from "../../messages/common.ts";
-import type { Reference, TaskArguments } from "../../messages/run_spec.ts";
-import { type MessageLimits, MessageTooLarge } from "../../protocol/message_limits.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
+import { type MessageLimits, MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 
 /**
  * Checks that a scheduler takes a task. One that is only a little too large, with its key and options, is

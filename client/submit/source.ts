@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Clock } from "../../internal/clock.ts";
+import type { Clock } from "../../internal/async/clock.ts";
 
 /** Milliseconds for which a source that is being read gets to clean up. It may never go on. */
 const GRACE_MS = 1000;

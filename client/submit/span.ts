@@ -4,8 +4,8 @@
  * @module
  */
 
-import { type Kind, text } from "../../internal/kinds.ts";
-import { checkArgument } from "../../internal/options.ts";
+import { type Kind, text } from "../../internal/options/kinds.ts";
+import { checkArgument } from "../../internal/options/options.ts";
 import { systemIds } from "../../internal/ids.ts";
 
 /**

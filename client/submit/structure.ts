@@ -5,9 +5,9 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { isFloatList } from "../../internal/float_lists.ts";
-import { MessageTooLarge } from "../../protocol/message_limits.ts";
-import { isIndex, isPlainPrototype } from "../../protocol/plain_data.ts";
+import { isFloatList } from "../../internal/v8/float_lists.ts";
+import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
+import { isIndex, isPlainPrototype } from "../../protocol/msgpack/plain_data.ts";
 import { type Future, isFuture } from "../futures/future.ts";
 
 /** Index in an array, name of a property, or index of an entry in a Map. */

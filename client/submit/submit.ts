@@ -4,19 +4,19 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
-import { FUNCTION } from "../../internal/kinds.ts";
-import { checkArgument, checkOptions } from "../../internal/options.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { FUNCTION } from "../../internal/options/kinds.ts";
+import { checkArgument, checkOptions } from "../../internal/options/options.ts";
 import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
-import type { Platform } from "../../comm/platform.ts";
-import { sendActor } from "../../messages/actor_handles.ts";
-import type { GraphAnnotations, TaskRow } from "../../messages/client_scheduler.ts";
-import type { Address, Key } from "../../messages/common.ts";
-import type { Reference } from "../../messages/run_spec.ts";
-import type { AddressOf } from "../../protocol/clone_format.ts";
-import { toInline } from "../../protocol/payload_kinds.ts";
-import { Pickled, SerializationError } from "../../protocol/serialized.ts";
-import { serializeArguments } from "../../protocol/values.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import { sendActor } from "../../protocol/messages/requests/actor_handles.ts";
+import type { GraphAnnotations, TaskRow } from "../../protocol/messages/streams/client_scheduler.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Reference } from "../../protocol/messages/types/run_spec.ts";
+import type { AddressOf } from "../../protocol/pickle/clone_format.ts";
+import { toInline } from "../../protocol/values/payload_kinds.ts";
+import { Pickled, SerializationError } from "../../protocol/msgpack/serialized.ts";
+import { serializeArguments } from "../../protocol/values/values.ts";
 import { extractFutures, type Refusal } from "./arguments.ts";
 import type { Later } from "../functions/call_sites.ts";
 import { functionBody, type NamedFunctionBody } from "../functions/function_source.ts";
@@ -24,7 +24,7 @@ import type { PythonFunctionBody } from "../functions/python_function.ts";
 import { type Future, keyOfFuture, ownerOf, stateOf, whyUnusable } from "../futures/future.ts";
 import { Cancellation, type CancellationHost, inheritedSignal, noteInputs } from "./cancellation.ts";
 import { argumentsToSend } from "./isolate.ts";
-import type { MessageLimits } from "../../protocol/message_limits.ts";
+import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
 import type { KnownTasks } from "./known_tasks.ts";
 import type { LargeArguments } from "./large_arguments.ts";
 import { MapStream } from "./map_stream.ts";

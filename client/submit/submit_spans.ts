@@ -5,9 +5,9 @@
  * @module
  */
 
-import type { GraphAnnotations } from "../../messages/client_scheduler.ts";
-import { type OpenSpan, Tracing } from "../../telemetry/tracing.ts";
-import { SpanKind } from "../../telemetry/api.ts";
+import type { GraphAnnotations } from "../../protocol/messages/streams/client_scheduler.ts";
+import { type OpenSpan, Tracing } from "../../runtime/telemetry/tracing.ts";
+import { SpanKind } from "../../runtime/telemetry/api.ts";
 
 type Notes = GraphAnnotations["own"];
 

@@ -4,13 +4,17 @@
  * @module
  */
 
-import { timeoutMs } from "../../internal/deadline.ts";
+import { timeoutMs } from "../../internal/async/deadline.ts";
 import { wrongArgument } from "../../internal/errors.ts";
-import { BOOLEAN, FINITE, type Kind, SIGNAL, TIMEOUT } from "../../internal/kinds.ts";
-import { checkOptions, type Kinds } from "../../internal/options.ts";
-import type { GraphAnnotations } from "../../messages/client_scheduler.ts";
-import { KEY, OWN_ANNOTATIONS, PLACES, RESOURCES } from "../../messages/names.ts";
-import { PERMISSIONS, permissionsFrom, type TaskPermissions } from "../../messages/permissions.ts";
+import { BOOLEAN, FINITE, type Kind, SIGNAL, TIMEOUT } from "../../internal/options/kinds.ts";
+import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import type { GraphAnnotations } from "../../protocol/messages/streams/client_scheduler.ts";
+import { KEY, OWN_ANNOTATIONS, PLACES, RESOURCES } from "../../protocol/messages/types/names.ts";
+import {
+  PERMISSIONS,
+  permissionsFrom,
+  type TaskPermissions,
+} from "../../protocol/messages/types/permissions.ts";
 import { checkRetries, RETRIES, retryAnnotations, type RetryPolicy } from "./retry_policy.ts";
 import { SPAN, type TaskSpan } from "./span.ts";
 

@@ -11,14 +11,14 @@
 
 import { createHash } from "node:crypto";
 import { TOKEN_LENGTH } from "../../internal/ids.ts";
-import type { Kind } from "../../internal/kinds.ts";
-import { pauseIfBusy } from "../../internal/turns.ts";
-import type { FunctionHash, Key } from "../../messages/common.ts";
-import { KEY_MAX } from "../../messages/keys.ts";
-import { keyKind } from "../../messages/names.ts";
-import type { Reference } from "../../messages/run_spec.ts";
-import { splitFrame } from "../../protocol/payload.ts";
-import type { Serialized } from "../../protocol/serialized.ts";
+import type { Kind } from "../../internal/options/kinds.ts";
+import { pauseIfBusy } from "../../internal/async/turns.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import { KEY_MAX } from "../../protocol/messages/types/keys.ts";
+import { keyKind } from "../../protocol/messages/types/names.ts";
+import type { Reference } from "../../protocol/messages/types/run_spec.ts";
+import { splitFrame } from "../../protocol/framing/payload.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 
 /** Bytes that are hashed in one call. This bounds the time between pauses, and does not affect keys. */
 const PIECE_BYTES = 256 * 1024;

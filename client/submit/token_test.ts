@@ -1,8 +1,8 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import type { FunctionHash, Key } from "../../messages/common.ts";
-import type { Reference } from "../../messages/run_spec.ts";
-import { toInline } from "../../protocol/payload_kinds.ts";
-import { serializeArguments, serializeValue } from "../../protocol/values.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { Reference } from "../../protocol/messages/types/run_spec.ts";
+import { toInline } from "../../protocol/values/payload_kinds.ts";
+import { serializeArguments, serializeValue } from "../../protocol/values/values.ts";
 import { keyOf, taskToken, valueToken, valueTokenInTurns } from "./token.ts";
 
 const F = "f".repeat(64) as FunctionHash;

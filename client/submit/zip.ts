@@ -5,7 +5,7 @@
  */
 
 import { wrongArgument } from "../../internal/errors.ts";
-import { described } from "../../internal/options.ts";
+import { described } from "../../internal/options/options.ts";
 
 /**
  * Returns whether `iterables` include an asynchronous one.

@@ -6,7 +6,7 @@
 
 import { type Address, type Client, Security } from "../../mod.ts";
 import type { Link } from "./rows.ts";
-import { startRole, type TestProcess } from "../../testing/processes.ts";
+import { startRole, type TestProcess } from "../../tests/support/processes.ts";
 
 /** Processes of one cluster and the certificates that they trust. */
 export class DemoCluster implements AsyncDisposable {

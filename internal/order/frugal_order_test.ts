@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertStrictEquals } from "@std/assert";
 import fc from "fast-check";
-import { GRAPH_SHAPES, type GraphShape } from "../../testing/graph_shapes.ts";
+import { GRAPH_SHAPES, type GraphShape } from "../../tests/support/graph_shapes.ts";
 import { Edges } from "./edges.ts";
 import { frugalOrder, frugalOrderAtOnce, heldResults } from "./frugal_order.ts";
 import { Walk } from "./walk.ts";

@@ -12,7 +12,7 @@
  *
  * Such a function can change nothing that it is given, and nothing of it remains after the call. The worker
  * checks that no task has changed or extended the built-in classes
- * (`worker/executor/inside/shared_inputs.ts`).
+ * (`worker/executor/guest/inputs/shared_inputs.ts`).
  *
  * Only `buffer` shows whether a typed array is in shared memory. So a function gets views of a stored result
  * only if it can't read that property: it does not name it, and all its computed keys are numeric.
@@ -74,7 +74,7 @@ const GLOBALS = words("Infinity Math NaN Object undefined")
 
 /**
  * Returns what the tasks of a function can share: nothing, decoded inputs, or also the memory of stored
- * typed arrays. See `Sharing` in `messages/input_use.ts`.
+ * typed arrays. See `Sharing` in `protocol/messages/types/input_use.ts`.
  */
 export function findSharing(fn: SyntaxNode): "none" | "values" | "memory" {
   const nodes = nodesIn(fn);

@@ -5,9 +5,9 @@
  * @module
  */
 
-import { TextMap, TextSet } from "../../internal/text_map.ts";
-import type { ClientId, Key } from "../../messages/common.ts";
-import type { PickledGraph, PythonGraph } from "../../messages/python_graph.ts";
+import { TextMap, TextSet } from "../../internal/collections/text_map.ts";
+import type { ClientId, Key } from "../../protocol/messages/types/common.ts";
+import type { PickledGraph, PythonGraph } from "../../protocol/messages/types/python_graph.ts";
 
 interface Coming {
   readonly client: ClientId;

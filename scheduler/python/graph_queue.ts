@@ -5,18 +5,18 @@
  * @module
  */
 
-import { CommClosed } from "../../comm/errors.ts";
-import type { ClientStreamMessage } from "../../messages/client_scheduler.ts";
-import type { Address, ClientId, Key } from "../../messages/common.ts";
-import type { FailedGraph, PickledGraph, PythonGraph } from "../../messages/python_graph.ts";
-import type { Clock } from "../../internal/clock.ts";
-import { orAborted } from "../../internal/deadline.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import type { ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
+import type { FailedGraph, PickledGraph, PythonGraph } from "../../protocol/messages/types/python_graph.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { sum } from "../../internal/sum.ts";
-import { TextSet } from "../../internal/text_map.ts";
-import { pickleError } from "../../protocol/remote_error.ts";
-import { NoWorkerError } from "../state/errors.ts";
-import type { ClientMessage } from "../state/stimulus.ts";
+import { TextSet } from "../../internal/collections/text_map.ts";
+import { pickleError } from "../../protocol/values/remote_error.ts";
+import { NoWorkerError } from "../state/model/errors.ts";
+import type { ClientMessage } from "../state/model/stimulus.ts";
 import { ComingGraphs } from "./coming_graphs.ts";
 
 /** Number of workers that are asked before a graph fails. */

@@ -1,12 +1,12 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { CommClosed } from "../../comm/errors.ts";
-import { systemClock } from "../../internal/clock.ts";
-import type { Address, ClientId, Key } from "../../messages/common.ts";
-import type { PickledGraph } from "../../messages/python_graph.ts";
-import { Serialized } from "../../protocol/serialized.ts";
-import { ManualClock } from "../../testing/manual_clock.ts";
-import type { ClientMessage } from "../state/stimulus.ts";
-import { decodeError } from "../../protocol/remote_error.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import { systemClock } from "../../internal/async/clock.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
+import type { PickledGraph } from "../../protocol/messages/types/python_graph.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { ManualClock } from "../../tests/support/manual_clock.ts";
+import type { ClientMessage } from "../state/model/stimulus.ts";
+import { decodeError } from "../../protocol/values/remote_error.ts";
 import { GraphQueue, type GraphQueueHost } from "./graph_queue.ts";
 
 const [ALICE, BOB] = ["alice", "bob"] as [ClientId, ClientId];

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Address } from "../../messages/common.ts";
-import type { SchedulerIdentity } from "../../messages/facts.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import type { SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
 /**

@@ -8,7 +8,7 @@
  * @module
  */
 
-import { DENO_TASK, KEEPING_DENO_TASKS } from "../../messages/packed_task.ts";
+import { DENO_TASK, KEEPING_DENO_TASKS } from "../../protocol/messages/types/packed_task.ts";
 import { LINEAR_CULL } from "./linear_cull_source.ts";
 import { TASK_PICKLER } from "./shared_parts_source.ts";
 

@@ -5,8 +5,8 @@
  */
 
 import { createHash } from "node:crypto";
-import type { Address, FunctionHash, Key } from "../../messages/common.ts";
-import { keyFromWire, keysFromWire } from "../../messages/keys.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import { keyFromWire, keysFromWire } from "../../protocol/messages/types/keys.ts";
 import {
   type FailedGraph,
   isPlace,
@@ -14,19 +14,19 @@ import {
   type PythonGraph,
   type PythonRow,
   RUN,
-} from "../../messages/python_graph.ts";
-import { argumentsOf, bodyOfSource, referencesOf } from "../../messages/packed_task.ts";
-import type { NativeSpec, TaskArguments } from "../../messages/run_spec.ts";
-import { decodeMsgpack } from "../../protocol/msgpack_decode.ts";
+} from "../../protocol/messages/types/python_graph.ts";
+import { argumentsOf, bodyOfSource, referencesOf } from "../../protocol/messages/types/packed_task.ts";
+import type { NativeSpec, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
+import { decodeMsgpack } from "../../protocol/msgpack/msgpack_decode.ts";
 import { sum } from "../../internal/sum.ts";
-import { encodeMsgpack } from "../../protocol/msgpack_encode.ts";
-import { joinFrames, ownBytes } from "../../protocol/payload.ts";
-import { Serialized } from "../../protocol/serialized.ts";
-import { PyObject } from "../../protocol/pickle.ts";
-import { EVAL } from "../../protocol/python_source.ts";
-import { encodePickle, pickleBytesTuple } from "../../protocol/pickle_encode.ts";
-import { rawKey } from "../../protocol/keys.ts";
-import type { ConnectionPool } from "../../rpc/pool.ts";
+import { encodeMsgpack } from "../../protocol/msgpack/msgpack_encode.ts";
+import { joinFrames, ownBytes } from "../../protocol/framing/payload.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { PyObject } from "../../protocol/pickle/pickle.ts";
+import { EVAL } from "../../protocol/pickle/python_source.ts";
+import { encodePickle, pickleBytesTuple } from "../../protocol/pickle/pickle_encode.ts";
+import { rawKey } from "../../protocol/msgpack/keys.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { APART_BYTES } from "./materialise_source.ts";
 import { ALWAYS_FITS_BYTES, READ_GRAPHS } from "./reader_source.ts";
 

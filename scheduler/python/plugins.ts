@@ -4,9 +4,9 @@
  * @module
  */
 
-import { decodePickle, PyGlobal, PyObject } from "../../protocol/pickle.ts";
-import { encodePickle } from "../../protocol/pickle_encode.ts";
-import { pythonNameOf } from "../../protocol/python_values.ts";
+import { decodePickle, PyGlobal, PyObject } from "../../protocol/pickle/pickle.ts";
+import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
+import { pythonNameOf } from "../../protocol/values/python_values.ts";
 
 /**
  * The plugin with which Python's workers take part in shuffles. Dask's scheduler gives it to each of them.

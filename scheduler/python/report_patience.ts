@@ -5,9 +5,9 @@
  * @module
  */
 
-import type { Clock } from "../../internal/clock.ts";
-import type { ClientStreamMessage } from "../../messages/client_scheduler.ts";
-import { type Patience, PATIENCE_MS } from "../../rpc/batched.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import type { ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
+import { type Patience, PATIENCE_MS } from "../../comm/rpc/batched.ts";
 
 /** Batches in quick succession that are sent at once. So the end of a small graph is never late. */
 export const PROMPT_BATCHES = 64;

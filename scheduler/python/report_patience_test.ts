@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { PATIENCE_MS } from "../../rpc/batched.ts";
-import { systemClock } from "../../internal/clock.ts";
+import { PATIENCE_MS } from "../../comm/rpc/batched.ts";
+import { systemClock } from "../../internal/async/clock.ts";
 import { PROMPT_BATCHES, ReportPatience } from "./report_patience.ts";
 
 const RESULT = { op: "key-in-memory" };

@@ -6,11 +6,11 @@
  * @module
  */
 
-import type { Comm } from "../../comm/comm.ts";
-import { isPython } from "../../comm/handshake.ts";
-import type { Key } from "../../messages/common.ts";
-import { keyText } from "../../protocol/keys.ts";
-import { RequestError } from "../state/requests.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { isPython } from "../../comm/core/handshake.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { keyText } from "../../protocol/msgpack/keys.ts";
+import { RequestError } from "../state/model/requests.ts";
 import type { SchedulerState } from "../state/scheduler_state.ts";
 
 /** Throws if a Python program asks about a task that is not known. */

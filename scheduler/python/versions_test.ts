@@ -1,6 +1,6 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import type { Versions } from "../../messages/facts.ts";
-import { loadVectors } from "../../testing/vectors.ts";
+import type { Versions } from "../../protocol/messages/types/facts.ts";
+import { loadVectors } from "../../tests/support/vectors.ts";
 import { mismatchedVersions, tooOld } from "./versions.ts";
 
 const withVersion = (distributed: string | null): Versions => ({ host: {}, packages: { distributed } });

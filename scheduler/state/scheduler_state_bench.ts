@@ -1,10 +1,10 @@
-import type { Address, ClientId, FunctionHash, Key } from "../../messages/common.ts";
-import type { TaskRow, UpdateGraph } from "../../messages/client_scheduler.ts";
-import type { ComputeTask, SchedulerCommand } from "../../messages/scheduler_worker.ts";
-import type { TaskFinished } from "../../messages/worker_scheduler.ts";
+import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { TaskRow, UpdateGraph } from "../../protocol/messages/streams/client_scheduler.ts";
+import type { ComputeTask, SchedulerCommand } from "../../protocol/messages/streams/scheduler_worker.ts";
+import type { TaskFinished } from "../../protocol/messages/streams/worker_scheduler.ts";
 import { FunctionBodies } from "../extensions/functions/function_bodies.ts";
 import { machineOf, SchedulerState } from "./scheduler_state.ts";
-import type { SchedulerStimulus, WorkerMessages } from "./stimulus.ts";
+import type { SchedulerStimulus, WorkerMessages } from "./model/stimulus.ts";
 
 const CLIENT = "client" as ClientId;
 const ARGUMENTS = new Uint8Array(16);

@@ -1,15 +1,15 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import type { Key } from "../../messages/common.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
 import {
   type GraphRowSpec,
   type SimulatedClient,
   SimulatedCluster,
   type SimulatedWorker,
   updateGraph,
-} from "../../testing/scheduler_simulation.ts";
-import { testProperty } from "../../testing/properties.ts";
-import { SchedulerDriver } from "../../testing/scheduler_driver.ts";
+} from "../../tests/support/scheduler_simulation.ts";
+import { testProperty } from "../../tests/support/properties.ts";
+import { SchedulerDriver } from "../../tests/support/scheduler_driver.ts";
 
 /** A task that a babbling worker makes up. */
 const EMPTY_TASK = {

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { AssertionError } from "../../internal/assert.ts";
-import type { Address, ClientId, FunctionHash, Key } from "../../messages/common.ts";
-import type { WorkerStreamMessage } from "../../messages/worker_scheduler.ts";
+import type { Address, ClientId, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_scheduler.ts";
 import {
   A,
   ALICE,
@@ -12,9 +12,9 @@ import {
   METRICS,
   SchedulerFixture,
   toClients,
-} from "../../testing/scheduler_fixture.ts";
-import { taskErred, taskFinished, updateGraph } from "../../testing/scheduler_simulation.ts";
-import { State } from "./task_state.ts";
+} from "../../tests/support/scheduler_fixture.ts";
+import { taskErred, taskFinished, updateGraph } from "../../tests/support/scheduler_simulation.ts";
+import { State } from "./model/task_state.ts";
 
 Deno.test("SchedulerState asks for the result only if a client wants it, and passes it on but does not keep it", () => {
   const fixture = new SchedulerFixture();

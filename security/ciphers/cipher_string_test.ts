@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { runToEnd } from "../../testing/processes.ts";
+import { runToEnd } from "../../tests/support/processes.ts";
 import { expandCipherString } from "./cipher_string.ts";
 import { DENO_SUITES } from "./ciphers.ts";
 

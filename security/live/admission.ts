@@ -10,7 +10,7 @@
  */
 
 import type { TlsInfo } from "../peer.ts";
-import { grantText } from "../../messages/grant.ts";
+import { grantText } from "../../protocol/messages/types/grant.ts";
 import type { TlsContext } from "./context.ts";
 import { diagnose } from "../x509/diagnosis.ts";
 import type { Purpose } from "../x509/path.ts";

@@ -5,9 +5,9 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
 import { runtime } from "../../internal/runtime.ts";
-import { grantText } from "../../messages/grant.ts";
+import { grantText } from "../../protocol/messages/types/grant.ts";
 import {
   forbiddenPreference,
   parseCiphers,

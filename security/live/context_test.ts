@@ -1,8 +1,8 @@
 import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
 import { createPrivateKey } from "node:crypto";
-import { certificatePem, leafExtensions, OddCa } from "../../testing/pki/odd_certificates.ts";
-import { expired, forgedKey, notYetValid, TestCa } from "../../testing/pki/pki.ts";
-import { LogWatch } from "../../testing/logs.ts";
+import { certificatePem, leafExtensions, OddCa } from "../../tests/support/pki/odd_certificates.ts";
+import { expired, forgedKey, notYetValid, TestCa } from "../../tests/support/pki/pki.ts";
+import { LogWatch } from "../../tests/support/logs.ts";
 import { loadTlsContext, TlsContext } from "./context.ts";
 import { SecurityError } from "../material/errors.ts";
 import { fingerprint256, parseCertificate } from "../x509/certificate.ts";

@@ -9,8 +9,8 @@
  * @module
  */
 
-import type { CertificateFacts, SecurityFacts } from "../../messages/facts.ts";
-import { getLogger } from "../../config/logging.ts";
+import type { CertificateFacts, SecurityFacts } from "../../protocol/messages/types/facts.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
 import type { TlsContext } from "./context.ts";
 import { daysLeft, ExpiryWarnings } from "./expiry.ts";
 import { SecurityError } from "../material/errors.ts";

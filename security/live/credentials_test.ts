@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { HangingFile } from "../../testing/hanging_file.ts";
-import { captureLog, LogWatch } from "../../testing/logs.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
+import { HangingFile } from "../../tests/support/hanging_file.ts";
+import { captureLog, LogWatch } from "../../tests/support/logs.ts";
+import { TestCa } from "../../tests/support/pki/pki.ts";
 import { loadTlsContext } from "./context.ts";
 import { Credentials } from "./credentials.ts";
 import { SecurityError } from "../material/errors.ts";

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
 
 const logger = getLogger("distributed.security");
 

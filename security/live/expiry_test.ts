@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { daysLeft, ExpiryWarnings } from "./expiry.ts";
-import { captureLog } from "../../testing/logs.ts";
+import { captureLog } from "../../tests/support/logs.ts";
 
 const DAY_MS = 86_400_000;
 const END = new Date("2027-01-31T12:00:00Z");

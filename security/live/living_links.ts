@@ -4,8 +4,8 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
-import { covers, type Grant } from "../../messages/grant.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { covers, type Grant } from "../../protocol/messages/types/grant.ts";
 import { policyRefusal, type TlsPeer } from "../verdict.ts";
 import type { Refused, Trust } from "../trust.ts";
 import type { Certificate } from "../x509/certificate.ts";

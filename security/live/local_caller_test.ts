@@ -1,6 +1,6 @@
 import { assert } from "@std/assert";
-import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import { TestCa } from "../../tests/support/pki/pki.ts";
 import { parseCertificate } from "../x509/certificate.ts";
 import { loadTlsContext } from "./context.ts";
 import { LocalCaller } from "./local_caller.ts";

@@ -6,7 +6,7 @@
  * @module
  */
 
-import type { Config } from "../../config/config.ts";
+import type { Config } from "../../runtime/config/config.ts";
 import { runtime } from "../../internal/runtime.ts";
 import type { Security } from "../security.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { Config } from "../../config/config.ts";
+import { Config } from "../../runtime/config/config.ts";
 import { hasAuthority } from "./seeding.ts";
 
 Deno.test("hasAuthority finds a CA in the record or in the settings, and none where there is none", () => {

@@ -1,7 +1,7 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { runToEnd } from "../../testing/processes.ts";
-import { caExtensions, commonName, OddCa } from "../../testing/pki/odd_certificates.ts";
-import { expired, notYetValid, TestCa } from "../../testing/pki/pki.ts";
+import { runToEnd } from "../../tests/support/processes.ts";
+import { caExtensions, commonName, OddCa } from "../../tests/support/pki/odd_certificates.ts";
+import { expired, notYetValid, TestCa } from "../../tests/support/pki/pki.ts";
 import { diagnose } from "./diagnosis.ts";
 import type { Purpose } from "./path.ts";
 import { type Certificate, parseCertificate } from "./certificate.ts";

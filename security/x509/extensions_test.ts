@@ -8,7 +8,7 @@ import {
   keyUsage,
   nameConstraints,
   SERVER_AUTH,
-} from "../../testing/pki/odd_certificates.ts";
+} from "../../tests/support/pki/odd_certificates.ts";
 import { der, derBitString, derOid, DerReader, Tag } from "./der.ts";
 import { extensionList, type Extensions, readExtensions } from "./extensions.ts";
 import { derExtension } from "./issue.ts";

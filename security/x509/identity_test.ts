@@ -5,8 +5,8 @@ import {
   generalName,
   OddCa,
   printableName,
-} from "../../testing/pki/odd_certificates.ts";
-import { TestCa, type TestCertificateOptions } from "../../testing/pki/pki.ts";
+} from "../../tests/support/pki/odd_certificates.ts";
+import { TestCa, type TestCertificateOptions } from "../../tests/support/pki/pki.ts";
 import { parseCertificate } from "./certificate.ts";
 import { identityOf } from "./identity.ts";
 import { derName } from "./issue.ts";

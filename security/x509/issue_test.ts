@@ -1,6 +1,6 @@
 import { assert, assertEquals, assertMatch, assertThrows } from "@std/assert";
 import { createHash, createPrivateKey, createPublicKey, X509Certificate } from "node:crypto";
-import { OddCa, publicKeyOf } from "../../testing/pki/odd_certificates.ts";
+import { OddCa, publicKeyOf } from "../../tests/support/pki/odd_certificates.ts";
 import { parseCertificate } from "./certificate.ts";
 import { DerReader, Tag } from "./der.ts";
 import {

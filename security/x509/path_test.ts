@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { expired, notYetValid, TestCa } from "../../testing/pki/pki.ts";
+import { expired, notYetValid, TestCa } from "../../tests/support/pki/pki.ts";
 import {
   basicConstraints,
   CLIENT_AUTH,
@@ -7,7 +7,7 @@ import {
   keyUsage,
   OddCa,
   SERVER_AUTH,
-} from "../../testing/pki/odd_certificates.ts";
+} from "../../tests/support/pki/odd_certificates.ts";
 import { boundsFault, findPath, issuerFault, leafFault, type PathDemands, rootFault } from "./path.ts";
 import { type Certificate, isSame, parseCertificate } from "./certificate.ts";
 

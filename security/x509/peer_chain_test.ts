@@ -1,5 +1,5 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { OddCa } from "../../testing/pki/odd_certificates.ts";
+import { OddCa } from "../../tests/support/pki/odd_certificates.ts";
 import { peerChain, shownBytes, withDoubt } from "./peer_chain.ts";
 
 const ca = await OddCa.make("ca");

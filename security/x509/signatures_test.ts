@@ -1,9 +1,9 @@
 // Certificates and revocation lists made by OpenSSL, with every kind of key and signature that TLS has.
 import { assertEquals } from "@std/assert";
-import { runToEnd } from "../../testing/processes.ts";
+import { runToEnd } from "../../tests/support/processes.ts";
 import { checkLists, parseLists } from "../revocation.ts";
-import { openssl } from "../../testing/matrix/openssl.ts";
-import { certificateParts, OddCa } from "../../testing/pki/odd_certificates.ts";
+import { openssl } from "../../tests/support/matrix/openssl.ts";
+import { certificateParts, OddCa } from "../../tests/support/pki/odd_certificates.ts";
 import { der, derBitString, derOid, Tag } from "./der.ts";
 import { isSignedBy, isUncheckable, signatureName } from "./signatures.ts";
 import { parseCertificate } from "./certificate.ts";

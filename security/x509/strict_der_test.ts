@@ -1,6 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
-import { damageTree } from "../../testing/pki/der_tree.ts";
-import { madePairs } from "../../testing/pki/made_certificates.ts";
+import { damageTree } from "../../tests/support/pki/der_tree.ts";
+import { madePairs } from "../../tests/support/pki/made_certificates.ts";
 import {
   alternativeNames,
   caExtensions,
@@ -8,11 +8,11 @@ import {
   leafExtensions,
   nameConstraints,
   OddCa,
-} from "../../testing/pki/odd_certificates.ts";
-import { oddLeaves } from "../../testing/pki/odd_leaves.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
+} from "../../tests/support/pki/odd_certificates.ts";
+import { oddLeaves } from "../../tests/support/pki/odd_leaves.ts";
+import { TestCa } from "../../tests/support/pki/pki.ts";
 import { Random } from "../../internal/random.ts";
-import { mutateBytes } from "../../testing/fuzz/mutate.ts";
+import { mutateBytes } from "../../tests/support/fuzz/mutate.ts";
 import { der, derOid, Tag } from "./der.ts";
 import { derExtension, makeKeys } from "./issue.ts";
 import { certificatesOf, readPems } from "../material/pem.ts";

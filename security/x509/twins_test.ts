@@ -1,9 +1,9 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { madeBy } from "../../testing/pki/made_certificates.ts";
-import { certificatePem, claim, OddCa } from "../../testing/pki/odd_certificates.ts";
-import { rawDial, RawServer } from "../../testing/raw_tls/raw_tls.ts";
-import { dialAs, TestListener } from "../../testing/tls_pair.ts";
-import { openssl } from "../../testing/matrix/openssl.ts";
+import { madeBy } from "../../tests/support/pki/made_certificates.ts";
+import { certificatePem, claim, OddCa } from "../../tests/support/pki/odd_certificates.ts";
+import { rawDial, RawServer } from "../../tests/support/raw_tls/raw_tls.ts";
+import { dialAs, TestListener } from "../../tests/support/tls_pair.ts";
+import { openssl } from "../../tests/support/matrix/openssl.ts";
 import { Rules } from "../authorization.ts";
 import { TlsRefusedError } from "../verdict.ts";
 import { der, derBitString, derOid, Tag } from "./der.ts";

@@ -8,10 +8,10 @@ import type { Page } from "playwright-core";
 import { bytesText } from "../../internal/units.ts";
 import { Client, type Future, Security, Worker } from "../../mod.ts";
 import { SchedulerShell } from "../../scheduler/shell.ts";
-import { standardState } from "../../scheduler/standard_state.ts";
+import { standardState } from "../../scheduler/driver/standard_state.ts";
 import { machineOf, type SchedulerState } from "../../scheduler/state/scheduler_state.ts";
-import type { WorkerState } from "../../scheduler/state/worker_state.ts";
-import { TestBrowser } from "../../testing/browser.ts";
+import type { WorkerState } from "../../scheduler/state/model/worker_state.ts";
+import { TestBrowser } from "../support/browser.ts";
 
 /** Milliseconds until something that a page should show counts as missing: for busy machines. */
 const PATIENCE = 60_000;

@@ -1,12 +1,12 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { examineLink } from "../../cli/check.ts";
-import { formatAddress } from "../../comm/address.ts";
+import { formatAddress } from "../../comm/core/address.ts";
 import { Scheduler, Security } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/context.ts";
-import { claim, OddCa } from "../../testing/pki/odd_certificates.ts";
-import { runToEnd } from "../../testing/processes.ts";
-import { RawServer } from "../../testing/raw_tls/raw_tls.ts";
-import { RuledPki, RULES } from "../../testing/pki/rules.ts";
+import { claim, OddCa } from "../support/pki/odd_certificates.ts";
+import { runToEnd } from "../support/processes.ts";
+import { RawServer } from "../support/raw_tls/raw_tls.ts";
+import { RuledPki, RULES } from "../support/pki/rules.ts";
 
 const ENTRY = new URL("../../client.ts", import.meta.url).href;
 

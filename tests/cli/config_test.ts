@@ -6,10 +6,10 @@
 import { X509Certificate } from "node:crypto";
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { Client, CommAuthError, type Security } from "../../mod.ts";
-import { Certificates } from "../../testing/clusters/process_cluster.ts";
-import { freePort } from "../../testing/free_port.ts";
-import { RawPeer } from "../../testing/links.ts";
-import { rolePermissions, runToEnd, TestProcess } from "../../testing/processes.ts";
+import { Certificates } from "../support/clusters/process_cluster.ts";
+import { freePort } from "../support/free_port.ts";
+import { RawPeer } from "../support/links.ts";
+import { rolePermissions, runToEnd, TestProcess } from "../support/processes.ts";
 
 const LISTEN = ["--host", "127.0.0.1", "--port", "0"];
 

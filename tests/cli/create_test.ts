@@ -1,11 +1,11 @@
 import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
 import { parse } from "@std/yaml/parse";
-import { Config } from "../../config/config.ts";
-import type { ConfigSection } from "../../config/tree.ts";
+import { Config } from "../../runtime/config/config.ts";
+import type { ConfigSection } from "../../runtime/config/tree.ts";
 import { Client, CommAuthError, Scheduler, Worker } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/context.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
-import { runToEnd } from "../../testing/processes.ts";
+import { runToEnd } from "../support/processes.ts";
 
 const ENTRY = new URL("../../security_create.ts", import.meta.url).href;
 

@@ -1,7 +1,7 @@
 /** What programs load before their first line runs. Each module costs each start a third of a millisecond. */
 
 import { assert, assertEquals } from "@std/assert";
-import { runToEnd } from "../../testing/processes.ts";
+import { runToEnd } from "../support/processes.ts";
 
 const ROOT = new URL("../../", import.meta.url).href;
 
@@ -27,25 +27,25 @@ async function loadedBy(entry: string): Promise<string[]> {
 
 /** By entry: a module that it needs, and beginnings of those that it does without. */
 const ENTRIES: Readonly<Record<string, readonly [needed: string, ...unneeded: string[]]>> = {
-  "scheduler.ts": ["scheduler/shell.ts", "node:fs", "http/http_side.ts", "worker/", "client/"],
+  "scheduler.ts": ["scheduler/shell.ts", "node:fs", "comm/http/http_side.ts", "worker/", "client/"],
   "worker.ts": [
-    "nanny/launch.ts",
+    "worker/nanny/launch.ts",
     "node:fs",
-    "nanny/shell.ts",
+    "worker/nanny/shell.ts",
     "worker/shell.ts",
     "worker/executor/",
-    "rpc/",
-    "messages/scheduler_operations.ts",
-    "protocol/values.ts",
+    "comm/rpc/",
+    "protocol/messages/requests/scheduler_operations.ts",
+    "protocol/values/values.ts",
   ],
-  "nanny/worker_process.ts": [
+  "worker/nanny/worker_process.ts": [
     "worker/shell.ts",
     "node:fs",
-    "http/http_side.ts",
+    "comm/http/http_side.ts",
     "worker/executor/processes/process_executor.ts",
-    "nanny/shell.ts",
+    "worker/nanny/shell.ts",
   ],
-  "mod.ts": ["client/session.ts", "scheduler/state/", "worker/state/", "nanny/shell.ts"],
+  "mod.ts": ["client/session/session.ts", "scheduler/state/", "worker/state/", "worker/nanny/shell.ts"],
 };
 
 for (const [entry, [needed, ...unneeded]] of Object.entries(ENTRIES)) {

@@ -2,8 +2,8 @@
 
 import { assert, assertEquals, assertMatch, assertNotMatch, assertRejects } from "@std/assert";
 import { Client, DistributedError, Scheduler, Security, Worker } from "../../mod.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { startRole } from "../../testing/processes.ts";
+import { LogWatch } from "../support/logs.ts";
+import { startRole } from "../support/processes.ts";
 
 /** Runs a role that ends by itself; returns its exit code and what it logged. */
 async function run(module: string, ...args: readonly string[]): Promise<{ code: number; stderr: string }> {

@@ -2,8 +2,8 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Client } from "../../mod.ts";
-import { Certificates } from "../../testing/clusters/process_cluster.ts";
-import { startRole, type TestProcess } from "../../testing/processes.ts";
+import { Certificates } from "../support/clusters/process_cluster.ts";
+import { startRole, type TestProcess } from "../support/processes.ts";
 
 /** Waits for its end; returns its exit code and what it said last on stderr. */
 async function ending(process: TestProcess): Promise<{ code: number; last: string }> {

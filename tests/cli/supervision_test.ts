@@ -1,7 +1,7 @@
 /** Flags for supervisors and networks, as a user gives them. */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { startRole, type TestProcess } from "../../testing/processes.ts";
+import { startRole, type TestProcess } from "../support/processes.ts";
 
 /** Waits for its end; returns its exit code and what it said last on stderr. */
 async function ending(process: TestProcess): Promise<[code: number, last: string]> {

@@ -3,8 +3,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { Client } from "../../mod.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
-import { isAlive, TestProcess, untilEnded } from "../../testing/processes.ts";
+import { TestCa } from "../support/pki/pki.ts";
+import { isAlive, TestProcess, untilEnded } from "../support/processes.ts";
 
 const OPTIONS = { name: "terminal", ignore: Deno.build.os !== "linux" };
 /** Prints its process id, and becomes the program that follows. */

@@ -1,8 +1,8 @@
 /** The client's commands as programs: what they write, and how they end. */
 
 import { assertEquals, assertMatch } from "@std/assert";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { startRole } from "../../testing/processes.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { startRole } from "../support/processes.ts";
 
 Deno.test("client status --watch goes on until it is told to end, also without a scheduler", async () => {
   const cluster = await startCluster({ nWorkers: 0, protocol: "tcp" });

@@ -1,7 +1,7 @@
 /** Actors as arguments: in threads, in processes, and in a `TestCluster`. */
 
 import { assert, assertEquals, assertNotEquals, assertRejects, assertThrows } from "@std/assert";
-import { collectAtOnce } from "../../internal/garbage.ts";
+import { collectAtOnce } from "../../internal/v8/garbage.ts";
 import {
   type Actor,
   ActorLostError,
@@ -12,8 +12,8 @@ import {
   workerClient,
 } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { RuledPki } from "../../testing/pki/rules.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { RuledPki } from "../support/pki/rules.ts";
 
 class Notes {
   readonly #all: unknown[] = [];

@@ -3,7 +3,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { type Client, Config, TaskTimeoutError, workerClient } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 const SHARING = new Config().with({ "distributed.worker.actor-threads": 0 }, "a test");
 

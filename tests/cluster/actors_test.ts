@@ -1,5 +1,5 @@
 import { assert, assertEquals, assertInstanceOf, assertRejects, assertThrows } from "@std/assert";
-import { collectAtOnce } from "../../internal/garbage.ts";
+import { collectAtOnce } from "../../internal/v8/garbage.ts";
 import {
   ActorLostError,
   CancelledError,
@@ -10,8 +10,8 @@ import {
   workerClient,
 } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { captureLog } from "../../testing/logs.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { captureLog } from "../support/logs.ts";
 
 class Counter {
   #count: number;

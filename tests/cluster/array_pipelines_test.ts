@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import type { Future } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 const LENGTH = 20_000;
 

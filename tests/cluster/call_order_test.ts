@@ -2,7 +2,7 @@
 
 import { assertEquals, assertRejects } from "@std/assert";
 import { type Client, type Future, TimeoutError } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 /** Keeps the scheduler reading the client's stream for a while. No worker gets these tasks. */
 function fillStream(client: Client): Future<number>[] {

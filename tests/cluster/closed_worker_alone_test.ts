@@ -1,6 +1,6 @@
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { pollUntil } from "../../testing/poll.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { LogWatch } from "../support/logs.ts";
+import { pollUntil } from "../support/poll.ts";
 
 const BYTES = 300e6;
 

@@ -9,7 +9,7 @@ import {
   wait,
 } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 /** Counts its calls by name in its thread. */
 const failsFirst = (name: string): number => {

@@ -5,7 +5,7 @@ import { getEventListeners } from "node:events";
 import { MapStream } from "../../client/submit/map_stream.ts";
 import type { StreamHost } from "../../client/submit/source.ts";
 import { UploadPace } from "../../client/submit/upload_pace.ts";
-import { systemPlatform } from "../../comm/platform.ts";
+import { systemPlatform } from "../../comm/core/platform.ts";
 import { delayed, type Future, MessageTooLarge } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
 

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertNotEquals, assertThrows } from "@std/assert";
 import { Client, delayed, DistributedError, SerializationError, wait } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 const inc = delayed((x: number) => x + 1);
 const add = delayed((a: number, b: number) => a + b);

@@ -1,5 +1,5 @@
 import { assertEquals, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
-import { listen } from "../../comm/listen.ts";
+import { listen } from "../../comm/core/listen.ts";
 import {
   asCompleted,
   CancelledError,
@@ -8,7 +8,7 @@ import {
   SchedulerClosed,
   TimeoutError,
 } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 const sum = (a: Float64Array) => a.reduce((x, y) => x + y, 0);
 

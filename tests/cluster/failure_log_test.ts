@@ -1,8 +1,8 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { wait } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { runToEnd, TestProcess } from "../../testing/processes.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { LogWatch } from "../support/logs.ts";
+import { runToEnd, TestProcess } from "../support/processes.ts";
 
 Deno.test("Worker logs each failed run of a task: key, attempt, function, arguments, error", async () => {
   using log = new LogWatch();
@@ -31,7 +31,7 @@ Deno.test("Worker logs each failed run of a task: key, attempt, function, argume
 });
 
 Deno.test("The failure of a forgotten Future is logged, unless the program has seen it", async () => {
-  const script = new URL("../../testing/fixtures/forgotten_failure.ts", import.meta.url).href;
+  const script = new URL("../support/fixtures/forgotten_failure.ts", import.meta.url).href;
   const { code, stderr } = await runToEnd({
     command: [Deno.execPath(), "run", "-A", "--no-check", "--v8-flags=--expose-gc", script],
   });
@@ -101,7 +101,7 @@ Deno.test("A task that fails again is a new failure, though the program saw the 
 });
 
 Deno.test("A program without permission to read this package is told so, once", async () => {
-  const script = new URL("../../testing/fixtures/local_client.ts", import.meta.url).href;
+  const script = new URL("../support/fixtures/local_client.ts", import.meta.url).href;
   const { code, stderr } = await runToEnd({
     command: [Deno.execPath(), "run", "--no-prompt", "--allow-net", "--no-check", script],
   });
@@ -111,7 +111,7 @@ Deno.test("A program without permission to read this package is told so, once", 
 });
 
 Deno.test("A program that is done and does not end is told that its client is open", async () => {
-  const script = new URL("../../testing/fixtures/lingering_program.ts", import.meta.url).href;
+  const script = new URL("../support/fixtures/lingering_program.ts", import.meta.url).href;
   await using program = new TestProcess({
     command: [Deno.execPath(), "run", "-A", "--no-check", script],
   });

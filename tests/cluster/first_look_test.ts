@@ -22,7 +22,7 @@ import {
   SerializationError,
   Worker,
 } from "../../mod.ts";
-import { LogWatch } from "../../testing/logs.ts";
+import { LogWatch } from "../support/logs.ts";
 
 Deno.test("Deno.inspect shows what a Future, a Client, a LocalCluster and the roles are", async () => {
   await using cluster = await LocalCluster.start({ nWorkers: 1 });

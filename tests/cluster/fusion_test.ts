@@ -11,8 +11,8 @@ import {
 import fc from "fast-check";
 import { Client, Config, currentTask, type Delayed, delayed, readOnly, TaskError } from "../../mod.ts";
 import { remoteModule, workerClient } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { LogWatch } from "../../testing/logs.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { LogWatch } from "../support/logs.ts";
 
 const FUSED = { fuse: true };
 /** Arrays of this length are in shared memory, which is used again. */

@@ -1,13 +1,13 @@
 /** Answers that come just when nobody waits for them any more: nothing in them may get lost. */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { Session } from "../../client/session.ts";
+import { Session } from "../../client/session/session.ts";
 import type { SharedHost } from "../../client/shared/host.ts";
 import { MultiLock } from "../../client/shared/multi_lock.ts";
 import { Semaphore } from "../../client/shared/semaphore.ts";
 import { Queue } from "../../client/shared/values.ts";
-import type { Key } from "../../messages/common.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Config, Scheduler } from "../../mod.ts";
 
 /** Only a wait for what got lost takes so long. */

@@ -4,7 +4,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { dirname } from "node:path";
 import { readModuleGraph } from "../../client/functions/module_graph.ts";
 import { Scheduler, Worker } from "../../mod.ts";
-import { runToEnd } from "../../testing/processes.ts";
+import { runToEnd } from "../support/processes.ts";
 
 const says = (text: string) => `export const said = () => "${text}";`;
 const from = (name: string) => `export { said } from "${name}";`;

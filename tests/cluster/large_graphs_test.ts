@@ -2,15 +2,15 @@
 
 import { assertEquals } from "@std/assert";
 import { clientOf } from "../../client/client.ts";
-import { Session } from "../../client/session.ts";
-import { connect } from "../../comm/connect.ts";
-import { systemPlatform } from "../../comm/platform.ts";
-import { linkOptions } from "../../comm/secure.ts";
-import { type Clock, systemClock } from "../../internal/clock.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
+import { Session } from "../../client/session/session.ts";
+import { connect } from "../../comm/core/connect.ts";
+import { systemPlatform } from "../../comm/core/platform.ts";
+import { linkOptions } from "../../comm/core/secure.ts";
+import { type Clock, systemClock } from "../../internal/async/clock.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { Scheduler, Security } from "../../mod.ts";
-import { call } from "../../rpc/call.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { call } from "../../comm/rpc/call.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 Deno.test("A graph of more tasks than fit into one part is computed, each task with the results that it takes", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });

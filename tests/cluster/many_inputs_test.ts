@@ -3,7 +3,7 @@
 import { assertEquals } from "@std/assert";
 import { delayed, wait } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 const NUMBERS = Array.from({ length: 40 }, (_, i) => i);
 

@@ -2,7 +2,7 @@
 
 import { assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { CancelledError, currentTask, delayed, remoteModule, SerializationError, span } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 Deno.test("Tasks of one function count each in its own span", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });

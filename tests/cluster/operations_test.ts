@@ -1,16 +1,16 @@
 // The tables of operations against roles that run: what a row promises is served, and what is marked as
 // lacking is not.
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
-import { connect } from "../../comm/connect.ts";
-import { CommClosed } from "../../comm/errors.ts";
-import { isRecord } from "../../messages/common.ts";
-import { isLacking, type OperationTable, untyped } from "../../messages/operations.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
-import { call } from "../../rpc/call.ts";
-import { RpcError } from "../../rpc/errors.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { RawPeer } from "../../testing/links.ts";
+import { connect } from "../../comm/core/connect.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import { isRecord } from "../../protocol/messages/types/common.ts";
+import { isLacking, type OperationTable, untyped } from "../../protocol/messages/types/operations.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import { call } from "../../comm/rpc/call.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { RawPeer } from "../support/links.ts";
 
 /** What ends the role that is asked, so that it is asked last. */
 const ENDS_ROLE = "terminate";

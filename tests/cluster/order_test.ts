@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import type { Client, Future } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 /** Tasks note here in which order they began; each thread has its own list. */
 type Notes = { begun?: unknown[] };

@@ -1,12 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../messages/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import * as api from "../../mod.ts";
 import { workerClient } from "../../mod.ts";
-import { decodeError, encodeError } from "../../protocol/remote_error.ts";
-import { deserializeValue, serializeValue } from "../../protocol/values.ts";
+import { decodeError, encodeError } from "../../protocol/values/remote_error.ts";
+import { deserializeValue, serializeValue } from "../../protocol/values/values.ts";
 import * as security from "../../security/mod.ts";
 import * as testing from "../../testing.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 import { taskError } from "../../client/futures/task_error.ts";
 
 const ADDRESS = "tls://h:1" as Address;

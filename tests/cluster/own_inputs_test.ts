@@ -4,7 +4,7 @@
 
 import { assertEquals, assertNotEquals, assertThrows } from "@std/assert";
 import { delayed, FunctionSourceError, LocalCluster, readOnly, remoteModule } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 Deno.test("Two Futures with one key are two values in a task, and one Future is one value", async (t) => {
   await using cluster = await startCluster({ nWorkers: 1 });

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { FalseWorker } from "../../testing/false_worker.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { FalseWorker } from "../support/false_worker.ts";
 
 Deno.test("A worker that pauses gets no new tasks; those for it alone wait until it runs again", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });

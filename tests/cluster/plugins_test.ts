@@ -17,7 +17,7 @@ import {
   type WorkerPlugin,
   workerPlugin,
 } from "../../mod.ts";
-import { LogWatch } from "../../testing/logs.ts";
+import { LogWatch } from "../support/logs.ts";
 
 /** A scheduler, a client, and the means to start workers. */
 class Cluster implements AsyncDisposable {

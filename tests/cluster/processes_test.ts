@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertThrows } from "@std/assert";
 import { type Client, delayed, LocalCluster, type Submitter, workerClient } from "../../mod.ts";
-import { waitForFile } from "../../testing/executor_harness.ts";
-import { untilEnded } from "../../testing/processes.ts";
+import { waitForFile } from "../support/executor_harness.ts";
+import { untilEnded } from "../support/processes.ts";
 
 Deno.test("LocalCluster runs tasks in processes, whose cores are free after a cancellation", async () => {
   await using cluster = await LocalCluster.start({

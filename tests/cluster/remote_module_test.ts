@@ -11,16 +11,16 @@ import { createHash } from "node:crypto";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
 import { remoteModule, TaskError } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { runToEnd } from "../../testing/processes.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { LogWatch } from "../support/logs.ts";
+import { runToEnd } from "../support/processes.ts";
 
-const URL_OF_TASKS = import.meta.resolve("../../testing/fixtures/tasks.ts");
+const URL_OF_TASKS = import.meta.resolve("../support/fixtures/tasks.ts");
 
 Deno.test("remoteModule: workers import the module, and its functions use what it declares", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
   const { client } = cluster;
-  const tasks = remoteModule<typeof import("../../testing/fixtures/tasks.ts")>(URL_OF_TASKS);
+  const tasks = remoteModule<typeof import("../support/fixtures/tasks.ts")>(URL_OF_TASKS);
   const norm = client.submit(tasks.norm, -3);
   assertEquals(await norm.result(), 3);
   assertEquals(await client.submit(tasks.norm, norm).result(), 3);
@@ -60,7 +60,7 @@ Deno.test("remoteModule refuses URLs that workers can't resolve, and calls here"
   assertThrows(() => remoteModule("./tasks.ts"), TypeError, `import.meta.resolve("./tasks.ts")`);
   assertThrows(() => remoteModule("blob:null/1"), TypeError, "not from blob:");
   assertThrows(() => remoteModule("npm:ms"), TypeError, "Write the exact one, such as npm:ms@1.2.3");
-  const tasks = remoteModule<typeof import("../../testing/fixtures/tasks.ts")>(URL_OF_TASKS);
+  const tasks = remoteModule<typeof import("../support/fixtures/tasks.ts")>(URL_OF_TASKS);
   assertThrows(() => tasks.norm(1), TypeError, `Cannot call "norm"`);
   assertEquals((tasks as { then?: unknown }).then, undefined);
   assertEquals(tasks.norm, tasks.norm);

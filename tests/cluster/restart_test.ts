@@ -1,16 +1,16 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import type { Comm } from "../../comm/comm.ts";
-import { listen } from "../../comm/listen.ts";
-import { linkOptions } from "../../comm/secure.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { listen } from "../../comm/core/listen.ts";
+import { linkOptions } from "../../comm/core/secure.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
 import { CancelledError, Client, Scheduler, SchedulerClosed, Security } from "../../mod.ts";
-import { call } from "../../rpc/call.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { EndlessTasks, spins } from "../../testing/endless_tasks.ts";
-import { FalseWorker } from "../../testing/false_worker.ts";
-import { METRICS } from "../../testing/scheduler_fixture.ts";
-import { linkTo } from "../../testing/scripted_peer.ts";
+import { call } from "../../comm/rpc/call.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { LogWatch } from "../support/logs.ts";
+import { EndlessTasks, spins } from "../support/endless_tasks.ts";
+import { FalseWorker } from "../support/false_worker.ts";
+import { METRICS } from "../support/scheduler_fixture.ts";
+import { linkTo } from "../support/scripted_peer.ts";
 
 Deno.test("Client.restart cancels the tasks of all clients, also endless ones, and workers begin anew", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });

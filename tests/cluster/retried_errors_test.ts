@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import type { RetryPolicy, TaskError } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 Deno.test("A policy for retries takes the errors that are an instanceof its classes", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });

@@ -2,7 +2,7 @@
 
 import { assert, assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { fireAndForget, RunError, TimeoutError } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 const exists = (path: string) => {
   try {

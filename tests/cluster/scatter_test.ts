@@ -2,15 +2,15 @@ import { assert, assertEquals, assertNotEquals, assertRejects } from "@std/asser
 import { Scatterer } from "../../client/fetch/scatter.ts";
 import { SpareMemory } from "../../client/fetch/spare_memory.ts";
 import { UPLOADS_MAX } from "../../client/fetch/uploads.ts";
-import { Session } from "../../client/session.ts";
+import { Session } from "../../client/session/session.ts";
 import { CancelledError, Client, CommClosed, type Future, LocalCluster, TimeoutError } from "../../mod.ts";
-import { connect } from "../../comm/connect.ts";
-import type { ClientId } from "../../messages/common.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
-import { call } from "../../rpc/call.ts";
+import { connect } from "../../comm/core/connect.ts";
+import type { ClientId } from "../../protocol/messages/types/common.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import { call } from "../../comm/rpc/call.ts";
 import { TestCluster } from "../../testing.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 async function holdersOf(client: Client, future: Future<unknown>): Promise<string[]> {
   return Object.values(await client.whoHas([future])).flat();

@@ -9,7 +9,7 @@ import {
   TaskTimeoutError,
   workerClient,
 } from "../../mod.ts";
-import { startCluster, type TestCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster, type TestCluster } from "../support/clusters/cluster.ts";
 
 /** What the actors of one thread have in common. */
 interface Room {

@@ -5,9 +5,9 @@ import { SharedEvent } from "../../client/shared/event.ts";
 import type { SharedHost } from "../../client/shared/host.ts";
 import { MultiLock } from "../../client/shared/multi_lock.ts";
 import { Queue } from "../../client/shared/values.ts";
-import { systemPlatform } from "../../comm/platform.ts";
-import { Deadline, type DeadlineOptions, orAborted } from "../../internal/deadline.ts";
-import type { RawMessage } from "../../messages/common.ts";
+import { systemPlatform } from "../../comm/core/platform.ts";
+import { Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
+import type { RawMessage } from "../../protocol/messages/types/common.ts";
 import {
   delayed,
   DistributedError,
@@ -17,10 +17,10 @@ import {
   TimeoutError,
   workerClient,
 } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { EndlessTasks } from "../../testing/endless_tasks.ts";
-import { waitForFile } from "../../testing/executor_harness.ts";
-import { LogWatch } from "../../testing/logs.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { EndlessTasks } from "../support/endless_tasks.ts";
+import { waitForFile } from "../support/executor_harness.ts";
+import { LogWatch } from "../support/logs.ts";
 import { TestCluster } from "../../testing.ts";
 
 Deno.test("Queue, Variable, Topic, Metadata and Dataset share a value as it is at the call", async () => {

@@ -11,7 +11,7 @@ import {
   TaskError,
   TimeoutError,
 } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 Deno.test("Client.lock: one program has a lock at a time, the next gets it when it is given back or its holder left", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });

@@ -6,8 +6,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { Random } from "../../internal/random.ts";
 import { type Client, type Future, TaskTimeoutError, workerClient } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { LogWatch } from "../../testing/logs.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { LogWatch } from "../support/logs.ts";
 
 /** Programs that run at a time, and how many follow each other. */
 const [WIDTH, LENGTH] = [6, 25];

@@ -3,7 +3,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { getEventListeners } from "node:events";
 import { CancelledError, delayed, type Future } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 const inc = (x: number) => x + 1;
 

@@ -2,12 +2,12 @@
 
 import { assertEquals, assertMatch } from "@std/assert";
 import { Client, Config, Scheduler, Worker } from "../../mod.ts";
-import type { Key } from "../../messages/common.ts";
-import { serializeValue } from "../../protocol/values.ts";
-import { FalseWorker } from "../../testing/false_worker.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
-import { taskFinished } from "../../testing/scheduler_simulation.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { serializeValue } from "../../protocol/values/values.ts";
+import { FalseWorker } from "../support/false_worker.ts";
+import { LogWatch } from "../support/logs.ts";
+import { TestCa } from "../support/pki/pki.ts";
+import { taskFinished } from "../support/scheduler_simulation.ts";
 
 const config = new Config().with({
   "distributed.comm.timeouts.tcp": "3s",

@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
 import { Client, Config, Scheduler, Worker } from "../../mod.ts";
-import { deserializeValue } from "../../protocol/values.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { startRole } from "../../testing/processes.ts";
-import { WorkerCredentials } from "../../worker/credentials.ts";
+import { deserializeValue } from "../../protocol/values/values.ts";
+import { LogWatch } from "../support/logs.ts";
+import { startRole } from "../support/processes.ts";
+import { WorkerCredentials } from "../../worker/driver/credentials.ts";
 import { MemoryStore } from "../../worker/memory/memory_store.ts";
 import type { Store } from "../../worker/memory/store.ts";
 import { WorkerShell } from "../../worker/shell.ts";

@@ -1,9 +1,9 @@
 // deno-lint-ignore-file no-console
 import { assertEquals, assertInstanceOf, assertMatch, assertThrows } from "@std/assert";
 import { Config, currentTask, remoteModule, TaskError, TaskTimeoutError } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { EndlessTasks, loops } from "../../testing/endless_tasks.ts";
-import { LogWatch } from "../../testing/logs.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { EndlessTasks, loops } from "../support/endless_tasks.ts";
+import { LogWatch } from "../support/logs.ts";
 
 const PATIENCE = { timeout: "60s" };
 /** For tasks that must end without their thread, however long that has to wait for a core. */
@@ -92,8 +92,8 @@ Deno.test("Modules of tasks can ask for the current task, and end when their sig
   await using cluster = await startCluster({ nWorkers: 0 });
   await cluster.addWorker(LONG_GRACE);
   const { client } = cluster;
-  const url = import.meta.resolve("../../testing/fixtures/asking_tasks.ts");
-  const tasks = remoteModule<typeof import("../../testing/fixtures/asking_tasks.ts")>(url);
+  const url = import.meta.resolve("../support/fixtures/asking_tasks.ts");
+  const tasks = remoteModule<typeof import("../support/fixtures/asking_tasks.ts")>(url);
   assertEquals(await client.with({ key: "me" }).submit(tasks.whoAmI).result(PATIENCE), "true me 1 false");
   const patient = client.submit(tasks.patient);
   await log.line(/begun/);

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertInstanceOf, assertMatch } from "@std/assert";
 import { DistributedError, readOnly, registerErrorClass, TaskError } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { fail, failTwice } from "../../testing/fixtures/failing.js";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { fail, failTwice } from "../support/fixtures/failing.js";
 
 class OutOfStock extends Error {}
 
@@ -123,7 +123,7 @@ Deno.test("A task's stack has the lines of the program's files, and no frame of 
   };
   const here = import.meta.url;
   assertEquals(await frames(failing, [{ id: 3 }] as never), [`failing (${here}:13:27)`]);
-  const js = new URL("../../testing/fixtures/failing.js", here).href;
+  const js = new URL("../support/fixtures/failing.js", here).href;
   assertEquals(await frames(fail), [`fail (${js}:5:9)`]);
   const unreadable = () => ({
     get text() {
@@ -155,8 +155,8 @@ Deno.test("A task's stack has the lines of the program's files, and no frame of 
 
 Deno.test("A task's stack names no line if two modules submit the same text", async () => {
   await using cluster = await startCluster({ nWorkers: 1 });
-  const twinA = await import("../../testing/fixtures/twin_a.js");
-  const twinB = await import("../../testing/fixtures/twin_b.js");
+  const twinA = await import("../support/fixtures/twin_a.js");
+  const twinB = await import("../support/fixtures/twin_b.js");
   const stackOf = async ({ job }: typeof twinA, row: object): Promise<string> =>
     (await job(cluster.client, row).exception()).stack;
   assertMatch(await stackOf(twinA, { first: 1 }), /at lambda \(file:.*twin_a\.js:2:\d+\)/);

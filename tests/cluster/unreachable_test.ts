@@ -2,10 +2,10 @@
 
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import { Client, Config, type Future, Scheduler, type Security, TaskError, Worker } from "../../mod.ts";
-import { freePort } from "../../testing/free_port.ts";
-import { Gate } from "../../testing/gate.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
+import { freePort } from "../support/free_port.ts";
+import { Gate } from "../support/gate.ts";
+import { LogWatch } from "../support/logs.ts";
+import { TestCa } from "../support/pki/pki.ts";
 
 const config = new Config();
 /** For schedulers that are outside of the workers' network. */

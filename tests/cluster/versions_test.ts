@@ -1,12 +1,12 @@
 /** Roles of other versions: they work, or are told in words why not. */
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { handshakeInfo, WIRE_VERSION } from "../../comm/handshake.ts";
-import type { Comm } from "../../comm/comm.ts";
-import { listen } from "../../comm/listen.ts";
+import { handshakeInfo, WIRE_VERSION } from "../../comm/core/handshake.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { listen } from "../../comm/core/listen.ts";
 import { Client, CommClosed, Scheduler, Worker } from "../../mod.ts";
-import { RawPeer } from "../../testing/links.ts";
-import { registration } from "../../testing/matrix/speech.ts";
+import { RawPeer } from "../support/links.ts";
+import { registration } from "../support/matrix/speech.ts";
 
 const LOCAL = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
 

@@ -1,12 +1,12 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { Session } from "../../client/session.ts";
-import type { Comm } from "../../comm/comm.ts";
-import { connect } from "../../comm/connect.ts";
-import { systemPlatform } from "../../comm/platform.ts";
-import type { Clock } from "../../internal/clock.ts";
+import { Session } from "../../client/session/session.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { connect } from "../../comm/core/connect.ts";
+import { systemPlatform } from "../../comm/core/platform.ts";
+import type { Clock } from "../../internal/async/clock.ts";
 import { TimeoutError } from "../../mod.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 Deno.test("Client.waitForWorkers resolves when the last of them has come", async () => {
   await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });

@@ -10,7 +10,7 @@ import {
   Scheduler,
   Worker,
 } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 Deno.test("getTaskStream has the runs between its begin and its end", async () => {
   await using cluster = await startCluster({ nWorkers: 2 });

@@ -12,10 +12,10 @@ import {
   Worker,
   workerClient,
 } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { RuledPki } from "../../testing/pki/rules.ts";
-import { SLOTS } from "../../worker/executor/inside/packing.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { LogWatch } from "../support/logs.ts";
+import { RuledPki } from "../support/pki/rules.ts";
+import { SLOTS } from "../../worker/executor/channel/packing.ts";
 
 /** Adds up a tree of tasks, each of which waits for its children. */
 const sumTree = async (depth: number, self: string): Promise<number> => {

@@ -3,7 +3,7 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import { Client, Scheduler, Worker } from "../../mod.ts";
-import { runToEnd } from "../../testing/processes.ts";
+import { runToEnd } from "../support/processes.ts";
 import { root } from "../../tools/package.ts";
 import { Version } from "./versions.ts";
 

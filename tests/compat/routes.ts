@@ -2,7 +2,7 @@
 
 import { assertEquals } from "@std/assert";
 import { Client, Scheduler, Worker } from "../../mod.ts";
-import { freePort } from "../../testing/free_port.ts";
+import { freePort } from "../support/free_port.ts";
 
 /** A path, the media type of its response, the status (default: 200), and the JSON body of a POST. */
 type Route = readonly [path: string, type: string, status?: number, body?: string];

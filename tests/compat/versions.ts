@@ -7,7 +7,7 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { runToEnd, TestProcess } from "../../testing/processes.ts";
+import { runToEnd, TestProcess } from "../support/processes.ts";
 import { cacheFolder } from "../../tools/interop.ts";
 import { readManifest, root } from "../../tools/package.ts";
 
@@ -35,7 +35,7 @@ export const BASELINE: Revision = { name: "f4abc92f", commit: "f4abc92fd083ad88c
 export const RUNNABLE_BASELINE: Revision = Deno.version.deno === "2.9.6" ? BASELINE : {
   ...BASELINE,
   patch: {
-    file: "transport/tls/inbox.ts",
+    file: "comm/transport/tls/inbox.ts",
     from: "ROOM_BYTES_MIN = 16 * 1024",
     to: "ROOM_BYTES_MIN = Infinity",
   },

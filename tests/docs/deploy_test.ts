@@ -2,9 +2,9 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { parse } from "@std/yaml/parse";
-import { Certificates } from "../../testing/clusters/process_cluster.ts";
-import { runToEnd, TestProcess } from "../../testing/processes.ts";
-import { checkoutPackages, startRegistry } from "../../testing/registry/registry.ts";
+import { Certificates } from "../support/clusters/process_cluster.ts";
+import { runToEnd, TestProcess } from "../support/processes.ts";
+import { checkoutPackages, startRegistry } from "../support/registry/registry.ts";
 import { readManifest } from "../../tools/package.ts";
 
 const folder = new URL("../../docs/deploy/", import.meta.url);

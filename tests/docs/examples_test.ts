@@ -5,8 +5,8 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { blocksOf, checkOutput } from "../../testing/docs/markdown.ts";
-import { rolePermissions, runToEnd } from "../../testing/processes.ts";
+import { blocksOf, checkOutput } from "../support/docs/markdown.ts";
+import { rolePermissions, runToEnd } from "../support/processes.ts";
 import { readManifest, root } from "../../tools/package.ts";
 
 /** The parts of `deno doc --json` that are read. */

@@ -1,8 +1,8 @@
 /** The guides, followed from their first block to their last, from a registry. */
 
 import { assert, assertEquals, assertThrows } from "@std/assert";
-import { blocksOf, checkLines, checkOutput, needsPython } from "../../testing/docs/markdown.ts";
-import { Guides } from "../../testing/docs/follow_guide.ts";
+import { blocksOf, checkLines, checkOutput, needsPython } from "../support/docs/markdown.ts";
+import { Guides } from "../support/docs/follow_guide.ts";
 
 const folder = new URL("../../docs/guides/", import.meta.url);
 const guides = Array.from(Deno.readDirSync(folder), ({ name }) => name).filter((name) => name.endsWith(".md"))

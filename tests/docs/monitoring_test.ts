@@ -5,7 +5,7 @@ import { parse } from "@std/yaml/parse";
 import { get } from "node:https";
 import { fileURLToPath } from "node:url";
 import { Scheduler, Security, Worker } from "../../mod.ts";
-import { runToEnd } from "../../testing/processes.ts";
+import { runToEnd } from "../support/processes.ts";
 
 const folder = new URL("../../docs/deploy/monitoring/", import.meta.url);
 const read = (name: string) => Deno.readTextFile(new URL(name, folder));

@@ -1,12 +1,12 @@
 import { assertThrows } from "@std/assert";
-import { decodeLimits } from "../../protocol/message.ts";
-import { decodeMsgpack } from "../../protocol/msgpack.ts";
-import { Decoder } from "../../protocol/msgpack_decode.ts";
-import { Serialized, type SerializedHeader } from "../../protocol/serialized.ts";
-import { deserializeValue } from "../../protocol/values.ts";
-import { corpus } from "../../testing/fuzz/corpus.ts";
-import { fuzzCosts, type Measured, SOUND } from "../../testing/fuzz/costs.ts";
-import { FuzzFinding } from "../../testing/fuzz/fuzz.ts";
+import { decodeLimits } from "../../protocol/framing/message.ts";
+import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
+import { Decoder } from "../../protocol/msgpack/msgpack_decode.ts";
+import { Serialized, type SerializedHeader } from "../../protocol/msgpack/serialized.ts";
+import { deserializeValue } from "../../protocol/values/values.ts";
+import { corpus } from "../support/fuzz/corpus.ts";
+import { fuzzCosts, type Measured, SOUND } from "../support/fuzz/costs.ts";
+import { FuzzFinding } from "../support/fuzz/fuzz.ts";
 
 const SEEDS = corpus();
 const INPUTS = 1000;

@@ -1,14 +1,14 @@
 import { assert, assertEquals } from "@std/assert";
-import { untyped } from "../../messages/operations.ts";
-import { served } from "../../testing/served.ts";
-import type { Comm } from "../../comm/comm.ts";
-import { connect } from "../../comm/connect.ts";
+import { untyped } from "../../protocol/messages/types/operations.ts";
+import { served } from "../support/served.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { connect } from "../../comm/core/connect.ts";
 import type { Security } from "../../mod.ts";
-import { call } from "../../rpc/call.ts";
-import { linkOptions } from "../../comm/secure.ts";
-import { Server } from "../../rpc/server.ts";
-import { handleStream } from "../../rpc/stream.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
+import { call } from "../../comm/rpc/call.ts";
+import { linkOptions } from "../../comm/core/secure.ts";
+import { Server } from "../../comm/rpc/server.ts";
+import { handleStream } from "../../comm/rpc/stream.ts";
+import { TestCa } from "../support/pki/pki.ts";
 
 /** Milliseconds of work for each batch of the flood. */
 const WORK_MS = 1;
@@ -34,7 +34,7 @@ for (const scheme of ["tcp", "tls"] as const) {
     });
     const listener = await server.listen(`${scheme}://127.0.0.1:0`, await linkOptions(security, "scheduler"));
     const address = listener.contactAddress;
-    const flooder = new Worker(new URL("../../testing/fuzz/flooder.ts", import.meta.url), { type: "module" });
+    const flooder = new Worker(new URL("../support/fuzz/flooder.ts", import.meta.url), { type: "module" });
     try {
       flooder.postMessage({ address, security });
       await flooded.promise;

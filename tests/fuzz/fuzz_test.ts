@@ -1,22 +1,26 @@
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertThrows } from "@std/assert";
-import { CLIENT_STREAM } from "../../messages/client_scheduler.ts";
-import { CLIENT_REPORTS } from "../../messages/scheduler_client.ts";
-import { isRecord } from "../../messages/common.ts";
-import { isLacking, type OperationTable, type StreamTable } from "../../messages/operations.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { NANNY_OPERATIONS } from "../../messages/nanny_operations.ts";
-import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
-import { WORKER_COMMANDS } from "../../messages/scheduler_worker.ts";
-import { WORKER_STREAM } from "../../messages/worker_scheduler.ts";
-import { encodeFrames } from "../../protocol/frames.ts";
-import { encodeMessage } from "../../protocol/message.ts";
-import { TEXT_NUMBER } from "../../protocol/numbered_texts.ts";
-import { SHORT_FORM } from "../../protocol/short_forms.ts";
-import { SHORT_FORMS } from "../../messages/short_forms.ts";
-import { corpus, flat } from "../../testing/fuzz/corpus.ts";
-import { describeCoverage, parseLcov } from "../../testing/fuzz/coverage.ts";
-import { describeReport, fuzz, FuzzFinding, inputOf, pastFraming } from "../../testing/fuzz/fuzz.ts";
-import { STAGES, Targets } from "../../testing/fuzz/targets.ts";
+import { CLIENT_STREAM } from "../../protocol/messages/streams/client_scheduler.ts";
+import { CLIENT_REPORTS } from "../../protocol/messages/streams/scheduler_client.ts";
+import { isRecord } from "../../protocol/messages/types/common.ts";
+import {
+  isLacking,
+  type OperationTable,
+  type StreamTable,
+} from "../../protocol/messages/types/operations.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import { WORKER_COMMANDS } from "../../protocol/messages/streams/scheduler_worker.ts";
+import { WORKER_STREAM } from "../../protocol/messages/streams/worker_scheduler.ts";
+import { encodeFrames } from "../../protocol/framing/frames.ts";
+import { encodeMessage } from "../../protocol/framing/message.ts";
+import { TEXT_NUMBER } from "../../protocol/msgpack/numbered_texts.ts";
+import { SHORT_FORM } from "../../protocol/msgpack/short_forms.ts";
+import { SHORT_FORMS } from "../../protocol/messages/streams/short_forms.ts";
+import { corpus, flat } from "../support/fuzz/corpus.ts";
+import { describeCoverage, parseLcov } from "../support/fuzz/coverage.ts";
+import { describeReport, fuzz, FuzzFinding, inputOf, pastFraming } from "../support/fuzz/fuzz.ts";
+import { STAGES, Targets } from "../support/fuzz/targets.ts";
 
 const SEEDS = corpus();
 

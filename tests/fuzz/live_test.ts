@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { runToEnd } from "../../testing/processes.ts";
+import { runToEnd } from "../support/processes.ts";
 
 const PARTS = [
   "links",

@@ -2,8 +2,8 @@
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Scheduler, Security } from "../../mod.ts";
-import { freePort } from "../../testing/free_port.ts";
-import { runToEnd } from "../../testing/processes.ts";
+import { freePort } from "../support/free_port.ts";
+import { runToEnd } from "../support/processes.ts";
 
 const TOKEN = "0123456789abcdef-0123";
 

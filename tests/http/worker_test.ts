@@ -3,9 +3,9 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, Scheduler, Security, SecurityError, Worker } from "../../mod.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
-import { freePort } from "../../testing/free_port.ts";
-import { RuledPki } from "../../testing/pki/rules.ts";
-import { runToEnd } from "../../testing/processes.ts";
+import { freePort } from "../support/free_port.ts";
+import { RuledPki } from "../support/pki/rules.ts";
+import { runToEnd } from "../support/processes.ts";
 
 const PLAIN = { host: "127.0.0.1", port: 0, protocol: "tcp" } as const;
 

@@ -6,9 +6,9 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Scheduler, Worker } from "../../mod.ts";
-import { runToEnd } from "../../testing/processes.ts";
-import { RuledPki } from "../../testing/pki/rules.ts";
-import { pythonProgram } from "../../testing/python.ts";
+import { runToEnd } from "../support/processes.ts";
+import { RuledPki } from "../support/pki/rules.ts";
+import { pythonProgram } from "../support/python.ts";
 
 interface Outcome {
   readonly connect: string;

@@ -6,11 +6,11 @@
 
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { encodeMsgpack, encodePlain } from "../../protocol/msgpack.ts";
-import { payloadForPython } from "../../protocol/python_payloads.ts";
-import { serializeValue } from "../../protocol/values.ts";
-import { runToEnd } from "../../testing/processes.ts";
-import { pythonProgram } from "../../testing/python.ts";
+import { encodeMsgpack, encodePlain } from "../../protocol/msgpack/msgpack.ts";
+import { payloadForPython } from "../../protocol/values/python_payloads.ts";
+import { serializeValue } from "../../protocol/values/values.ts";
+import { runToEnd } from "../support/processes.ts";
+import { pythonProgram } from "../support/python.ts";
 
 const SEED = 20270103;
 

@@ -7,12 +7,12 @@
 import { assertEquals } from "@std/assert";
 import { parse } from "@std/yaml/parse";
 import { fileURLToPath } from "node:url";
-import { DEFAULTS, UNUSED } from "../../config/defaults.ts";
-import { loadConfig } from "../../config/load.ts";
-import type { ConfigValue } from "../../config/literal.ts";
-import { type ConfigSection, leaves } from "../../config/tree.ts";
-import { runToEnd } from "../../testing/processes.ts";
-import { pythonProgram } from "../../testing/python.ts";
+import { DEFAULTS, UNUSED } from "../../runtime/config/defaults.ts";
+import { loadConfig } from "../../runtime/config/load.ts";
+import type { ConfigValue } from "../../runtime/config/literal.ts";
+import { type ConfigSection, leaves } from "../../runtime/config/tree.ts";
+import { runToEnd } from "../support/processes.ts";
+import { pythonProgram } from "../support/python.ts";
 
 /** Settings of ours that Dask has not. */
 const OURS = [

@@ -24,17 +24,12 @@ import {
   workerClient,
 } from "../../mod.ts";
 import { fetchExplanation } from "../../cli/explain.ts";
-import { linkOptions } from "../../comm/secure.ts";
-import type { Address } from "../../messages/common.ts";
-import { ConnectionPool } from "../../rpc/pool.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { runToEnd } from "../../testing/processes.ts";
-import {
-  CertificateFolder,
-  pythonProgram,
-  startDaskScheduler,
-  startDaskWorker,
-} from "../../testing/python.ts";
+import { linkOptions } from "../../comm/core/secure.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { ConnectionPool } from "../../comm/rpc/pool.ts";
+import { LogWatch } from "../support/logs.ts";
+import { runToEnd } from "../support/processes.ts";
+import { CertificateFolder, pythonProgram, startDaskScheduler, startDaskWorker } from "../support/python.ts";
 import { keepsLanguages, spreadsRoots } from "./placement_cases.ts";
 import { keepsItems, keepsNoLock, readsReplacedDataset, subscribes } from "./shared_cases.ts";
 import { failsOnUnreadable } from "./value_cases.ts";

@@ -6,8 +6,8 @@
 
 import { assertEquals } from "@std/assert";
 import { MATERIALISE } from "../../scheduler/python/materialise_source.ts";
-import { runToEnd } from "../../testing/processes.ts";
-import { pythonProgram } from "../../testing/python.ts";
+import { runToEnd } from "../support/processes.ts";
+import { pythonProgram } from "../support/python.ts";
 
 for (const [release, variable] of [["current", "DASK_PYTHON"], ["oldest", "DASK_PYTHON_OLDEST"]] as const) {
   Deno.test(`MATERIALISE saves work, and changes no task, with the ${release} Dask`, async () => {

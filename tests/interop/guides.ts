@@ -5,9 +5,9 @@
  * @module
  */
 
-import { Guides } from "../../testing/docs/follow_guide.ts";
-import { blocksOf, needsPython } from "../../testing/docs/markdown.ts";
-import { pythonProgram } from "../../testing/python.ts";
+import { Guides } from "../support/docs/follow_guide.ts";
+import { blocksOf, needsPython } from "../support/docs/markdown.ts";
+import { pythonProgram } from "../support/python.ts";
 
 const folder = new URL("../../docs/guides/", import.meta.url);
 

@@ -5,12 +5,12 @@
  */
 
 import { assertEquals } from "@std/assert";
-import { connect } from "../../comm/connect.ts";
+import { connect } from "../../comm/core/connect.ts";
 import { Scheduler } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/context.ts";
-import { madePairs } from "../../testing/pki/made_certificates.ts";
-import { TestProcess } from "../../testing/processes.ts";
-import { pythonProgram } from "../../testing/python.ts";
+import { madePairs } from "../support/pki/made_certificates.ts";
+import { TestProcess } from "../support/processes.ts";
+import { pythonProgram } from "../support/python.ts";
 
 Deno.test("Dask's schedulers and ours tell each other who they are on certificates of every maker, over TLS 1.2 and 1.3", async () => {
   const python = pythonProgram();

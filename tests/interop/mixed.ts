@@ -17,10 +17,10 @@ import {
   TaskError,
   Worker,
 } from "../../mod.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { runToEnd } from "../../testing/processes.ts";
-import { pythonProgram, startDaskScheduler, startDaskWorker } from "../../testing/python.ts";
-import { SilentProxy } from "../../testing/silent_proxy.ts";
+import { LogWatch } from "../support/logs.ts";
+import { runToEnd } from "../support/processes.ts";
+import { pythonProgram, startDaskScheduler, startDaskWorker } from "../support/python.ts";
+import { SilentProxy } from "../support/silent_proxy.ts";
 import { changesArrays, failsOnUnreadable, keepsErrorTexts } from "./value_cases.ts";
 import { OF_JAVASCRIPT } from "./mixed_cases.ts";
 

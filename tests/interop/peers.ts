@@ -6,12 +6,12 @@
  */
 
 import { assert, assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
-import type { Comm } from "../../comm/comm.ts";
-import { connect } from "../../comm/connect.ts";
-import { CommAuthError } from "../../comm/errors.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { connect } from "../../comm/core/connect.ts";
+import { CommAuthError } from "../../comm/core/errors.ts";
 import { loadTlsContext } from "../../security/live/context.ts";
-import { runToEnd, startRole, TestProcess } from "../../testing/processes.ts";
-import { CertificateFolder, pythonProgram, startDaskScheduler } from "../../testing/python.ts";
+import { runToEnd, startRole, TestProcess } from "../support/processes.ts";
+import { CertificateFolder, pythonProgram, startDaskScheduler } from "../support/python.ts";
 
 /** Certificates that Python's `Security.temporary()` makes. */
 async function madeByPython(): Promise<CertificateFolder> {

@@ -5,7 +5,7 @@
  */
 
 import { assertEquals, assertRejects } from "@std/assert";
-import { Session } from "../../client/session.ts";
+import { Session } from "../../client/session/session.ts";
 import { Dataset } from "../../client/shared/dataset.ts";
 import { Queue } from "../../client/shared/values.ts";
 import { type Client, type Future, TimeoutError } from "../../mod.ts";

@@ -6,8 +6,8 @@
 
 import { assertEquals } from "@std/assert";
 import { Scheduler, Worker } from "../../mod.ts";
-import { runToEnd } from "../../testing/processes.ts";
-import { pythonProgram, startDaskWorker } from "../../testing/python.ts";
+import { runToEnd } from "../support/processes.ts";
+import { pythonProgram, startDaskWorker } from "../support/python.ts";
 
 /** What a program prints on a cluster with a Python worker, and one of ours. */
 async function runOn(worker: string, client: string): Promise<unknown> {

@@ -2,18 +2,18 @@
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { examineLink } from "../../cli/check.ts";
-import { formatAddress } from "../../comm/address.ts";
+import { formatAddress } from "../../comm/core/address.ts";
 import { Scheduler } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/context.ts";
 import type { Security } from "../../security/security.ts";
-import { forgedKey } from "../../testing/pki/pki.ts";
-import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../../testing/pki/strict_tls.ts";
-import { holdingOf } from "../../testing/matrix/cases.ts";
-import { KINDS } from "../../testing/matrix/expected.ts";
-import type { End, Kind } from "../../testing/matrix/kind.ts";
-import { writeFiles } from "../../testing/matrix/files.ts";
-import { Parties } from "../../testing/matrix/parties.ts";
-import { MatrixPki } from "../../testing/matrix/pki.ts";
+import { forgedKey } from "../support/pki/pki.ts";
+import { IS_TLS_STRICT, KEY_NOT_PROVED } from "../support/pki/strict_tls.ts";
+import { holdingOf } from "../support/matrix/cases.ts";
+import { KINDS } from "../support/matrix/expected.ts";
+import type { End, Kind } from "../support/matrix/kind.ts";
+import { writeFiles } from "../support/matrix/files.ts";
+import { Parties } from "../support/matrix/parties.ts";
+import { MatrixPki } from "../support/matrix/pki.ts";
 
 /**
  * What is said where the peer holds it, and where the own side does. Absent: that side can't start with it.

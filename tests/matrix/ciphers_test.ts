@@ -3,9 +3,9 @@
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { TlsRefusedError } from "../../security/verdict.ts";
 import type { Security } from "../../security/security.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
-import { TestProcess } from "../../testing/processes.ts";
-import { dialAs, TestListener } from "../../testing/tls_pair.ts";
+import { TestCa } from "../support/pki/pki.ts";
+import { TestProcess } from "../support/processes.ts";
+import { dialAs, TestListener } from "../support/tls_pair.ts";
 
 type Range = Pick<Security, "tlsCiphers" | "tlsMinVersion" | "tlsMaxVersion">;
 

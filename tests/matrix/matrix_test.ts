@@ -3,16 +3,9 @@
  */
 
 import { assert, assertEquals } from "@std/assert";
-import {
-  allCases,
-  isLibrary,
-  isProgram,
-  pairwise,
-  testedCases,
-  titleOf,
-} from "../../testing/matrix/cases.ts";
-import { KINDS } from "../../testing/matrix/expected.ts";
-import { Matrix } from "../../testing/matrix/run.ts";
+import { allCases, isLibrary, isProgram, pairwise, testedCases, titleOf } from "../support/matrix/cases.ts";
+import { KINDS } from "../support/matrix/expected.ts";
+import { Matrix } from "../support/matrix/run.ts";
 
 Deno.test("pairwise chooses few cases, and every value of each field is in them", () => {
   const all = allCases(true).filter(isLibrary);

@@ -4,14 +4,14 @@
  */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { connect } from "../../comm/connect.ts";
-import { CommClosed } from "../../comm/errors.ts";
+import { connect } from "../../comm/core/connect.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
 import { loadTlsContext } from "../../security/live/context.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { checkSecurity, type Security } from "../../security/security.ts";
-import { rolePermissions, runToEnd, TestProcess } from "../../testing/processes.ts";
-import { TestListener } from "../../testing/tls_pair.ts";
-import { TwoCas } from "../../testing/two_cas.ts";
+import { rolePermissions, runToEnd, TestProcess } from "../support/processes.ts";
+import { TestListener } from "../support/tls_pair.ts";
+import { TwoCas } from "../support/two_cas.ts";
 
 interface Start {
   readonly runtime?: readonly string[];

@@ -7,12 +7,12 @@ import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { fileURLToPath } from "node:url";
 import ts from "typescript";
 import { Scheduler, type Security, Worker } from "../../mod.ts";
-import { rolePermissions, runToEnd } from "../../testing/processes.ts";
-import { type Installed, installedRuntimes, withProgram } from "../../testing/runtimes/installed.ts";
+import { rolePermissions, runToEnd } from "../support/processes.ts";
+import { type Installed, installedRuntimes, withProgram } from "../support/runtimes/installed.ts";
 
 const runtimes = installedRuntimes();
 const root = new URL("../../", import.meta.url);
-const PROGRAM = new URL("../../testing/runtimes/program.ts", import.meta.url);
+const PROGRAM = new URL("../support/runtimes/program.ts", import.meta.url);
 
 /** A scheduler and a worker, with certificates in files, or without. */
 async function cluster(stack: AsyncDisposableStack, withTls: boolean): Promise<readonly [string, string]> {

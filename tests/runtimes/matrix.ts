@@ -5,13 +5,13 @@
 
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { Scheduler } from "../../mod.ts";
-import { allCases, pairwise, titleOf } from "../../testing/matrix/cases.ts";
-import { MatrixPki } from "../../testing/matrix/pki.ts";
-import { Matrix } from "../../testing/matrix/run.ts";
-import { runToEnd } from "../../testing/processes.ts";
-import { installedRuntimes, withProgram } from "../../testing/runtimes/installed.ts";
+import { allCases, pairwise, titleOf } from "../support/matrix/cases.ts";
+import { MatrixPki } from "../support/matrix/pki.ts";
+import { Matrix } from "../support/matrix/run.ts";
+import { runToEnd } from "../support/processes.ts";
+import { installedRuntimes, withProgram } from "../support/runtimes/installed.ts";
 
-const AGENT = new URL("../../testing/runtimes/agent.ts", import.meta.url);
+const AGENT = new URL("../support/runtimes/agent.ts", import.meta.url);
 
 for (const runtime of installedRuntimes()) {
   const party = runtime.name === "Node" ? "node" : "bun";

@@ -5,10 +5,10 @@
  */
 
 import { assertEquals, assertMatch } from "@std/assert";
-import { runToEnd } from "../../testing/processes.ts";
-import { installedRuntimes } from "../../testing/runtimes/installed.ts";
-import { TestListener } from "../../testing/tls_pair.ts";
-import { TwoCas } from "../../testing/two_cas.ts";
+import { runToEnd } from "../support/processes.ts";
+import { installedRuntimes } from "../support/runtimes/installed.ts";
+import { TestListener } from "../support/tls_pair.ts";
+import { TwoCas } from "../support/two_cas.ts";
 
 interface Attempt {
   readonly flags?: readonly string[];

@@ -3,10 +3,10 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import type { Actor, Security } from "../../mod.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import type { TestPair } from "../../testing/pki/pki.ts";
-import { RuledPki, RULES } from "../../testing/pki/rules.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { LogWatch } from "../support/logs.ts";
+import type { TestPair } from "../support/pki/pki.ts";
+import { RuledPki, RULES } from "../support/pki/rules.ts";
 
 class Counter {
   #count = 0;

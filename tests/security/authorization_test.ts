@@ -1,12 +1,12 @@
 import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
-import { untyped } from "../../messages/operations.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
-import { connect } from "../../comm/connect.ts";
-import type { Comm } from "../../comm/comm.ts";
-import { ConnectionPool } from "../../rpc/pool.ts";
-import { linkOptions } from "../../comm/secure.ts";
-import { MessageTooLarge } from "../../protocol/message_limits.ts";
+import { untyped } from "../../protocol/messages/types/operations.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import { connect } from "../../comm/core/connect.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { ConnectionPool } from "../../comm/rpc/pool.ts";
+import { linkOptions } from "../../comm/core/secure.ts";
+import { MessageTooLarge } from "../../protocol/framing/message_limits.ts";
 import {
   type Authorization,
   CancelledError,
@@ -17,10 +17,10 @@ import {
   type Security,
   Worker,
 } from "../../mod.ts";
-import { EndlessTasks, spins } from "../../testing/endless_tasks.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { TestCa, type TestCertificateOptions, type TestPair } from "../../testing/pki/pki.ts";
-import { RuledPki, RULES } from "../../testing/pki/rules.ts";
+import { EndlessTasks, spins } from "../support/endless_tasks.ts";
+import { LogWatch } from "../support/logs.ts";
+import { TestCa, type TestCertificateOptions, type TestPair } from "../support/pki/pki.ts";
+import { RuledPki, RULES } from "../support/pki/rules.ts";
 
 interface Ruled extends AsyncDisposable {
   readonly pki: RuledPki;

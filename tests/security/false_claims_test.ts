@@ -2,14 +2,14 @@
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { Client, RpcError, Scheduler, Worker } from "../../mod.ts";
-import { listen } from "../../comm/listen.ts";
-import { linkOptions } from "../../comm/secure.ts";
-import type { Key } from "../../messages/common.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { ConnectionPool } from "../../rpc/pool.ts";
-import { FalseWorker } from "../../testing/false_worker.ts";
-import { RuledPki } from "../../testing/pki/rules.ts";
-import { taskFinished } from "../../testing/scheduler_simulation.ts";
+import { listen } from "../../comm/core/listen.ts";
+import { linkOptions } from "../../comm/core/secure.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { ConnectionPool } from "../../comm/rpc/pool.ts";
+import { FalseWorker } from "../support/false_worker.ts";
+import { RuledPki } from "../support/pki/rules.ts";
+import { taskFinished } from "../support/scheduler_simulation.ts";
 
 Deno.test("A worker that claims results which it was not to make or fetch is not believed, nor asked for them", async () => {
   const pki = await RuledPki.make();

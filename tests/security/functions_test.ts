@@ -1,8 +1,8 @@
 import { assertEquals, assertRejects } from "@std/assert";
 import { functionBody } from "../../client/functions/function_source.ts";
-import { connect } from "../../comm/connect.ts";
+import { connect } from "../../comm/core/connect.ts";
 import { CommClosed } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
 
 Deno.test("A client can't give a body under the hash of another client's function", async () => {
   await using cluster = await startCluster({ protocol: "tcp" });

@@ -1,15 +1,15 @@
 /** Peers that send as much as they may, and more; real processes. */
 
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { isRecord } from "../../messages/common.ts";
+import { isRecord } from "../../protocol/messages/types/common.ts";
 import { Scheduler } from "../../mod.ts";
-import { encodeFrames } from "../../protocol/frames.ts";
-import { encodeMessage } from "../../protocol/message.ts";
-import { encodeMsgpack } from "../../protocol/msgpack.ts";
-import { flat } from "../../testing/fuzz/corpus.ts";
-import { Victims } from "../../testing/fuzz/victims.ts";
-import { RawPeer } from "../../testing/links.ts";
-import { LogWatch } from "../../testing/logs.ts";
+import { encodeFrames } from "../../protocol/framing/frames.ts";
+import { encodeMessage } from "../../protocol/framing/message.ts";
+import { encodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
+import { flat } from "../support/fuzz/corpus.ts";
+import { Victims } from "../support/fuzz/victims.ts";
+import { RawPeer } from "../support/links.ts";
+import { LogWatch } from "../support/logs.ts";
 
 const MIB = 2 ** 20;
 /** Values of a request that is just small enough. */

@@ -5,21 +5,21 @@
 
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { CancelledError, Client, CommAuthError, Config, Scheduler, Worker } from "../../mod.ts";
-import { handshakeInfo } from "../../comm/handshake.ts";
-import { encodeFrames } from "../../protocol/frames.ts";
-import { encodeMessage } from "../../protocol/message.ts";
+import { handshakeInfo } from "../../comm/core/handshake.ts";
+import { encodeFrames } from "../../protocol/framing/frames.ts";
+import { encodeMessage } from "../../protocol/framing/message.ts";
 import { parseCertificate } from "../../security/x509/certificate.ts";
-import { LogWatch } from "../../testing/logs.ts";
+import { LogWatch } from "../support/logs.ts";
 import {
   expired,
   notYetValid,
   TestCa,
   type TestCertificateOptions,
   type TestPair,
-} from "../../testing/pki/pki.ts";
-import { RuledPki } from "../../testing/pki/rules.ts";
-import { SocketCount } from "../../testing/sockets.ts";
-import { selfSigned, Stranger, strangerDials, VERSIONS } from "../../testing/pki/strangers.ts";
+} from "../support/pki/pki.ts";
+import { RuledPki } from "../support/pki/rules.ts";
+import { SocketCount } from "../support/sockets.ts";
+import { selfSigned, Stranger, strangerDials, VERSIONS } from "../support/pki/strangers.ts";
 
 const LOCAL = { host: "127.0.0.1", port: 0, validate: true };
 

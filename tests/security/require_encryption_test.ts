@@ -1,10 +1,10 @@
 // Wherever a plain address comes from: a role that requires encryption does not dial it.
 import { assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { type Comm, linkTo, Peer } from "../../testing/scripted_peer.ts";
+import { type Comm, linkTo, Peer } from "../support/scripted_peer.ts";
 import { Client, Scheduler, Security, Worker } from "../../mod.ts";
 import { SecurityError } from "../../security/material/errors.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
-import { runToEnd } from "../../testing/processes.ts";
+import { TestCa } from "../support/pki/pki.ts";
+import { runToEnd } from "../support/processes.ts";
 
 /** A plain port that counts who comes. */
 class PlainPort implements Disposable {

@@ -9,21 +9,21 @@ import {
   type Security,
   Worker,
 } from "../../mod.ts";
-import { linkOptions } from "../../comm/secure.ts";
-import { loadConfig } from "../../config/load.ts";
+import { linkOptions } from "../../comm/core/secure.ts";
+import { loadConfig } from "../../runtime/config/load.ts";
 import { Credentials } from "../../security/live/credentials.ts";
 import { pem } from "../../security/x509/pem.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
-import { connect as dial } from "../../comm/connect.ts";
-import { CommClosed } from "../../comm/errors.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { call } from "../../rpc/call.ts";
-import { SharedLinks } from "../../rpc/shared_links.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { ManualClock } from "../../testing/manual_clock.ts";
-import { TestCa, type TestPair } from "../../testing/pki/pki.ts";
-import { SilentProxy } from "../../testing/silent_proxy.ts";
+import { connect as dial } from "../../comm/core/connect.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { call } from "../../comm/rpc/call.ts";
+import { SharedLinks } from "../../comm/rpc/shared_links.ts";
+import { LogWatch } from "../support/logs.ts";
+import { ManualClock } from "../support/manual_clock.ts";
+import { TestCa, type TestPair } from "../support/pki/pki.ts";
+import { SilentProxy } from "../support/silent_proxy.ts";
 
 const DAY_MS = 86_400_000;
 

@@ -3,9 +3,9 @@ import { Client, CommAuthError, type Future, Scheduler, type Security, Worker } 
 import { pem } from "../../security/x509/pem.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
-import { startRole } from "../../testing/processes.ts";
+import { LogWatch } from "../support/logs.ts";
+import { TestCa } from "../support/pki/pki.ts";
+import { startRole } from "../support/processes.ts";
 
 /** Files of one role, which can be replaced. */
 class RoleFiles {

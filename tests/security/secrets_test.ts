@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { Scheduler, Security, Worker } from "../../mod.ts";
-import { runToEnd } from "../../testing/processes.ts";
+import { runToEnd } from "../support/processes.ts";
 
 Deno.test("In-memory keys are in no log at debug level, no error, no answer, no inspection, and not in a task's thread", async () => {
   const { code, stdout, stderr } = await runToEnd({
@@ -10,7 +10,7 @@ Deno.test("In-memory keys are in no log at debug level, no error, no answer, no 
       "--no-prompt",
       "--allow-net",
       "--allow-read",
-      new URL("../../testing/fixtures/secrets_program.ts", import.meta.url).href,
+      new URL("../support/fixtures/secrets_program.ts", import.meta.url).href,
     ],
   });
   assertEquals(code, 0, stderr);

@@ -1,17 +1,17 @@
 /** Peers with a good certificate that don't read, or not quickly; real processes. */
 
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import type { Comm } from "../../comm/comm.ts";
-import { connect } from "../../comm/connect.ts";
-import { call } from "../../rpc/call.ts";
-import { linkOptions } from "../../comm/secure.ts";
-import type { Address, Key } from "../../messages/common.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { connect } from "../../comm/core/connect.ts";
+import { call } from "../../comm/rpc/call.ts";
+import { linkOptions } from "../../comm/core/secure.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import { CancelledError } from "../../mod.ts";
-import { Serialized } from "../../protocol/serialized.ts";
-import { PYTHON_HANDSHAKE, RawPeer } from "../../testing/links.ts";
-import { ProcessCluster } from "../../testing/clusters/process_cluster.ts";
-import type { TestProcess } from "../../testing/processes.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { PYTHON_HANDSHAKE, RawPeer } from "../support/links.ts";
+import { ProcessCluster } from "../support/clusters/process_cluster.ts";
+import type { TestProcess } from "../support/processes.ts";
 
 const MIB = 2 ** 20;
 

@@ -2,8 +2,8 @@
 
 import { assertEquals, assertInstanceOf, assertMatch, assertRejects } from "@std/assert";
 import { ActorLostError, Config } from "../../mod.ts";
-import { PLANTED_ACTOR_BUGS } from "../../testing/simulation/planted_actor_bugs.ts";
-import { simulateActors } from "../../testing/simulation/actors.ts";
+import { PLANTED_ACTOR_BUGS } from "../support/simulation/planted_actor_bugs.ts";
+import { simulateActors } from "../support/simulation/actors.ts";
 import { SimulationError, TestCluster } from "../../testing.ts";
 
 const SEEDS = 60;

@@ -1,7 +1,7 @@
 /** Adaptive clusters in virtual time: they grow under load, shrink without it, and lose nothing. */
 
 import { assert, assertEquals } from "@std/assert";
-import { AdaptiveCluster } from "../../testing/simulation/adaptive_cluster.ts";
+import { AdaptiveCluster } from "../support/simulation/adaptive_cluster.ts";
 
 const SEEDS = [1, 2];
 

@@ -10,7 +10,7 @@ import {
   wait,
 } from "../../mod.ts";
 import { TestCluster } from "../../testing.ts";
-import { simulateActors } from "../../testing/simulation/actors.ts";
+import { simulateActors } from "../support/simulation/actors.ts";
 import { Traffic } from "./traffic.ts";
 
 /** Milliseconds of a round trip of a distant client, and of a dial that nobody answers. */

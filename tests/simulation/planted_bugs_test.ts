@@ -1,8 +1,8 @@
 import { assert, assertMatch } from "@std/assert";
-import { runSimulation } from "../../testing/simulation/simulation.ts";
-import { SimulationFailure } from "../../simulation/world/world.ts";
-import { PLANTED_BREAKS } from "../../testing/simulation/planted_breaks.ts";
-import { PLANTED_BUGS, type PlantedBug } from "../../testing/simulation/planted_bugs.ts";
+import { runSimulation } from "../support/simulation/simulation.ts";
+import { SimulationFailure } from "../../testing/world/world.ts";
+import { PLANTED_BREAKS } from "../support/simulation/planted_breaks.ts";
+import { PLANTED_BUGS, type PlantedBug } from "../support/simulation/planted_bugs.ts";
 
 /** The first seed that finds a bug, and what it says. */
 async function find(

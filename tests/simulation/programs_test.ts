@@ -3,11 +3,11 @@
  */
 
 import { assertEquals, assertThrows } from "@std/assert";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { runOnCluster } from "../../testing/programs/clients.ts";
-import { runOnMachines } from "../../testing/programs/machines.ts";
-import type { Outcome } from "../../testing/programs/oracle.ts";
-import { makeProgram, type Program } from "../../testing/programs/program.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { runOnCluster } from "../support/programs/clients.ts";
+import { runOnMachines } from "../support/programs/machines.ts";
+import type { Outcome } from "../support/programs/oracle.ts";
+import { makeProgram, type Program } from "../support/programs/program.ts";
 
 /** More of them by `deno task programs`. */
 const SEEDS = 2000;

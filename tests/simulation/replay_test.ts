@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
 import { replay } from "../../tools/replay/replay.ts";
-import { Simulation } from "../../testing/simulation/simulation.ts";
+import { Simulation } from "../support/simulation/simulation.ts";
 
 Deno.test("A recording of a simulated run replays into a fresh machine that does the same", async () => {
   for (let seed = 1; seed <= 3; seed++) {

@@ -1,10 +1,10 @@
 import { assert, assertEquals, assertMatch, assertNotEquals, assertRejects } from "@std/assert";
-import type { WorkerCommand } from "../../messages/scheduler_worker.ts";
-import { parseProfile } from "../../testing/simulation/profile.ts";
-import { SERIES } from "../../testing/simulation/seeds.ts";
-import { Parts } from "../../testing/simulation/setting.ts";
-import { runSimulation, Simulation } from "../../testing/simulation/simulation.ts";
-import { SimulationFailure } from "../../simulation/world/world.ts";
+import type { WorkerCommand } from "../../protocol/messages/streams/scheduler_worker.ts";
+import { parseProfile } from "../support/simulation/profile.ts";
+import { SERIES } from "../support/simulation/seeds.ts";
+import { Parts } from "../support/simulation/setting.ts";
+import { runSimulation, Simulation } from "../support/simulation/simulation.ts";
+import { SimulationFailure } from "../../testing/world/world.ts";
 
 class LostOrders extends Parts {
   override toWorker(message: WorkerCommand): readonly WorkerCommand[] {

@@ -1,8 +1,8 @@
 /** Counts what travels in test clusters, and sets how long it takes. */
 
 import { sum } from "../../internal/sum.ts";
-import { Conditions } from "../../simulation/conditions.ts";
-import type { Role } from "../../simulation/world/role.ts";
+import { Conditions } from "../../testing/conditions.ts";
+import type { Role } from "../../testing/world/role.ts";
 
 type Kind = Role["kind"];
 

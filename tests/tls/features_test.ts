@@ -5,9 +5,9 @@
  */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { ConnectionPool } from "../../rpc/pool.ts";
-import { linkOptions } from "../../comm/secure.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { ConnectionPool } from "../../comm/rpc/pool.ts";
+import { linkOptions } from "../../comm/core/secure.ts";
 import {
   asCompleted,
   CancelledError,
@@ -23,9 +23,9 @@ import {
   wait,
   Worker,
 } from "../../mod.ts";
-import { startCluster, type TestCluster, type TestClusterOptions } from "../../testing/clusters/cluster.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
-import { RuledPki } from "../../testing/pki/rules.ts";
+import { startCluster, type TestCluster, type TestClusterOptions } from "../support/clusters/cluster.ts";
+import { TestCa } from "../support/pki/pki.ts";
+import { RuledPki } from "../support/pki/rules.ts";
 
 const UNITS: Readonly<Record<TlsRole, string>> = {
   scheduler: "schedulers",

@@ -8,10 +8,10 @@ import { loadTlsContext } from "../../security/live/context.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import type { Security } from "../../security/security.ts";
 import { certificateName, parseCertificate } from "../../security/x509/certificate.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { madeBy } from "../../testing/pki/made_certificates.ts";
-import { dialAs, TestListener } from "../../testing/tls_pair.ts";
-import { openssl } from "../../testing/matrix/openssl.ts";
+import { LogWatch } from "../support/logs.ts";
+import { madeBy } from "../support/pki/made_certificates.ts";
+import { dialAs, TestListener } from "../support/tls_pair.ts";
+import { openssl } from "../support/matrix/openssl.ts";
 
 const V3 = "basicConstraints=critical,CA:TRUE\n";
 const LEAF = "basicConstraints=CA:FALSE\n";

@@ -2,9 +2,9 @@
 
 import { assert, assertEquals } from "@std/assert";
 import { Security } from "../../mod.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { StreamPair } from "../../testing/tls_pair.ts";
-import type { ByteStream } from "../../transport/byte_stream.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { StreamPair } from "../support/tls_pair.ts";
+import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 
 /** Sizes in bytes, on both sides of a TLS record (16 KiB), a read buffer (64 KiB) and a write (96 KiB). */
 const SIZES = [1, 16_383, 16_385, 65_535, 65_537, 98_305, 800_000, 3_000_001, 20_000_003];

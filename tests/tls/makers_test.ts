@@ -17,10 +17,10 @@ import {
 import { TlsRefusedError } from "../../security/verdict.ts";
 import { certificatesOf, readPems } from "../../security/material/pem.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { madeBy, madePairs } from "../../testing/pki/made_certificates.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
-import { dialAs, readAll, TestListener } from "../../testing/tls_pair.ts";
+import { LogWatch } from "../support/logs.ts";
+import { madeBy, madePairs } from "../support/pki/made_certificates.ts";
+import { TestCa } from "../support/pki/pki.ts";
+import { dialAs, readAll, TestListener } from "../support/tls_pair.ts";
 
 const ALL = madePairs();
 

@@ -4,11 +4,11 @@ import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes 
 import { Socket } from "node:net";
 import { Client, CommAuthError, Scheduler, type Security, type TlsRole, Worker } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/context.ts";
-import { nodeTls } from "../../transport/tls/node_tls.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
-import { Certificates } from "../../testing/clusters/process_cluster.ts";
-import { startRole, TestProcess } from "../../testing/processes.ts";
-import { dialAs, TestListener } from "../../testing/tls_pair.ts";
+import { nodeTls } from "../../comm/transport/tls/node_tls.ts";
+import { TestCa } from "../support/pki/pki.ts";
+import { Certificates } from "../support/clusters/process_cluster.ts";
+import { startRole, TestProcess } from "../support/processes.ts";
+import { dialAs, TestListener } from "../support/tls_pair.ts";
 
 const LOCAL = { host: "127.0.0.1", port: 0 };
 const FIELDS = {

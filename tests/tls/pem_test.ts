@@ -5,15 +5,15 @@
  */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { Config } from "../../config/config.ts";
-import { linkOptions } from "../../comm/secure.ts";
+import { Config } from "../../runtime/config/config.ts";
+import { linkOptions } from "../../comm/core/secure.ts";
 import { loadTlsContext, TlsContext } from "../../security/live/context.ts";
 import { SecurityError } from "../../security/material/errors.ts";
 import type { Security } from "../../security/security.ts";
 import { TlsRefusedError } from "../../security/verdict.ts";
-import { openssl } from "../../testing/matrix/openssl.ts";
-import { dialAs, TestListener } from "../../testing/tls_pair.ts";
-import { loadVectors } from "../../testing/vectors.ts";
+import { openssl } from "../support/matrix/openssl.ts";
+import { dialAs, TestListener } from "../support/tls_pair.ts";
+import { loadVectors } from "../support/vectors.ts";
 
 type Kind = "ca" | "cert" | "key" | "crl";
 

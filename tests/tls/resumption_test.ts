@@ -4,13 +4,13 @@
  */
 
 import { assertEquals, assertMatch } from "@std/assert";
-import type { ByteStream } from "../../transport/byte_stream.ts";
+import type { ByteStream } from "../../comm/transport/byte_stream.ts";
 import { loadTlsContext } from "../../security/live/context.ts";
-import { nodeTls } from "../../transport/tls/node_tls.ts";
+import { nodeTls } from "../../comm/transport/tls/node_tls.ts";
 import { fingerprint256, parseCertificate } from "../../security/x509/certificate.ts";
-import { runToEnd } from "../../testing/processes.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
-import { Arrivals } from "../../testing/tls_pair.ts";
+import { runToEnd } from "../support/processes.ts";
+import { TestCa } from "../support/pki/pki.ts";
+import { Arrivals } from "../support/tls_pair.ts";
 
 for (const version of ["tls1_2", "tls1_3"] as const) {
   Deno.test(`A resumed session of ${version} counts for no more than the certificate that it began with`, async () => {

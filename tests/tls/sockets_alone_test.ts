@@ -2,25 +2,25 @@
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
 import { connect, type TLSSocket } from "node:tls";
-import type { Comm } from "../../comm/comm.ts";
-import { CommClosed } from "../../comm/errors.ts";
-import { handshakeInfo } from "../../comm/handshake.ts";
-import { listen } from "../../comm/listen.ts";
-import { collectAtOnce } from "../../internal/garbage.ts";
-import { lookAtSockets } from "../../internal/turns.ts";
-import { encodeFrames } from "../../protocol/frames.ts";
-import { encodeMessage } from "../../protocol/message.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import { handshakeInfo } from "../../comm/core/handshake.ts";
+import { listen } from "../../comm/core/listen.ts";
+import { collectAtOnce } from "../../internal/v8/garbage.ts";
+import { lookAtSockets } from "../../internal/async/turns.ts";
+import { encodeFrames } from "../../protocol/framing/frames.ts";
+import { encodeMessage } from "../../protocol/framing/message.ts";
 import { Client, CommAuthError } from "../../mod.ts";
 import { loadTlsContext } from "../../security/live/context.ts";
 import type { Security } from "../../security/security.ts";
-import { startCluster } from "../../testing/clusters/cluster.ts";
-import { LogWatch } from "../../testing/logs.ts";
-import { TestCa } from "../../testing/pki/pki.ts";
-import { TestProcess } from "../../testing/processes.ts";
-import { CAN_COUNT, SocketCount } from "../../testing/sockets.ts";
-import { VERSIONS } from "../../testing/pki/strangers.ts";
-import { dialAs, TestListener } from "../../testing/tls_pair.ts";
-import { tlsTransport } from "../../transport/tls/transport.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { LogWatch } from "../support/logs.ts";
+import { TestCa } from "../support/pki/pki.ts";
+import { TestProcess } from "../support/processes.ts";
+import { CAN_COUNT, SocketCount } from "../support/sockets.ts";
+import { VERSIONS } from "../support/pki/strangers.ts";
+import { dialAs, TestListener } from "../support/tls_pair.ts";
+import { tlsTransport } from "../../comm/transport/tls/transport.ts";
 
 const MB = 2 ** 20;
 
@@ -42,10 +42,10 @@ Deno.test({
   ignore: !CAN_COUNT,
   fn: async () => {
     const hello = await clientHello(await (await TestCa.make()).security());
-    const program = new URL("../../testing/fixtures/half_open_program.ts", import.meta.url).href;
+    const program = new URL("../support/fixtures/half_open_program.ts", import.meta.url).href;
     await using process = new TestProcess({
       command: [Deno.execPath(), "run", "-A", "--v8-flags=--expose-gc", program],
-      name: "../../testing/fixtures/half_open_program.ts",
+      name: "../support/fixtures/half_open_program.ts",
     });
     const [, port] = await process.line(/listening on (\d+)/, { stream: "stdout" });
     const measured: number[] = [];

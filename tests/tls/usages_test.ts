@@ -16,8 +16,8 @@ import {
   keyUsage,
   OddCa,
   SERVER_AUTH,
-} from "../../testing/pki/odd_certificates.ts";
-import { runToEnd } from "../../testing/processes.ts";
+} from "../support/pki/odd_certificates.ts";
+import { runToEnd } from "../support/processes.ts";
 
 /** Extensions, and whether OpenSSL takes them where this package may not: the reason. */
 type Usage = readonly [extensions: readonly Uint8Array[] | null, stricter?: string];

@@ -5,11 +5,11 @@
  */
 
 import { VERSION } from "../../internal/versions.ts";
-import { encodeError } from "../../protocol/remote_error.ts";
-import { DIGEST_EVERY, digestOf } from "../../scheduler/recorder.ts";
-import { decodeEntry } from "../../scheduler/state/journal.ts";
-import type { SchedulerStateOptions } from "../../scheduler/state/machine.ts";
-import { standardState } from "../../scheduler/standard_state.ts";
+import { encodeError } from "../../protocol/values/remote_error.ts";
+import { DIGEST_EVERY, digestOf } from "../../scheduler/driver/recorder.ts";
+import { decodeEntry } from "../../scheduler/state/views/journal.ts";
+import type { SchedulerStateOptions } from "../../scheduler/state/model/machine.ts";
+import { standardState } from "../../scheduler/driver/standard_state.ts";
 import type { SchedulerState } from "../../scheduler/state/scheduler_state.ts";
 
 /** Counts of a replay. */

@@ -1,29 +1,33 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import fc from "fast-check";
-import { setLogLevel } from "../../config/logging.ts";
-import { captureLog } from "../../testing/logs.ts";
-import { dumpMachine } from "../../testing/machine_dump.ts";
-import { runToEnd } from "../../testing/processes.ts";
+import { setLogLevel } from "../../runtime/config/logging.ts";
+import { captureLog } from "../../tests/support/logs.ts";
+import { dumpMachine } from "../../tests/support/machine_dump.ts";
+import { runToEnd } from "../../tests/support/processes.ts";
 import { Random } from "../../internal/random.ts";
-import { SchedulerDriver, SHIPPED_OPTIONS } from "../../testing/scheduler_driver.ts";
-import { A } from "../../testing/scheduler_fixture.ts";
-import { Parts } from "../../testing/simulation/setting.ts";
-import { runSimulation } from "../../testing/simulation/simulation.ts";
-import { type GraphRowSpec, SimulatedCluster, updateGraph } from "../../testing/scheduler_simulation.ts";
+import { SchedulerDriver, SHIPPED_OPTIONS } from "../../tests/support/scheduler_driver.ts";
+import { A } from "../../tests/support/scheduler_fixture.ts";
+import { Parts } from "../../tests/support/simulation/setting.ts";
+import { runSimulation } from "../../tests/support/simulation/simulation.ts";
+import {
+  type GraphRowSpec,
+  SimulatedCluster,
+  updateGraph,
+} from "../../tests/support/scheduler_simulation.ts";
 import { Client, Scheduler, Worker } from "../../mod.ts";
-import type { Key } from "../../messages/common.ts";
-import type { WorkerMetrics } from "../../messages/facts.ts";
-import { EnumMember, Float, Pickled, Serialized } from "../../protocol/serialized.ts";
-import { DIGEST_EVERY, JournalFile, Recorder } from "../../scheduler/recorder.ts";
-import type { SchedulerSnapshot } from "../../scheduler/state/snapshot.ts";
-import { standardArguments, standardState } from "../../scheduler/standard_state.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import type { WorkerMetrics } from "../../protocol/messages/types/facts.ts";
+import { EnumMember, Float, Pickled, Serialized } from "../../protocol/msgpack/serialized.ts";
+import { DIGEST_EVERY, JournalFile, Recorder } from "../../scheduler/driver/recorder.ts";
+import type { SchedulerSnapshot } from "../../scheduler/state/views/snapshot.ts";
+import { standardArguments, standardState } from "../../scheduler/driver/standard_state.ts";
 import { replay, ReplayError } from "./replay.ts";
-import type { Effects } from "../../scheduler/state/effects.ts";
-import type { Extension } from "../../scheduler/state/extension.ts";
-import { decodeEntry, encodeEntry } from "../../scheduler/state/journal.ts";
-import type { SchedulerStateOptions } from "../../scheduler/state/machine.ts";
+import type { Effects } from "../../scheduler/state/model/effects.ts";
+import type { Extension } from "../../scheduler/state/model/extension.ts";
+import { decodeEntry, encodeEntry } from "../../scheduler/state/views/journal.ts";
+import type { SchedulerStateOptions } from "../../scheduler/state/model/machine.ts";
 import { machineOf, SchedulerState } from "../../scheduler/state/scheduler_state.ts";
-import type { SchedulerStimulus } from "../../scheduler/state/stimulus.ts";
+import type { SchedulerStimulus } from "../../scheduler/state/model/stimulus.ts";
 
 /** What goes through the door of a machine, and dumps of the machine after every hundredth stimulus. */
 class Recording {

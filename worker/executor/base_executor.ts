@@ -5,9 +5,9 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
-import { KeyTable } from "../../internal/key_table.ts";
-import type { FunctionHash, Key } from "../../messages/common.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { KeyTable } from "../../internal/collections/key_table.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
 import type { ExecutionOutcome, ExecutionRequest, ExecutorOptions } from "./executor.ts";
 import { failureOf } from "./reports.ts";
 

@@ -5,7 +5,7 @@
  */
 
 import { DistributedError } from "../../internal/errors.ts";
-import type { Address, Key } from "../../messages/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
 
 /** Facts about a running task; see {@linkcode currentTask}. */
 export interface CurrentTask {

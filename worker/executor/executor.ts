@@ -6,12 +6,12 @@
  * @module
  */
 
-import type { ActorReplies, RelayedCalls } from "../../messages/actors.ts";
-import type { Address, FunctionHash, Key } from "../../messages/common.ts";
-import type { Profile, Profiled } from "../../messages/profile.ts";
-import type { Permissions } from "../../messages/permissions.ts";
-import type { CarriedInputs, Reference, TaskArguments } from "../../messages/run_spec.ts";
-import type { Serialized } from "../../protocol/serialized.ts";
+import type { ActorReplies, RelayedCalls } from "../../protocol/messages/requests/actors.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { Profile, Profiled } from "../../protocol/messages/types/profile.ts";
+import type { Permissions } from "../../protocol/messages/types/permissions.ts";
+import type { CarriedInputs, Reference, TaskArguments } from "../../protocol/messages/types/run_spec.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { ServeLinks } from "./links.ts";
 
 /** Calls of one actor by tasks. */
@@ -101,7 +101,7 @@ export interface ExecutionFailure {
   readonly key: Key;
   /** Echo of {@linkcode ExecutionRequest.runId}. */
   readonly runId: number;
-  /** The error as `protocol/remote_error.ts` encodes it. */
+  /** The error as `protocol/values/remote_error.ts` encodes it. */
   readonly error: Serialized;
   /** Short text: class and message. */
   readonly exceptionText: string;

@@ -7,7 +7,7 @@
 
 import type { SocketPlace } from "../../internal/node_conn.ts";
 import type { ExpectedPeer } from "../../internal/task_place.ts";
-import type { Permissions } from "../../messages/permissions.ts";
+import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 
 /** A message about one link, in either direction. */
 export type LinkMessage =

@@ -4,11 +4,11 @@
  * @module
  */
 
-import { getLogger, TASK_LOG } from "../../config/logging.ts";
-import { timeOrigin } from "../../internal/clock.ts";
-import { withoutFrames } from "../../internal/own_frames.ts";
-import { encodeError, exceptionText, tracebackText } from "../../protocol/remote_error.ts";
-import { belowSpan } from "../../telemetry/tracing.ts";
+import { getLogger, TASK_LOG } from "../../runtime/config/logging.ts";
+import { timeOrigin } from "../../internal/async/clock.ts";
+import { withoutFrames } from "../../internal/v8/own_frames.ts";
+import { encodeError, exceptionText, tracebackText } from "../../protocol/values/remote_error.ts";
+import { belowSpan } from "../../runtime/telemetry/tracing.ts";
 import type { ExecutionFailure, ExecutionRequest, ExecutorOptions, LineLevel } from "./executor.ts";
 
 const taskLogger = getLogger(TASK_LOG);

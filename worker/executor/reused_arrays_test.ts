@@ -1,7 +1,7 @@
 /** Which arrays of tasks get used memory, in threads and in processes. */
 
 import { assert, assertEquals } from "@std/assert";
-import { Harness } from "../../testing/executor_harness.ts";
+import { Harness } from "../../tests/support/executor_harness.ts";
 
 /** Its first number tells how often its buffer was used. To name `buffer` would rule that out. */
 function counted(name: "buffer"): Float64Array {

@@ -4,7 +4,7 @@
  * @module
  */
 
-import type { Key } from "../../messages/common.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
 
 /** Returns the error of a task that took longer than it may. Clients know it by its name. */
 export function timeoutError(key: Key, milliseconds: number): Error {

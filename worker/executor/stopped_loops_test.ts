@@ -2,10 +2,10 @@
 
 import { assertEquals } from "@std/assert";
 import type { TaskPlace } from "../../internal/task_place.ts";
-import type { Key } from "../../messages/common.ts";
-import { EndlessTasks } from "../../testing/endless_tasks.ts";
-import { Harness, success, waitForFile } from "../../testing/executor_harness.ts";
-import { LogWatch } from "../../testing/logs.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { EndlessTasks } from "../../tests/support/endless_tasks.ts";
+import { Harness, success, waitForFile } from "../../tests/support/executor_harness.ts";
+import { LogWatch } from "../../tests/support/logs.ts";
 import type { Executor } from "./executor.ts";
 
 const endless = (path: string) => {

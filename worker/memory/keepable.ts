@@ -7,12 +7,12 @@
  * @module
  */
 
-import { sharedCopy } from "../../internal/shared_memory.ts";
-import { Slab } from "../../internal/slab.ts";
-import { isRecord } from "../../messages/common.ts";
-import { BIG_FRAME_BYTES } from "../../protocol/frames.ts";
-import { rejoined } from "../../protocol/payload.ts";
-import { Serialized } from "../../protocol/serialized.ts";
+import { sharedCopy } from "../../internal/v8/shared_memory.ts";
+import { Slab } from "../../internal/v8/slab.ts";
+import { isRecord } from "../../protocol/messages/types/common.ts";
+import { BIG_FRAME_BYTES } from "../../protocol/framing/frames.ts";
+import { rejoined } from "../../protocol/framing/payload.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
 
 /** Bytes of others that a result may keep in memory. */
 const BLOCK_BYTES = 1024;

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import { sharedMemory } from "../../internal/shared_memory.ts";
-import { splitPayload } from "../../protocol/payload.ts";
-import { Serialized } from "../../protocol/serialized.ts";
+import { sharedMemory } from "../../internal/v8/shared_memory.ts";
+import { splitPayload } from "../../protocol/framing/payload.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { keepable } from "./keepable.ts";
 
 const SIZE = 2 ** 18;

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
-import type { Clock } from "../../internal/clock.ts";
-import { onCollected } from "../../internal/garbage.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { onCollected } from "../../internal/v8/garbage.ts";
 import { addToProcessLimit, processMemoryLimit } from "../../internal/process_limit.ts";
 import { bytesText } from "../../internal/units.ts";
 import { type MemoryThresholds, reliefFor } from "./memory_pressure.ts";

@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { systemClock } from "../../internal/clock.ts";
-import { guardWith } from "../../testing/memory_guard.ts";
+import { systemClock } from "../../internal/async/clock.ts";
+import { guardWith } from "../../tests/support/memory_guard.ts";
 
 Deno.test("MemoryGuard resumes when results are gone, although nothing else makes JavaScript return memory", async () => {
   const used = () => Deno.memoryUsage().rss;

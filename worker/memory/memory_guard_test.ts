@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import { type Clock, systemClock } from "../../internal/clock.ts";
-import { collectGarbage, onCollected } from "../../internal/garbage.ts";
-import { guardWith, THRESHOLDS } from "../../testing/memory_guard.ts";
+import { type Clock, systemClock } from "../../internal/async/clock.ts";
+import { collectGarbage, onCollected } from "../../internal/v8/garbage.ts";
+import { guardWith, THRESHOLDS } from "../../tests/support/memory_guard.ts";
 import type { MemoryGuardParts } from "./memory_guard.ts";
 
 /** A clock that goes on when it is told to. */

@@ -5,10 +5,10 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { noteDropped } from "../../internal/shared_memory.ts";
-import { KeyTable } from "../../internal/key_table.ts";
-import type { Key } from "../../messages/common.ts";
-import type { Serialized } from "../../protocol/serialized.ts";
+import { noteDropped } from "../../internal/v8/shared_memory.ts";
+import { KeyTable } from "../../internal/collections/key_table.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { Recycler } from "./recycler.ts";
 import type { Held, Store, StoredBytes } from "./store.ts";
 

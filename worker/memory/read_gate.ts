@@ -6,7 +6,7 @@
  * @module
  */
 
-import { Fifo } from "../../internal/fifo.ts";
+import { Fifo } from "../../internal/collections/fifo.ts";
 
 /** Looks without room after which reads go on anyway: what waits for them may be holding the memory. */
 const PATIENCE = 20;

@@ -5,8 +5,8 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
-import type { Clock } from "../../internal/clock.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { mayPass } from "../../internal/runtime.ts";
 

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { HastyClock } from "../../testing/manual_clock.ts";
+import { HastyClock } from "../../tests/support/manual_clock.ts";
 import { ReadRetries } from "./read_retries.ts";
 
 const PASSING = new Error("Too many open files (os error 24)");

@@ -9,13 +9,13 @@
  * @module
  */
 
-import { newSize } from "../../internal/buffer_sizes.ts";
-import type { Clock } from "../../internal/clock.ts";
-import { KeyTable } from "../../internal/key_table.ts";
-import { noteDropped, RECYCLED_BYTES_MIN, sharedMemory } from "../../internal/shared_memory.ts";
+import { newSize } from "../../internal/v8/buffer_sizes.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { KeyTable } from "../../internal/collections/key_table.ts";
+import { noteDropped, RECYCLED_BYTES_MIN, sharedMemory } from "../../internal/v8/shared_memory.ts";
 import { sum } from "../../internal/sum.ts";
-import type { FunctionHash, Key } from "../../messages/common.ts";
-import type { Serialized } from "../../protocol/serialized.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { SpareBuffers } from "./spare_buffers.ts";
 
 /** Maximum number of functions of which sizes of results are remembered. */

@@ -1,10 +1,10 @@
 import { assert, assertEquals } from "@std/assert";
-import { Scope } from "../../internal/scope.ts";
-import { sharedMemory } from "../../internal/shared_memory.ts";
-import type { FunctionHash, Key } from "../../messages/common.ts";
-import { bytesPayload } from "../../protocol/values.ts";
-import { ManualClock } from "../../testing/manual_clock.ts";
-import { Operands } from "../operands.ts";
+import { Scope } from "../../internal/async/scope.ts";
+import { sharedMemory } from "../../internal/v8/shared_memory.ts";
+import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import { bytesPayload } from "../../protocol/values/values.ts";
+import { ManualClock } from "../../tests/support/manual_clock.ts";
+import { Operands } from "../driver/operands.ts";
 import type { Execute } from "../state/instruction.ts";
 import { MemoryStore } from "./memory_store.ts";
 import { Recycler } from "./recycler.ts";

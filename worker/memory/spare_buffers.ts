@@ -4,9 +4,9 @@
  * @module
  */
 
-import { bestFit, nearMiss } from "../../internal/buffer_sizes.ts";
-import type { Clock } from "../../internal/clock.ts";
-import { noteDropped } from "../../internal/shared_memory.ts";
+import { bestFit, nearMiss } from "../../internal/v8/buffer_sizes.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { noteDropped } from "../../internal/v8/shared_memory.ts";
 import { sum } from "../../internal/sum.ts";
 
 /** Milliseconds for which a buffer is kept at least. It is dropped before twice that. */

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { COMPRESS_MIN_BYTES, type Compression, maybeCompress } from "../../protocol/compression.ts";
-import { lz4CompressToScratch, lz4Sequences } from "../../protocol/lz4.ts";
+import { COMPRESS_MIN_BYTES, type Compression, maybeCompress } from "../../protocol/framing/compression.ts";
+import { lz4CompressToScratch, lz4Sequences } from "../../protocol/framing/lz4.ts";
 
 /** `"lz4"` is for all that shrinks enough, as in Dask. `"auto"` leaves out what takes long. */
 export type SpillCompression = Compression | "auto";

@@ -4,17 +4,17 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
 import { assert } from "../../internal/assert.ts";
-import type { Clock } from "../../internal/clock.ts";
+import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
-import type { Scope } from "../../internal/scope.ts";
-import { KeyTable } from "../../internal/key_table.ts";
-import { TextMap } from "../../internal/text_map.ts";
+import type { Scope } from "../../internal/async/scope.ts";
+import { KeyTable } from "../../internal/collections/key_table.ts";
+import { TextMap } from "../../internal/collections/text_map.ts";
 import { bytesText } from "../../internal/units.ts";
-import { noteDropped } from "../../internal/shared_memory.ts";
-import type { Key } from "../../messages/common.ts";
-import type { Serialized } from "../../protocol/serialized.ts";
+import { noteDropped } from "../../internal/v8/shared_memory.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { HeldInMemory } from "./memory_store.ts";
 import type { ReadGate } from "./read_gate.ts";
 import { ReadRetries } from "./read_retries.ts";

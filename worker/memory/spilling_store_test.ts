@@ -1,11 +1,11 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import { type Clock, systemClock } from "../../internal/clock.ts";
-import { Scope } from "../../internal/scope.ts";
-import type { Key } from "../../messages/common.ts";
-import { Serialized } from "../../protocol/serialized.ts";
-import { HastyClock, ManualClock } from "../../testing/manual_clock.ts";
+import { type Clock, systemClock } from "../../internal/async/clock.ts";
+import { Scope } from "../../internal/async/scope.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { HastyClock, ManualClock } from "../../tests/support/manual_clock.ts";
 import { SpillFolder } from "./spill_folder.ts";
 import { SpillingStore } from "./spilling_store.ts";
 import { removeLeftOvers } from "./work_space.ts";

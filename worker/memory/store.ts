@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Key } from "../../messages/common.ts";
-import type { Serialized } from "../../protocol/serialized.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 import type { Recycler } from "./recycler.ts";
 
 /** Bytes of results by the tier that they are in. */

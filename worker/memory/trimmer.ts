@@ -7,9 +7,9 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
-import type { Clock } from "../../internal/clock.ts";
-import { moduleUrl } from "../../internal/import_module.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { moduleUrl } from "../../internal/modules/import_module.ts";
 import { runtime, type Thread } from "../../internal/runtime.ts";
 
 const logger = getLogger("distributed.worker.memory");

@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
-import { programCommand, runToEnd } from "../../testing/processes.ts";
+import { programCommand, runToEnd } from "../../tests/support/processes.ts";
 
 const urlOf = (path: string) => JSON.stringify(new URL(path, import.meta.url).href);
 
 /** Frees 120 MB that lie before a small array in the allocator's heap, and waits for half of them to go. */
 const PROGRAM = `
-  import { systemClock } from ${urlOf("../../internal/clock.ts")};
+  import { systemClock } from ${urlOf("../../internal/async/clock.ts")};
   import { Trimmer } from ${urlOf("trimmer.ts")};
 
   const used = () => Deno.memoryUsage().rss;

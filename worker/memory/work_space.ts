@@ -6,7 +6,7 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf } from "../../internal/errors.ts";
 import { runtime } from "../../internal/runtime.ts";
 

@@ -4,13 +4,13 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
-import type { Clock } from "../../internal/clock.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Clock } from "../../internal/async/clock.ts";
 import { messageOf } from "../../internal/errors.ts";
-import { Scope } from "../../internal/scope.ts";
-import { droppedBytes, freeAtEnd, makeRoom } from "../../internal/shared_memory.ts";
+import { Scope } from "../../internal/async/scope.ts";
+import { droppedBytes, freeAtEnd, makeRoom } from "../../internal/v8/shared_memory.ts";
 import { bytesText } from "../../internal/units.ts";
-import type { Key } from "../../messages/common.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
 import { MemoryGuard, type MemoryGuardParts } from "./memory_guard.ts";
 import { machineMemory, parseMemoryLimit } from "./memory_limit.ts";
 import { type MemoryThresholds, TRANSFER_SHARE } from "./memory_pressure.ts";

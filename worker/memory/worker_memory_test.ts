@@ -1,7 +1,7 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { type Clock, systemClock } from "../../internal/clock.ts";
-import type { Key } from "../../messages/common.ts";
-import { Serialized } from "../../protocol/serialized.ts";
+import { type Clock, systemClock } from "../../internal/async/clock.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { type MemorySettings, WorkerMemory } from "./worker_memory.ts";
 
 const SETTINGS: MemorySettings = {

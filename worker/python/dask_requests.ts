@@ -4,17 +4,17 @@
  * @module
  */
 
-import { CommAuthError, CommClosed } from "../../comm/errors.ts";
-import type { Platform } from "../../comm/platform.ts";
-import { getLogger } from "../../config/logging.ts";
+import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
 import { messageOf, TimeoutError } from "../../internal/errors.ts";
-import type { Address, Key } from "../../messages/common.ts";
-import type { DASK_REQUESTS } from "../../messages/dask_requests.ts";
-import { WORKER_OPERATIONS } from "../../messages/worker_operations.ts";
-import type { Serialized } from "../../protocol/serialized.ts";
-import { gatherFromWorkers, type Results, untilFree } from "../../rpc/gather_from_workers.ts";
-import type { Handlers } from "../../rpc/handlers.ts";
-import type { ConnectionPool } from "../../rpc/pool.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { DASK_REQUESTS } from "../../protocol/messages/requests/dask_requests.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { gatherFromWorkers, type Results, untilFree } from "../../comm/rpc/gather_from_workers.ts";
+import type { Handlers } from "../../comm/rpc/handlers.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 
 const logger = getLogger("distributed.worker");
 

@@ -1,9 +1,9 @@
 import { assertEquals, assertRejects } from "@std/assert";
-import { CommClosed } from "../../comm/errors.ts";
-import { systemPlatform } from "../../comm/platform.ts";
-import type { Address, Key } from "../../messages/common.ts";
-import { serializeValue } from "../../protocol/values.ts";
-import type { ConnectionPool } from "../../rpc/pool.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import { systemPlatform } from "../../comm/core/platform.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import { serializeValue } from "../../protocol/values/values.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { daskRequests } from "./dask_requests.ts";
 
 const HERE = "tcp://here:1" as Address;

@@ -5,19 +5,19 @@
  * @module
  */
 
-import { getLogger } from "../../config/logging.ts";
-import { type Address, isRecord, type RawMessage } from "../../messages/common.ts";
-import { REGISTER_DASK_PLUGIN } from "../../messages/dask_requests.ts";
-import type { Versions } from "../../messages/facts.ts";
-import type { RegisterWorker } from "../../messages/membership.ts";
-import type { FieldsOf } from "../../messages/operations.ts";
-import { SCHEDULER_OPERATIONS } from "../../messages/scheduler_operations.ts";
-import { RESTART, WORKER_COMMANDS } from "../../messages/scheduler_worker.ts";
-import type { WorkerStreamMessage } from "../../messages/worker_scheduler.ts";
-import { PyObject } from "../../protocol/pickle.ts";
-import { EVAL } from "../../protocol/python_source.ts";
-import { encodePickle } from "../../protocol/pickle_encode.ts";
-import type { ConnectionPool } from "../../rpc/pool.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { type Address, isRecord, type RawMessage } from "../../protocol/messages/types/common.ts";
+import { REGISTER_DASK_PLUGIN } from "../../protocol/messages/requests/dask_requests.ts";
+import type { Versions } from "../../protocol/messages/types/facts.ts";
+import type { RegisterWorker } from "../../protocol/messages/requests/membership.ts";
+import type { FieldsOf } from "../../protocol/messages/types/operations.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { RESTART, WORKER_COMMANDS } from "../../protocol/messages/streams/scheduler_worker.ts";
+import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_scheduler.ts";
+import { PyObject } from "../../protocol/pickle/pickle.ts";
+import { EVAL } from "../../protocol/pickle/python_source.ts";
+import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
 import { PLUGIN } from "./plugin_source.ts";
 
 const logger = getLogger("distributed.worker");

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { Address, Key, RawMessage } from "../../messages/common.ts";
-import { RESTART } from "../../messages/scheduler_worker.ts";
-import type { WorkerStreamMessage } from "../../messages/worker_scheduler.ts";
+import type { Address, Key, RawMessage } from "../../protocol/messages/types/common.ts";
+import { RESTART } from "../../protocol/messages/streams/scheduler_worker.ts";
+import type { WorkerStreamMessage } from "../../protocol/messages/streams/worker_scheduler.ts";
 import { DaskCommands, messageForDask } from "./dask_scheduler.ts";
 
 const cause = { stimulus_id: "s" } as const;

@@ -5,11 +5,11 @@
  */
 
 import { createHash } from "node:crypto";
-import type { FunctionHash } from "../../messages/common.ts";
-import { unpackTask } from "../../messages/packed_task.ts";
-import type { NativeSpec, OpaqueSpec } from "../../messages/run_spec.ts";
-import { decodePickle } from "../../protocol/pickle.ts";
-import { plainFromPython } from "../../protocol/python_values.ts";
+import type { FunctionHash } from "../../protocol/messages/types/common.ts";
+import { unpackTask } from "../../protocol/messages/types/packed_task.ts";
+import type { NativeSpec, OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
+import { decodePickle } from "../../protocol/pickle/pickle.ts";
+import { plainFromPython } from "../../protocol/values/python_values.ts";
 import type { Executor } from "../executor/executor.ts";
 
 /** Number of functions that threads keep compiled. */

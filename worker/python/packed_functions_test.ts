@@ -1,9 +1,9 @@
 import { assertEquals, assertStrictEquals, assertThrows } from "@std/assert";
-import { bodyOfSource, packTask } from "../../messages/packed_task.ts";
-import type { OpaqueSpec } from "../../messages/run_spec.ts";
-import { PyGlobal, PyObject } from "../../protocol/pickle.ts";
-import { encodePickle } from "../../protocol/pickle_encode.ts";
-import { Pickled } from "../../protocol/serialized.ts";
+import { bodyOfSource, packTask } from "../../protocol/messages/types/packed_task.ts";
+import type { OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
+import { PyGlobal, PyObject } from "../../protocol/pickle/pickle.ts";
+import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
+import { Pickled } from "../../protocol/msgpack/serialized.ts";
 import { PackedFunctions } from "./packed_functions.ts";
 
 function pickled(value: unknown): OpaqueSpec {

@@ -6,7 +6,11 @@
  * @module
  */
 
-import { DENO_TASK, KEEPING_DENO_TASKS, LOOSE_ANNOTATION } from "../../messages/packed_task.ts";
+import {
+  DENO_TASK,
+  KEEPING_DENO_TASKS,
+  LOOSE_ANNOTATION,
+} from "../../protocol/messages/types/packed_task.ts";
 
 /**
  * Each task could be restricted to workers of its runtime. But Dask gives all restricted tasks out at once:

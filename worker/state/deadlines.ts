@@ -6,7 +6,7 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import type { Address, Key } from "../../messages/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import { cancelledRunsDeadline, endCancelledRuns } from "./cancelled_runs.ts";
 import type { WorkerMachine } from "./machine.ts";
 import { State } from "./task_state.ts";

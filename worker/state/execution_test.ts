@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../internal/assert.ts";
-import type { Key } from "../../messages/common.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
 import {
   assertInstructions,
   clock,
@@ -12,7 +12,7 @@ import {
   make,
   simple,
   succeeded,
-} from "../../testing/worker_fixture.ts";
+} from "../../tests/support/worker_fixture.ts";
 import { FeedAhead } from "./feed_ahead.ts";
 
 Deno.test("A failure says what the task took, if it had begun and ended", () => {

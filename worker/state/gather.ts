@@ -6,8 +6,8 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import { hostOf } from "../../messages/address.ts";
-import type { Address, Key } from "../../messages/common.ts";
+import { hostOf } from "../../protocol/messages/types/address.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import type { WorkerMachine } from "./machine.ts";
 import { TaskHeap } from "./task_heap.ts";
 import { State, type TaskState } from "./task_state.ts";

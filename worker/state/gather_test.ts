@@ -1,5 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../messages/common.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import {
   assertInstructions,
   clock,
@@ -13,7 +13,7 @@ import {
   PEER,
   simple,
   succeeded,
-} from "../../testing/worker_fixture.ts";
+} from "../../tests/support/worker_fixture.ts";
 import type { Instruction } from "./instruction.ts";
 import type { Stimulus } from "./stimulus.ts";
 

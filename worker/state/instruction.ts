@@ -5,9 +5,9 @@
  * @module
  */
 
-import type { Address, Key } from "../../messages/common.ts";
-import type { Permissions } from "../../messages/permissions.ts";
-import type { RunSpec } from "../../messages/run_spec.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Permissions } from "../../protocol/messages/types/permissions.ts";
+import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
 import type {
   AddKeys,
   FetchFailed,
@@ -19,7 +19,7 @@ import type {
   TaskErred,
   TaskFinished,
   WorkerThreads,
-} from "../../messages/worker_scheduler.ts";
+} from "../../protocol/messages/streams/worker_scheduler.ts";
 
 /** Run this task. The result is `execute-success`, `-failure`, `-reschedule` or `execution-withdrawn`. */
 export interface Execute {

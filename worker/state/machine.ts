@@ -6,12 +6,12 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import { Heap } from "../../internal/heap.ts";
-import { KeyTable } from "../../internal/key_table.ts";
-import type { Address, Key, Priority } from "../../messages/common.ts";
+import { Heap } from "../../internal/collections/heap.ts";
+import { KeyTable } from "../../internal/collections/key_table.ts";
+import type { Address, Key, Priority } from "../../protocol/messages/types/common.ts";
 import { seedOf } from "../../internal/random.ts";
-import { Recommendations } from "../../internal/recommendations.ts";
-import { Story } from "../../internal/story.ts";
+import { Recommendations } from "../../internal/machine/recommendations.ts";
+import { Story } from "../../internal/machine/story.ts";
 import type { CancelledRun } from "./cancelled_runs.ts";
 import type { TimedRun } from "./timed_runs.ts";
 import { FeedAhead } from "./feed_ahead.ts";

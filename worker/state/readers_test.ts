@@ -1,6 +1,6 @@
 import { assertEquals, assertThrows } from "@std/assert";
-import { InvalidTransition, TRANSITION } from "../../internal/story.ts";
-import type { Key } from "../../messages/common.ts";
+import { InvalidTransition, TRANSITION } from "../../internal/machine/story.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
 import {
   clock,
   compute,
@@ -15,7 +15,7 @@ import {
   succeeded,
   TICK,
   withdrawn,
-} from "../../testing/worker_fixture.ts";
+} from "../../tests/support/worker_fixture.ts";
 import { WorkerMachine } from "./machine.ts";
 import type { Stimulus } from "./stimulus.ts";
 import { State, TaskState } from "./task_state.ts";

@@ -6,8 +6,8 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import { Heap } from "../../internal/heap.ts";
-import { RESOURCE_ROUNDING } from "../../messages/names.ts";
+import { Heap } from "../../internal/collections/heap.ts";
+import { RESOURCE_ROUNDING } from "../../protocol/messages/types/names.ts";
 import { isBefore, TaskHeap } from "./task_heap.ts";
 import type { TaskState } from "./task_state.ts";
 

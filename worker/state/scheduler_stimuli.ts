@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import { type Address, isSize, type Key } from "../../messages/common.ts";
+import { type Address, isSize, type Key } from "../../protocol/messages/types/common.ts";
 import {
   type AcquireReplicas,
   type CancelCompute,
@@ -16,8 +16,8 @@ import {
   type RecallTasks,
   type RemoveReplicas,
   type StealRequest,
-} from "../../messages/scheduler_worker.ts";
-import { permissionsFrom } from "../../messages/permissions.ts";
+} from "../../protocol/messages/streams/scheduler_worker.ts";
+import { permissionsFrom } from "../../protocol/messages/types/permissions.ts";
 import type { WorkerMachine } from "./machine.ts";
 import { type Run, State, stateName, type TaskState } from "./task_state.ts";
 import { timeoutOf } from "./timed_runs.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import type { Heap } from "../../internal/heap.ts";
-import type { Address, Key } from "../../messages/common.ts";
+import type { Heap } from "../../internal/collections/heap.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import type { WorkerMachine } from "./machine.ts";
 import { TaskHeap } from "./task_heap.ts";
 import { NO_GENERATION, State, stateName, type TaskState } from "./task_state.ts";

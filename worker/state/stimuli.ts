@@ -5,7 +5,7 @@
  */
 
 import { unreachable } from "../../internal/assert.ts";
-import type { Key } from "../../messages/common.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
 import { tick } from "./deadlines.ts";
 import {
   changeThreads,

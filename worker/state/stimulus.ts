@@ -5,8 +5,8 @@
  * @module
  */
 
-import type { Address, Key } from "../../messages/common.ts";
-import type { GatherFault } from "../../messages/results.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { GatherFault } from "../../protocol/messages/requests/results.ts";
 import type {
   AcquireReplicas,
   CancelCompute,
@@ -17,8 +17,8 @@ import type {
   RemoveReplicas,
   RemoveWorker,
   StealRequest,
-} from "../../messages/scheduler_worker.ts";
-import type { Serialized } from "../../protocol/serialized.ts";
+} from "../../protocol/messages/streams/scheduler_worker.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
 
 /** A task returned. The shell has stored the result's frames, and drops them again if told so. */
 export interface ExecuteSuccess {
@@ -60,7 +60,7 @@ export interface ExecuteFailure {
   readonly stop: number | null;
   /** Which thread ran it. */
   readonly thread: number | null;
-  /** The error; see `protocol/remote_error.ts`. */
+  /** The error; see `protocol/values/remote_error.ts`. */
   readonly exception: Serialized;
   /** Python's traceback, or nothing. */
   readonly traceback: Serialized | null;

@@ -6,8 +6,8 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import { Heap, type HeapItem } from "../../internal/heap.ts";
-import type { Priority } from "../../messages/common.ts";
+import { Heap, type HeapItem } from "../../internal/collections/heap.ts";
+import type { Priority } from "../../protocol/messages/types/common.ts";
 import type { TaskState } from "./task_state.ts";
 
 /** An item with a priority. */

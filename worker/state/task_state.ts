@@ -6,13 +6,13 @@
  */
 
 import { assert, assertTask } from "../../internal/assert.ts";
-import type { HeapItem } from "../../internal/heap.ts";
-import { IndexedLine } from "../../internal/indexed_line.ts";
-import { type Members, NONE } from "../../internal/members.ts";
-import type { Address, Key, Priority } from "../../messages/common.ts";
-import type { Permissions } from "../../messages/permissions.ts";
-import type { RunSpec } from "../../messages/run_spec.ts";
-import type { StartStop } from "../../messages/worker_scheduler.ts";
+import type { HeapItem } from "../../internal/collections/heap.ts";
+import { IndexedLine } from "../../internal/collections/indexed_line.ts";
+import { type Members, NONE } from "../../internal/collections/members.ts";
+import type { Address, Key, Priority } from "../../protocol/messages/types/common.ts";
+import type { Permissions } from "../../protocol/messages/types/permissions.ts";
+import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
+import type { StartStop } from "../../protocol/messages/streams/worker_scheduler.ts";
 import type { ExecuteFailure, ExecuteSuccess, Secede } from "./stimulus.ts";
 
 /** States as small integers: what the transition table is indexed by. */

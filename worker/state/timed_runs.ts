@@ -9,7 +9,7 @@
 
 import { assert, assertTask } from "../../internal/assert.ts";
 import { parseTimedelta } from "../../internal/units.ts";
-import type { ComputeTask } from "../../messages/scheduler_worker.ts";
+import type { ComputeTask } from "../../protocol/messages/streams/scheduler_worker.ts";
 import { currentGrace } from "./grace.ts";
 import type { WorkerMachine } from "./machine.ts";
 import type { ExecutionAge } from "./stimulus.ts";

@@ -6,8 +6,8 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { Address, Key } from "../../messages/common.ts";
-import type { GatherFault } from "../../messages/results.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { GatherFault } from "../../protocol/messages/requests/results.ts";
 import { rest } from "./deadlines.ts";
 import type { Transfer, WorkerMachine } from "./machine.ts";
 import { removeWorker } from "./scheduler_stimuli.ts";

@@ -6,8 +6,8 @@
  */
 
 import { assertTask } from "../../internal/assert.ts";
-import type { Key } from "../../messages/common.ts";
-import type { Reschedule, TaskFinished } from "../../messages/worker_scheduler.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import type { Reschedule, TaskFinished } from "../../protocol/messages/streams/worker_scheduler.ts";
 import { beginCancelledRun } from "./cancelled_runs.ts";
 import type { WorkerMachine } from "./machine.ts";
 import { type Payload, State, type TaskState } from "./task_state.ts";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import type { Key } from "../../messages/common.ts";
+import type { Key } from "../../protocol/messages/types/common.ts";
 import { AHEAD_SECONDS, NEXT_SECONDS } from "./feed_ahead.ts";
 import { State, type TaskState, urgencyOf } from "./task_state.ts";
 

@@ -19,9 +19,9 @@
  */
 
 import { assert } from "../../internal/assert.ts";
-import type { StoryEntry } from "../../internal/story.ts";
-import type { RunSpec } from "../../messages/run_spec.ts";
-import type { Address, Key } from "../../messages/common.ts";
+import type { StoryEntry } from "../../internal/machine/story.ts";
+import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import { heldThreads, tellThreads } from "./cancelled_runs.ts";
 import { ensureComputing } from "./compute.ts";
 import { nextDeadline } from "./deadlines.ts";

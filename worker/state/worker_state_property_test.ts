@@ -1,10 +1,10 @@
 import { assert, assertEquals } from "@std/assert";
 import fc from "fast-check";
-import { TRANSITION } from "../../internal/story.ts";
-import type { Address, FunctionHash, Key } from "../../messages/common.ts";
-import type { RunSpec } from "../../messages/run_spec.ts";
-import { Serialized } from "../../protocol/serialized.ts";
-import { testProperty } from "../../testing/properties.ts";
+import { TRANSITION } from "../../internal/machine/story.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { testProperty } from "../../tests/support/properties.ts";
 import type { Stimulus } from "./stimulus.ts";
 import { State, STATE_NAMES } from "./task_state.ts";
 import { TRANSITIONS } from "./transitions.ts";

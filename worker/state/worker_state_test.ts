@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import { AssertionError } from "../../internal/assert.ts";
-import { InvalidTransition } from "../../internal/story.ts";
-import type { Address, Key } from "../../messages/common.ts";
+import { InvalidTransition } from "../../internal/machine/story.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
 import {
   assertInstructions,
   clock,
@@ -22,7 +22,7 @@ import {
   TYPE,
   wait,
   withdrawn,
-} from "../../testing/worker_fixture.ts";
+} from "../../tests/support/worker_fixture.ts";
 import type { Stimulus } from "./stimulus.ts";
 
 Deno.test("WorkerState runs a task, tells its result, and drops it when it is freed", () => {

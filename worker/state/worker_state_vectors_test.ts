@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
-import { TRANSITION } from "../../internal/story.ts";
-import type { Address, FunctionHash, Key } from "../../messages/common.ts";
-import type { RunSpec } from "../../messages/run_spec.ts";
-import { canonicalKey } from "../../protocol/keys.ts";
-import { Serialized } from "../../protocol/serialized.ts";
+import { TRANSITION } from "../../internal/machine/story.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
+import { canonicalKey } from "../../protocol/msgpack/keys.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
 import { WORKER_DIFFERENCES, WORKER_SCENARIOS } from "../../tools/parity/scenarios.ts";
 import type { Instruction } from "./instruction.ts";
 import type { Stimulus } from "./stimulus.ts";

@@ -4,8 +4,8 @@
  * @module
  */
 
-import { KeyTable } from "../../../internal/key_table.ts";
-import type { ClientId } from "../../../messages/common.ts";
+import { KeyTable } from "../../../internal/collections/key_table.ts";
+import type { ClientId } from "../../../protocol/messages/types/common.ts";
 
 /** Items by their client. Those whose client is not known are kept together. */
 export class ByClient<Item> {

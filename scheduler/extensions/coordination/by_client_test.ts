@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { ClientId } from "../../../messages/common.ts";
-import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
-import { ALICE, BOB } from "../../../testing/scheduler_fixture.ts";
+import type { ClientId } from "../../../protocol/messages/types/common.ts";
+import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
+import { ALICE, BOB } from "../../../tests/support/scheduler_fixture.ts";
 import { ByClient } from "./by_client.ts";
 
 Deno.test("ByClient keeps the items of each client apart, and from those of none", () => {

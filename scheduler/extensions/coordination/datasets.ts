@@ -4,14 +4,14 @@
  * @module
  */
 
-import { TextMap, TextSet } from "../../../internal/text_map.ts";
-import type { ClientId, Key } from "../../../messages/common.ts";
-import type { Dataset } from "../../../messages/coordination.ts";
-import { keyText } from "../../../protocol/keys.ts";
-import type { ClientState } from "../../state/client_state.ts";
-import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { RequestError } from "../../state/requests.ts";
+import { TextMap, TextSet } from "../../../internal/collections/text_map.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/common.ts";
+import type { Dataset } from "../../../protocol/messages/requests/coordination.ts";
+import { keyText } from "../../../protocol/msgpack/keys.ts";
+import type { ClientState } from "../../state/model/client_state.ts";
+import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { RequestError } from "../../state/model/requests.ts";
 import { hold, letAllGo, letGo } from "./holder.ts";
 import { goOn, kept, shown, wait } from "./waiters.ts";
 

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { TextSet } from "../../../internal/text_map.ts";
+import { TextSet } from "../../../internal/collections/text_map.ts";
 
 /** A token is remembered until so many others have come, and so many seconds have passed. */
 const TOKENS_MIN = 1000;

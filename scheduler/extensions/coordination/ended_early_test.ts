@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
-import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
-import { ALICE } from "../../../testing/scheduler_fixture.ts";
+import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
+import { ALICE } from "../../../tests/support/scheduler_fixture.ts";
 import { EndedEarly } from "./ended_early.ts";
 
 Deno.test("A queue loses no item to a request that is overtaken by the end of thousands", () => {

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { TextMap, TextSet } from "../../../internal/text_map.ts";
-import type { Key } from "../../../messages/common.ts";
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
+import { TextMap, TextSet } from "../../../internal/collections/text_map.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import { wait } from "./waiters.ts";
 
 /** The events of a scheduler. Those that are neither set nor waited for are not kept. */

@@ -5,12 +5,12 @@
  * @module
  */
 
-import type { ClientId, Key } from "../../../messages/common.ts";
-import { releaseKeys, removeClient } from "../../state/client_stimuli.ts";
-import { ClientState } from "../../state/client_state.ts";
-import { wantTask } from "../../state/graph.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { State } from "../../state/task_state.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/common.ts";
+import { releaseKeys, removeClient } from "../../state/handlers/client_stimuli.ts";
+import { ClientState } from "../../state/model/client_state.ts";
+import { wantTask } from "../../state/handlers/graph.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { State } from "../../state/model/task_state.ts";
 
 /** What can hold tasks. */
 export type HolderKind = "published" | "queue" | "variable";

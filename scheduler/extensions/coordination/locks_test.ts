@@ -1,7 +1,7 @@
 import { assert, assertEquals } from "@std/assert";
-import type { ClientId, Key } from "../../../messages/common.ts";
-import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
-import { ALICE, BOB } from "../../../testing/scheduler_fixture.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/common.ts";
+import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
+import { ALICE, BOB } from "../../../tests/support/scheduler_fixture.ts";
 import type { SemaphoreFacts } from "./semaphores.ts";
 
 Deno.test("Semaphores gives leases up to their number, then in the order of asking", () => {

@@ -4,13 +4,13 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/text_map.ts";
-import type { Key } from "../../../messages/common.ts";
-import { EnumMember } from "../../../protocol/serialized.ts";
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { RequestError } from "../../state/requests.ts";
-import { State, type TaskState } from "../../state/task_state.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { EnumMember } from "../../../protocol/msgpack/serialized.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { RequestError } from "../../state/model/requests.ts";
+import { State, type TaskState } from "../../state/model/task_state.ts";
 import { kept, shown } from "./waiters.ts";
 
 /** Whether the caller gave no default. Python's clients say so by a member of an enumeration. */

@@ -6,12 +6,12 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import { TextMap, TextSet } from "../../../internal/text_map.ts";
-import type { Key } from "../../../messages/common.ts";
-import type { ClientState } from "../../state/client_state.ts";
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { RequestError } from "../../state/requests.ts";
+import { TextMap, TextSet } from "../../../internal/collections/text_map.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { ClientState } from "../../state/model/client_state.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { RequestError } from "../../state/model/requests.ts";
 import { ByClient } from "./by_client.ts";
 import { EndedEarly } from "./ended_early.ts";
 import { checkOwner, ownerOf, wait } from "./waiters.ts";

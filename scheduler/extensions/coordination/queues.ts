@@ -5,16 +5,16 @@
  * @module
  */
 
-import { Fifo } from "../../../internal/fifo.ts";
-import { Heap, type HeapItem } from "../../../internal/heap.ts";
-import { TextMap } from "../../../internal/text_map.ts";
-import type { Key } from "../../../messages/common.ts";
-import type { SharedRecord } from "../../../messages/coordination.ts";
-import type { ClientState } from "../../state/client_state.ts";
-import { desireKeys } from "../../state/client_stimuli.ts";
-import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { LATER, RequestError } from "../../state/requests.ts";
+import { Fifo } from "../../../internal/collections/fifo.ts";
+import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { SharedRecord } from "../../../protocol/messages/requests/coordination.ts";
+import type { ClientState } from "../../state/model/client_state.ts";
+import { desireKeys } from "../../state/handlers/client_stimuli.ts";
+import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { LATER, RequestError } from "../../state/model/requests.ts";
 import { ByClient } from "./by_client.ts";
 import { EndedEarly } from "./ended_early.ts";
 import { hold, letAllGo, letGo } from "./holder.ts";

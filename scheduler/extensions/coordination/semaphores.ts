@@ -6,14 +6,14 @@
  * @module
  */
 
-import { Heap, type HeapItem } from "../../../internal/heap.ts";
-import { TextMap } from "../../../internal/text_map.ts";
-import type { Key } from "../../../messages/common.ts";
-import { keyText } from "../../../protocol/keys.ts";
-import type { ClientState } from "../../state/client_state.ts";
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { RequestError } from "../../state/requests.ts";
+import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { keyText } from "../../../protocol/msgpack/keys.ts";
+import type { ClientState } from "../../state/model/client_state.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { RequestError } from "../../state/model/requests.ts";
 import { ByClient } from "./by_client.ts";
 import { EndedEarly } from "./ended_early.ts";
 import { checkOwner, ownerOf, shown, wait } from "./waiters.ts";

@@ -5,11 +5,11 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/text_map.ts";
-import type { Key } from "../../../messages/common.ts";
-import type { SharedRecord } from "../../../messages/coordination.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { RequestError } from "../../state/requests.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { SharedRecord } from "../../../protocol/messages/requests/coordination.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { RequestError } from "../../state/model/requests.ts";
 import { goOn, kept, shown, wait } from "./waiters.ts";
 
 /** A value as it is stored. */

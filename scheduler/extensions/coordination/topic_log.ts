@@ -4,8 +4,8 @@
  * @module
  */
 
-import { KeyTable } from "../../../internal/key_table.ts";
-import type { TopicEvent } from "../../../messages/coordination.ts";
+import { KeyTable } from "../../../internal/collections/key_table.ts";
+import type { TopicEvent } from "../../../protocol/messages/requests/coordination.ts";
 
 /** Events that are kept of each topic; older ones are dropped. */
 const EVENTS_MAX = 1000;

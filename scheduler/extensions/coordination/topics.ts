@@ -4,16 +4,16 @@
  * @module
  */
 
-import { KeyTable } from "../../../internal/key_table.ts";
-import { TextMap } from "../../../internal/text_map.ts";
-import type { Address, ClientId } from "../../../messages/common.ts";
-import { SUBSCRIPTIONS_MAX, type TopicEvent } from "../../../messages/coordination.ts";
-import { CONSOLE_TOPIC } from "../../../messages/scheduler_worker.ts";
-import type { ClientState } from "../../state/client_state.ts";
-import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import type { TaskState } from "../../state/task_state.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
+import { KeyTable } from "../../../internal/collections/key_table.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type { Address, ClientId } from "../../../protocol/messages/types/common.ts";
+import { SUBSCRIPTIONS_MAX, type TopicEvent } from "../../../protocol/messages/requests/coordination.ts";
+import { CONSOLE_TOPIC } from "../../../protocol/messages/streams/scheduler_worker.ts";
+import type { ClientState } from "../../state/model/client_state.ts";
+import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { TaskState } from "../../state/model/task_state.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
 import { TopicLog } from "./topic_log.ts";
 import { kept } from "./waiters.ts";
 

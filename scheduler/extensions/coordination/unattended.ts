@@ -4,11 +4,11 @@
  * @module
  */
 
-import { FIRE_AND_FORGET } from "../../../messages/client_scheduler.ts";
-import { releaseKeys } from "../../state/client_stimuli.ts";
-import type { Extension, ExtensionHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { State, type TaskState } from "../../state/task_state.ts";
+import { FIRE_AND_FORGET } from "../../../protocol/messages/streams/client_scheduler.ts";
+import { releaseKeys } from "../../state/handlers/client_stimuli.ts";
+import type { Extension, ExtensionHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { State, type TaskState } from "../../state/model/task_state.ts";
 import { holdAs } from "./holder.ts";
 
 /** Wants such tasks until they have ended. */

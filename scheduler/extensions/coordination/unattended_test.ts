@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../../messages/common.ts";
-import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
-import { A, ALICE } from "../../../testing/scheduler_fixture.ts";
-import { taskErred, taskFinished, updateGraph } from "../../../testing/scheduler_simulation.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
+import { A, ALICE } from "../../../tests/support/scheduler_fixture.ts";
+import { taskErred, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
 /** Alice submits tasks, has them run to their end, and releases them. */
 function leave(fixture: ExtensionFixture, ...keys: string[]): void {

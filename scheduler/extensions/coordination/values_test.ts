@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
-import { Fifo } from "../../../internal/fifo.ts";
-import type { Address, ClientId } from "../../../messages/common.ts";
-import { EnumMember } from "../../../protocol/serialized.ts";
-import { A, ALICE, B, BOB } from "../../../testing/scheduler_fixture.ts";
-import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
+import { Fifo } from "../../../internal/collections/fifo.ts";
+import type { Address, ClientId } from "../../../protocol/messages/types/common.ts";
+import { EnumMember } from "../../../protocol/msgpack/serialized.ts";
+import { A, ALICE, B, BOB } from "../../../tests/support/scheduler_fixture.ts";
+import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
 
 const name = "v";
 

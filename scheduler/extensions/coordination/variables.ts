@@ -4,13 +4,13 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/text_map.ts";
-import type { ClientId, Key } from "../../../messages/common.ts";
-import type { ClientState } from "../../state/client_state.ts";
-import { desireKeys } from "../../state/client_stimuli.ts";
-import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { RequestError } from "../../state/requests.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/common.ts";
+import type { ClientState } from "../../state/model/client_state.ts";
+import { desireKeys } from "../../state/handlers/client_stimuli.ts";
+import type { Extension, ExtensionHandlers, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { RequestError } from "../../state/model/requests.ts";
 import { ByClient } from "./by_client.ts";
 import { EndedEarly } from "./ended_early.ts";
 import { hold, letAllGo, letGo } from "./holder.ts";

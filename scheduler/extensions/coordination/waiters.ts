@@ -4,10 +4,10 @@
  * @module
  */
 
-import { keyText } from "../../../protocol/keys.ts";
-import type { ClientId, Key } from "../../../messages/common.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { type GiveUp, LATER, RequestError } from "../../state/requests.ts";
+import { keyText } from "../../../protocol/msgpack/keys.ts";
+import type { ClientId, Key } from "../../../protocol/messages/types/common.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { type GiveUp, LATER, RequestError } from "../../state/model/requests.ts";
 
 /** Has a request wait for at most `seconds`; null for no limit. */
 export function wait(m: SchedulerMachine, ask: number, seconds: number | null, giveUp: GiveUp): typeof LATER {

@@ -5,20 +5,20 @@
  * @module
  */
 
-import { TextSet } from "../../../internal/text_map.ts";
-import type { Key } from "../../../messages/common.ts";
-import type { CopyReply } from "../../../messages/coordination.ts";
-import { CopyRequests } from "../../state/copy_requests.ts";
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { Receivers } from "../../state/receivers.ts";
-import { Renewal } from "../../state/renewal.ts";
-import { dropReplicas } from "../../state/replicas.ts";
-import { LATER, RequestError } from "../../state/requests.ts";
-import { stays } from "../../state/retire.ts";
-import { State, type TaskState } from "../../state/task_state.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
-import { loseCopy } from "../../state/worker_stimuli.ts";
+import { TextSet } from "../../../internal/collections/text_map.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { CopyReply } from "../../../protocol/messages/requests/coordination.ts";
+import { CopyRequests } from "../../state/handlers/copy_requests.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { Receivers } from "../../state/handlers/receivers.ts";
+import { Renewal } from "../../state/model/renewal.ts";
+import { dropReplicas } from "../../state/placement/replicas.ts";
+import { LATER, RequestError } from "../../state/model/requests.ts";
+import { stays } from "../../state/handlers/retire.ts";
+import { State, type TaskState } from "../../state/model/task_state.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
+import { loseCopy } from "../../state/handlers/worker_stimuli.ts";
 import { planMoves, type RebalanceLimits } from "./rebalance.ts";
 
 /** Seconds without a new copy after which the missing ones are given up, plus more for each MB. */

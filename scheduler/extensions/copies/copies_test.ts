@@ -1,12 +1,12 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../messages/common.ts";
-import type { WorkerStreamMessage } from "../../../messages/worker_scheduler.ts";
-import type { MemoryMeasure } from "../../../messages/diagnostics.ts";
-import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
-import { A, ALICE, B, METRICS } from "../../../testing/scheduler_fixture.ts";
-import { updateGraph } from "../../../testing/scheduler_simulation.ts";
-import { COPIES_PER_RENEWAL } from "../../state/renewal.ts";
-import { State, type TaskState } from "../../state/task_state.ts";
+import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
+import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
+import { A, ALICE, B, METRICS } from "../../../tests/support/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { COPIES_PER_RENEWAL } from "../../state/model/renewal.ts";
+import { State, type TaskState } from "../../state/model/task_state.ts";
 
 const LIMITS = { rebalance: { senderMin: 0, recipientMax: 1, gap: 0, measure: "optimistic" } } as const;
 const LATE = "no copy came within 30 s. See the logs of the workers, or try again";

@@ -5,13 +5,13 @@
  * @module
  */
 
-import type { Key } from "../../../messages/common.ts";
-import { Heap, type HeapItem } from "../../../internal/heap.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { Heap, type HeapItem } from "../../../internal/collections/heap.ts";
 import { sum } from "../../../internal/sum.ts";
-import type { MemoryMeasure } from "../../../messages/diagnostics.ts";
-import { memoryUsed } from "../../state/memory.ts";
-import type { TaskState } from "../../state/task_state.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
+import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
+import { memoryUsed } from "../../state/model/memory.ts";
+import type { TaskState } from "../../state/model/task_state.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
 
 /** When memory counts as used unevenly, as shares of a worker's limit. */
 export interface RebalanceLimits {

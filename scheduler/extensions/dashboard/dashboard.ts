@@ -4,13 +4,13 @@
  * @module
  */
 
-import type { Moment, Present } from "../../../messages/picture.ts";
-import type { TaskErred, TaskFinished } from "../../../messages/worker_scheduler.ts";
-import { decodeError } from "../../../protocol/remote_error.ts";
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import type { TaskState } from "../../state/task_state.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
+import type { Moment, Present } from "../../../protocol/messages/types/picture.ts";
+import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import { decodeError } from "../../../protocol/values/remote_error.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { TaskState } from "../../state/model/task_state.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
 import { presentOf, totalsOf } from "./present.ts";
 import { RunBlocks } from "./run_blocks.ts";
 import { taskGraph } from "./task_graph.ts";

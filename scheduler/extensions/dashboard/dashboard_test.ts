@@ -1,11 +1,17 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../messages/common.ts";
-import type { Present, TaskFilter, TaskGraph, TaskList, TaskPage } from "../../../messages/picture.ts";
-import { canonicalKey } from "../../../protocol/keys.ts";
-import type { RemoteErrorInfo } from "../../../protocol/remote_error.ts";
-import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
-import { A, ALICE, B } from "../../../testing/scheduler_fixture.ts";
-import { taskErred, taskFinished, updateGraph } from "../../../testing/scheduler_simulation.ts";
+import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type {
+  Present,
+  TaskFilter,
+  TaskGraph,
+  TaskList,
+  TaskPage,
+} from "../../../protocol/messages/types/picture.ts";
+import { canonicalKey } from "../../../protocol/msgpack/keys.ts";
+import type { RemoteErrorInfo } from "../../../protocol/values/remote_error.ts";
+import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
+import { A, ALICE, B } from "../../../tests/support/scheduler_fixture.ts";
+import { taskErred, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 import type { Picture } from "./dashboard.ts";
 
 const picture = (fixture: ExtensionFixture) => {

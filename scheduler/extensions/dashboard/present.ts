@@ -4,15 +4,20 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/text_map.ts";
-import type { WaitingFacts } from "../../../messages/facts.ts";
-import type { Present, ShownPrefix, ShownTotals, ShownWorker } from "../../../messages/picture.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { memoryOf } from "../../state/memory.ts";
-import { occupancy } from "../../state/placement.ts";
-import { strandedCount, strandedGroups } from "../../state/stranded.ts";
-import { State } from "../../state/task_state.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type { WaitingFacts } from "../../../protocol/messages/types/facts.ts";
+import type {
+  Present,
+  ShownPrefix,
+  ShownTotals,
+  ShownWorker,
+} from "../../../protocol/messages/types/picture.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { memoryOf } from "../../state/model/memory.ts";
+import { occupancy } from "../../state/placement/placement.ts";
+import { strandedCount, strandedGroups } from "../../state/model/stranded.ts";
+import { State } from "../../state/model/task_state.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
 
 /** Workers that are shown each for itself; the sums are of all. */
 const WORKERS_MAX = 1000;

@@ -5,10 +5,10 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/text_map.ts";
-import type { ShownRun, ShownRuns } from "../../../messages/picture.ts";
-import type { StartStop } from "../../../messages/worker_scheduler.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type { ShownRun, ShownRuns } from "../../../protocol/messages/types/picture.ts";
+import type { StartStop } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
 
 /** Threads that are shown: more than that are thinner than a line. */
 const LANES_MAX = 128;

@@ -4,11 +4,11 @@
  * @module
  */
 
-import type { TaskGraph } from "../../../messages/picture.ts";
-import { keyText } from "../../../protocol/keys.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import type { TaskGroup } from "../../state/task_group.ts";
-import { State, stateName } from "../../state/task_state.ts";
+import type { TaskGraph } from "../../../protocol/messages/types/picture.ts";
+import { keyText } from "../../../protocol/msgpack/keys.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { TaskGroup } from "../../state/model/task_group.ts";
+import { State, stateName } from "../../state/model/task_state.ts";
 
 /** What needs what: more lines than that show nothing. */
 const EDGES_MAX = 20_000;

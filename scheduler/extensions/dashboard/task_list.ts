@@ -4,11 +4,11 @@
  * @module
  */
 
-import type { Address, Key } from "../../../messages/common.ts";
-import type { TaskFilter, TaskList } from "../../../messages/picture.ts";
-import { keyText } from "../../../protocol/keys.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import type { TaskState } from "../../state/task_state.ts";
+import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { TaskFilter, TaskList } from "../../../protocol/messages/types/picture.ts";
+import { keyText } from "../../../protocol/msgpack/keys.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { TaskState } from "../../state/model/task_state.ts";
 import { keyMeant } from "./task_page.ts";
 
 /** Tasks in an answer. */

@@ -4,13 +4,13 @@
  * @module
  */
 
-import type { Address, Key } from "../../../messages/common.ts";
-import type { TaskExplanation } from "../../../messages/facts.ts";
-import type { RelatedTasks, TaskPage } from "../../../messages/picture.ts";
-import { keysWritten, keyText } from "../../../protocol/keys.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import type { Members } from "../../../internal/members.ts";
-import type { TaskState } from "../../state/task_state.ts";
+import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { TaskExplanation } from "../../../protocol/messages/types/facts.ts";
+import type { RelatedTasks, TaskPage } from "../../../protocol/messages/types/picture.ts";
+import { keysWritten, keyText } from "../../../protocol/msgpack/keys.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { Members } from "../../../internal/collections/members.ts";
+import type { TaskState } from "../../state/model/task_state.ts";
 import { explain } from "../inquiries/explain.ts";
 
 /** Tasks of each kind in an answer. */

@@ -1,11 +1,11 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../../messages/common.ts";
-import type { TaskRecord } from "../../../messages/diagnostics.ts";
-import type { WorkerStreamMessage } from "../../../messages/worker_scheduler.ts";
-import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
-import { A, ALICE, B, BOB } from "../../../testing/scheduler_fixture.ts";
-import { taskErred, taskFinished, updateGraph } from "../../../testing/scheduler_simulation.ts";
-import { TaskState } from "../../state/task_state.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { TaskRecord } from "../../../protocol/messages/requests/diagnostics.ts";
+import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
+import { A, ALICE, B, BOB } from "../../../tests/support/scheduler_fixture.ts";
+import { taskErred, taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
+import { TaskState } from "../../state/model/task_state.ts";
 import type { ProgressReport } from "./progress.ts";
 import type { NewRuns } from "./task_stream.ts";
 

@@ -4,14 +4,14 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/text_map.ts";
-import type { ClientId } from "../../../messages/common.ts";
-import type { MemoryMeasure } from "../../../messages/diagnostics.ts";
-import type { ClientState } from "../../state/client_state.ts";
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { memoryOf } from "../../state/memory.ts";
-import { RequestError } from "../../state/requests.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type { ClientId } from "../../../protocol/messages/types/common.ts";
+import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
+import type { ClientState } from "../../state/model/client_state.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { memoryOf } from "../../state/model/memory.ts";
+import { RequestError } from "../../state/model/requests.ts";
 
 /** Seconds between two samples, at least and if none are asked for. */
 const INTERVAL_MIN = 0.01;

@@ -5,14 +5,14 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/text_map.ts";
-import type { Key } from "../../../messages/common.ts";
-import type { TaskErred, TaskFinished } from "../../../messages/worker_scheduler.ts";
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { RequestError } from "../../state/requests.ts";
-import { State, type TaskState } from "../../state/task_state.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { RequestError } from "../../state/model/requests.ts";
+import { State, type TaskState } from "../../state/model/task_state.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
 import { kept } from "../coordination/waiters.ts";
 
 /** Collections at a time; the oldest one is dropped if there are more: its client may be gone. */

@@ -5,12 +5,16 @@
  * @module
  */
 
-import { Histogram } from "../../../internal/histogram.ts";
-import { TextMap } from "../../../internal/text_map.ts";
-import type { Digests, DurationCounts, PerformanceFacts } from "../../../messages/performance.ts";
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
+import { Histogram } from "../../../internal/collections/histogram.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type {
+  Digests,
+  DurationCounts,
+  PerformanceFacts,
+} from "../../../protocol/messages/types/performance.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
 
 /** Sums that are kept; the one that was begun first goes if there are more. */
 const SUMS_MAX = 10_000;

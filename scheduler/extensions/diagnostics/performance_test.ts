@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
-import type { Digests, PerformanceFacts } from "../../../messages/performance.ts";
-import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
-import { A, B } from "../../../testing/scheduler_fixture.ts";
+import type { Digests, PerformanceFacts } from "../../../protocol/messages/types/performance.ts";
+import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
+import { A, B } from "../../../tests/support/scheduler_fixture.ts";
 
 const CPU = ["execute", "x", "thread-cpu", "seconds"];
 

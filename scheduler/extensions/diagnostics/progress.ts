@@ -5,16 +5,16 @@
  * @module
  */
 
-import type { Key } from "../../../messages/common.ts";
-import type { Grouping } from "../../../messages/feed.ts";
-import { keyFromWire } from "../../../messages/keys.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { Grouping } from "../../../protocol/messages/requests/feed.ts";
+import { keyFromWire } from "../../../protocol/messages/types/keys.ts";
 import { Arrivals } from "../coordination/shared_values.ts";
 import { goOn, wait } from "../coordination/waiters.ts";
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { type BeginProgress, RequestError } from "../../state/requests.ts";
-import type { ErrorPayload } from "../../state/task_details.ts";
-import { State, type TaskState } from "../../state/task_state.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { type BeginProgress, RequestError } from "../../state/model/requests.ts";
+import type { ErrorPayload } from "../../state/model/task_details.ts";
+import { State, type TaskState } from "../../state/model/task_state.ts";
 
 /** Numbers of a progress bar. With groups, they are maps. */
 export interface ProgressReport {

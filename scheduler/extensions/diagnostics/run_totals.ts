@@ -5,12 +5,12 @@
  * @module
  */
 
-import { TextMap } from "../../../internal/text_map.ts";
-import type { TaskErred, TaskFinished } from "../../../messages/worker_scheduler.ts";
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import type { TaskState } from "../../state/task_state.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { TaskState } from "../../state/model/task_state.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
 
 /** Names that are kept apart. */
 const NAMES_MAX = 4096;

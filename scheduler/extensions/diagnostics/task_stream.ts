@@ -4,13 +4,17 @@
  * @module
  */
 
-import { isName, isText } from "../../../messages/common.ts";
-import type { Moment, TaskRecord } from "../../../messages/diagnostics.ts";
-import type { StartStop, TaskErred, TaskFinished } from "../../../messages/worker_scheduler.ts";
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import type { TaskState } from "../../state/task_state.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
+import { isName, isText } from "../../../protocol/messages/types/common.ts";
+import type { Moment, TaskRecord } from "../../../protocol/messages/requests/diagnostics.ts";
+import type {
+  StartStop,
+  TaskErred,
+  TaskFinished,
+} from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { TaskState } from "../../state/model/task_state.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
 import { kept } from "../coordination/waiters.ts";
 
 /** Steps of a run that are remembered. */

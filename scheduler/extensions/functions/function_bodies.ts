@@ -7,14 +7,14 @@
  */
 
 import { assertTask } from "../../../internal/assert.ts";
-import type { UpdateGraph } from "../../../messages/client_scheduler.ts";
-import type { FunctionHash } from "../../../messages/common.ts";
-import type { ClientState } from "../../state/client_state.ts";
-import type { Check, Extension, ExtensionHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import type { TaskGroup } from "../../state/task_group.ts";
-import type { TaskState } from "../../state/task_state.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
+import type { UpdateGraph } from "../../../protocol/messages/streams/client_scheduler.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import type { ClientState } from "../../state/model/client_state.ts";
+import type { Check, Extension, ExtensionHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import type { TaskGroup } from "../../state/model/task_group.ts";
+import type { TaskState } from "../../state/model/task_state.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
 
 /** One function, as clients send it. */
 export class FunctionBody {

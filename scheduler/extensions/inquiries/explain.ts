@@ -5,15 +5,15 @@
  */
 
 import { durationText } from "../../../internal/units.ts";
-import type { Key } from "../../../messages/common.ts";
-import type { TaskExplanation, TaskReason } from "../../../messages/facts.ts";
-import { keyText } from "../../../protocol/keys.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { hasResources, isWorkerFull } from "../../state/placement.ts";
-import { RequestError } from "../../state/requests.ts";
-import { reasonOf } from "../../state/stranded.ts";
-import { State, type TaskState } from "../../state/task_state.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import type { TaskExplanation, TaskReason } from "../../../protocol/messages/types/facts.ts";
+import { keyText } from "../../../protocol/msgpack/keys.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { hasResources, isWorkerFull } from "../../state/placement/placement.ts";
+import { RequestError } from "../../state/model/requests.ts";
+import { reasonOf } from "../../state/model/stranded.ts";
+import { State, type TaskState } from "../../state/model/task_state.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
 
 /** Number of tasks in an answer that keep others waiting. */
 const BLOCKERS = 10;

@@ -6,19 +6,19 @@
  */
 
 import { sum } from "../../../internal/sum.ts";
-import { TextSet } from "../../../internal/text_map.ts";
-import type { Key } from "../../../messages/common.ts";
-import { isNative } from "../../../messages/run_spec.ts";
-import { keyText } from "../../../protocol/keys.ts";
-import { similarKeys } from "../../../protocol/similar_keys.ts";
-import { Entries } from "../../../protocol/slices.ts";
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { scheduleUnrunnable } from "../../state/membership.ts";
-import { totalOccupancy, updateOverclaimed } from "../../state/placement.ts";
-import { RequestError } from "../../state/requests.ts";
-import { workersToClose } from "../../state/retire.ts";
-import { State } from "../../state/task_state.ts";
+import { TextSet } from "../../../internal/collections/text_map.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { isNative } from "../../../protocol/messages/types/run_spec.ts";
+import { keyText } from "../../../protocol/msgpack/keys.ts";
+import { similarKeys } from "../../../protocol/framing/similar_keys.ts";
+import { Entries } from "../../../protocol/framing/slices.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { scheduleUnrunnable } from "../../state/handlers/membership.ts";
+import { totalOccupancy, updateOverclaimed } from "../../state/placement/placement.ts";
+import { RequestError } from "../../state/model/requests.ts";
+import { workersToClose } from "../../state/handlers/retire.ts";
+import { State } from "../../state/model/task_state.ts";
 import { explain } from "./explain.ts";
 
 /** Seconds in which all work should be done, unless a request says otherwise. */

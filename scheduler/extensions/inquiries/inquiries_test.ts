@@ -1,9 +1,9 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Key } from "../../../messages/common.ts";
-import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
-import { A, ALICE, B } from "../../../testing/scheduler_fixture.ts";
-import { Entries } from "../../../protocol/slices.ts";
-import { taskFinished, updateGraph } from "../../../testing/scheduler_simulation.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
+import { A, ALICE, B } from "../../../tests/support/scheduler_fixture.ts";
+import { Entries } from "../../../protocol/framing/slices.ts";
+import { taskFinished, updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
 Deno.test("Inquiries tells of tasks and workers", () => {
   const fixture = new ExtensionFixture();

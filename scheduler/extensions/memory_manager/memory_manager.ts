@@ -6,13 +6,13 @@
  * @module
  */
 
-import type { Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { memoryUsed } from "../../state/memory.ts";
-import { dropReplicas, removeReplica } from "../../state/replicas.ts";
-import { emptyWorker, stays } from "../../state/retire.ts";
-import type { TaskState } from "../../state/task_state.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
+import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { memoryUsed } from "../../state/model/memory.ts";
+import { dropReplicas, removeReplica } from "../../state/placement/replicas.ts";
+import { emptyWorker, stays } from "../../state/handlers/retire.ts";
+import type { TaskState } from "../../state/model/task_state.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
 
 /** Policies of the manager. */
 export interface MemoryPolicies {

@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../messages/common.ts";
-import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
-import { A, ALICE, B, METRICS } from "../../../testing/scheduler_fixture.ts";
-import { updateGraph } from "../../../testing/scheduler_simulation.ts";
+import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
+import { A, ALICE, B, METRICS } from "../../../tests/support/scheduler_fixture.ts";
+import { updateGraph } from "../../../tests/support/scheduler_simulation.ts";
 
 /** Alice has given each value, of 100 bytes, to all workers. */
 function broadcast(fixture: ExtensionFixture, keys: readonly string[]): void {

@@ -5,14 +5,14 @@
  * @module
  */
 
-import type { Key } from "../../../messages/common.ts";
-import { NoWorkerError } from "../../state/errors.ts";
-import { EVENT_KEYS_MAX, type Extension } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { poolOf } from "../../state/placement.ts";
-import { strandedTasks } from "../../state/stranded.ts";
-import { State, type TaskState } from "../../state/task_state.ts";
-import { transition } from "../../state/transitions.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { NoWorkerError } from "../../state/model/errors.ts";
+import { EVENT_KEYS_MAX, type Extension } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { poolOf } from "../../state/placement/placement.ts";
+import { strandedTasks } from "../../state/model/stranded.ts";
+import { State, type TaskState } from "../../state/model/task_state.ts";
+import { transition } from "../../state/transitions/transitions.ts";
 
 /** How often it looks at the tasks within their time. */
 const LOOKS = 10;

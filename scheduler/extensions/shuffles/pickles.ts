@@ -4,10 +4,10 @@
  * @module
  */
 
-import type { Address } from "../../../messages/common.ts";
-import { PyGlobal, PyObject, PyTuple } from "../../../protocol/pickle.ts";
-import { encodePickle } from "../../../protocol/pickle_encode.ts";
-import { definedBy } from "../../../protocol/python_source.ts";
+import type { Address } from "../../../protocol/messages/types/common.ts";
+import { PyGlobal, PyObject, PyTuple } from "../../../protocol/pickle/pickle.ts";
+import { encodePickle } from "../../../protocol/pickle/pickle_encode.ts";
+import { definedBy } from "../../../protocol/pickle/python_source.ts";
 
 /** How a run distributes its output partitions. */
 export interface Distribution {

@@ -11,17 +11,17 @@
  * @module
  */
 
-import { NO_STATE } from "../../../internal/recommendations.ts";
-import { TextMap } from "../../../internal/text_map.ts";
-import type { Key } from "../../../messages/common.ts";
-import { Pickled } from "../../../protocol/serialized.ts";
-import type { Check, Extension, RequestHandlers } from "../../state/extension.ts";
-import type { SchedulerMachine } from "../../state/machine.ts";
-import { poolOf, possibleWorkers } from "../../state/placement.ts";
-import { RequestError } from "../../state/requests.ts";
-import { stays } from "../../state/retire.ts";
-import { State, type TaskState } from "../../state/task_state.ts";
-import type { WorkerState } from "../../state/worker_state.ts";
+import { NO_STATE } from "../../../internal/machine/recommendations.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { Pickled } from "../../../protocol/msgpack/serialized.ts";
+import type { Check, Extension, RequestHandlers } from "../../state/model/extension.ts";
+import type { SchedulerMachine } from "../../state/model/machine.ts";
+import { poolOf, possibleWorkers } from "../../state/placement/placement.ts";
+import { RequestError } from "../../state/model/requests.ts";
+import { stays } from "../../state/handlers/retire.ts";
+import { State, type TaskState } from "../../state/model/task_state.ts";
+import type { WorkerState } from "../../state/model/worker_state.ts";
 import { type Distribution, inconsistent, pickleRun } from "./pickles.ts";
 
 const BARRIER_PREFIX = "shuffle-barrier-";

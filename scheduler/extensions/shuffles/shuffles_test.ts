@@ -1,11 +1,11 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address, Key } from "../../../messages/common.ts";
-import type { PythonRow } from "../../../messages/python_graph.ts";
-import { decodePickle, PyObject } from "../../../protocol/pickle.ts";
-import { Pickled } from "../../../protocol/serialized.ts";
-import { ExtensionFixture } from "../../../testing/extension_fixture.ts";
-import { A, ALICE, keys } from "../../../testing/scheduler_fixture.ts";
-import { taskFinished } from "../../../testing/scheduler_simulation.ts";
+import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import type { PythonRow } from "../../../protocol/messages/types/python_graph.ts";
+import { decodePickle, PyObject } from "../../../protocol/pickle/pickle.ts";
+import { Pickled } from "../../../protocol/msgpack/serialized.ts";
+import { ExtensionFixture } from "../../../tests/support/extension_fixture.ts";
+import { A, ALICE, keys } from "../../../tests/support/scheduler_fixture.ts";
+import { taskFinished } from "../../../tests/support/scheduler_simulation.ts";
 
 const P = "tls://10.0.0.3:1" as Address;
 const Q = "tls://10.0.0.4:1" as Address;

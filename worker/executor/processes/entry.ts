@@ -9,8 +9,8 @@
  */
 
 import process from "node:process";
-import { beginTasks } from "../inside/begin.ts";
-import { Slots } from "../inside/slots.ts";
+import { beginTasks } from "../guest/begin.ts";
+import { Slots } from "../channel/slots.ts";
 import { KeptFrames } from "./kept_frames.ts";
 import type { EntryArguments } from "./launch.ts";
 import { commandFrom, reportParcel } from "./messages.ts";

@@ -5,9 +5,9 @@
  * @module
  */
 
-import { collectGarbage } from "../../../internal/garbage.ts";
-import { noteDropped } from "../../../internal/shared_memory.ts";
-import { shared } from "../inside/packing.ts";
+import { collectGarbage } from "../../../internal/v8/garbage.ts";
+import { noteDropped } from "../../../internal/v8/shared_memory.ts";
+import { shared } from "../channel/packing.ts";
 
 /** A frame is kept when it is piped this often. To keep it costs a copy, and most are used once or twice. */
 const PIPED_TIMES = 3;

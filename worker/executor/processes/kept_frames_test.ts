@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
-import type { Key } from "../../../messages/common.ts";
-import { deserializeValue, serializeValue } from "../../../protocol/values.ts";
-import { type AnyFunction, Harness, success } from "../../../testing/executor_harness.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { deserializeValue, serializeValue } from "../../../protocol/values/values.ts";
+import { type AnyFunction, Harness, success } from "../../../tests/support/executor_harness.ts";
 import { keptBytesOf, KeptFrames, PipedFrames } from "./kept_frames.ts";
 
 /** Both ends, for a process that may keep 100 bytes. */

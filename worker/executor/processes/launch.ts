@@ -9,12 +9,16 @@ import { join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { DistributedError, messageOf } from "../../../internal/errors.ts";
 import { runtime } from "../../../internal/runtime.ts";
-import { PERMISSION_NAMES, type Permissions, permissionsText } from "../../../messages/permissions.ts";
-import { NPM_HOST } from "../inside/missing_permission.ts";
-import type { TaskRules } from "../inside/task_rules.ts";
+import {
+  PERMISSION_NAMES,
+  type Permissions,
+  permissionsText,
+} from "../../../protocol/messages/types/permissions.ts";
+import { NPM_HOST } from "../guest/guards/missing_permission.ts";
+import type { TaskRules } from "../channel/task_rules.ts";
 import type { CallActor } from "../executor.ts";
 import type { ServeLinks } from "../links.ts";
-import type {} from "./sandbox_entry.ts"; // for `deno install`: see `internal/package_files.ts`
+import type {} from "./sandbox_entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import type { StartPermissions } from "./start_permissions.ts";
 import { flagsWithoutNpm, mayUseNpm } from "./without_npm.ts";
 

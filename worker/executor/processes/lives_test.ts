@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { permissionsFrom } from "../../../messages/permissions.ts";
-import { Harness } from "../../../testing/executor_harness.ts";
-import { isAlive, runToEnd, TestProcess, untilEnded } from "../../../testing/processes.ts";
+import { permissionsFrom } from "../../../protocol/messages/types/permissions.ts";
+import { Harness } from "../../../tests/support/executor_harness.ts";
+import { isAlive, runToEnd, TestProcess, untilEnded } from "../../../tests/support/processes.ts";
 
 /**
  * A program that runs a task in a process. With the argument "spin", another one does not return, and the id
@@ -11,8 +11,8 @@ import { isAlive, runToEnd, TestProcess, untilEnded } from "../../../testing/pro
 function program(root: string): string {
   return `
     import { ProcessExecutor } from "${root}/worker/executor/processes/process_executor.ts";
-    import { encodeMsgpack } from "${root}/protocol/msgpack.ts";
-    import { deserializeValue, serializeArguments } from "${root}/protocol/values.ts";
+    import { encodeMsgpack } from "${root}/protocol/msgpack/msgpack.ts";
+    import { deserializeValue, serializeArguments } from "${root}/protocol/values/values.ts";
     const { promise, resolve } = Promise.withResolvers();
     const [mode] = Deno.args;
     const options = { nthreads: 1, onOutcomes: resolve, ...mode !== undefined && { permissions: {} } };

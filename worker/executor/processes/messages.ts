@@ -5,9 +5,9 @@
  */
 
 import { sum } from "../../../internal/sum.ts";
-import { CALLS_MAX } from "../../../messages/actor_handles.ts";
-import { type FunctionHash, isInteger, isName, isRecord } from "../../../messages/common.ts";
-import type { SerializedHeader } from "../../../protocol/serialized.ts";
+import { CALLS_MAX } from "../../../protocol/messages/requests/actor_handles.ts";
+import { type FunctionHash, isInteger, isName, isRecord } from "../../../protocol/messages/types/common.ts";
+import type { SerializedHeader } from "../../../protocol/msgpack/serialized.ts";
 import type { LineLevel, ProcessUsage } from "../executor.ts";
 import {
   OutcomeKind,
@@ -16,7 +16,7 @@ import {
   type RunTasks,
   type ThreadCommand,
   type ThreadReport,
-} from "../inside/packing.ts";
+} from "../channel/packing.ts";
 import type { LinkMessage } from "../links.ts";
 import type { Keeping, KeptFrames, PipedFrames } from "./kept_frames.ts";
 import { type Parcel, parcel, ParcelKind, recordOf } from "./parcel.ts";

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertThrows } from "@std/assert";
 import fc from "fast-check";
-import { serializeValue } from "../../../protocol/values.ts";
-import { Packer, type ThreadReport } from "../inside/packing.ts";
+import { serializeValue } from "../../../protocol/values/values.ts";
+import { Packer, type ThreadReport } from "../channel/packing.ts";
 import { KeptFrames, PipedFrames } from "./kept_frames.ts";
 import {
   commandFrom,

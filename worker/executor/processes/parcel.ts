@@ -8,7 +8,7 @@
  * @module
  */
 
-import { decodeMsgpack, encodeMsgpack } from "../../../protocol/msgpack.ts";
+import { decodeMsgpack, encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
 
 /** What a parcel is for. */
 export const ParcelKind = {

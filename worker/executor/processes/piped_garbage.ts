@@ -6,7 +6,7 @@
  */
 
 import { setImmediate } from "node:timers";
-import { collectGarbage, collectIfQuick } from "../../../internal/garbage.ts";
+import { collectGarbage, collectIfQuick } from "../../../internal/v8/garbage.ts";
 import type { Parcel } from "./parcel.ts";
 
 /** Part of the memory limit that the operands of earlier tasks may take. */

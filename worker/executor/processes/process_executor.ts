@@ -4,12 +4,17 @@
  * @module
  */
 
-import { getLogger } from "../../../config/logging.ts";
-import { warnOfUnknownRegistries } from "../../../config/npm_registries.ts";
-import { PACKAGE } from "../../../internal/package_files.ts";
+import { getLogger } from "../../../runtime/config/logging.ts";
+import { warnOfUnknownRegistries } from "../../../runtime/config/npm_registries.ts";
+import { PACKAGE } from "../../../internal/modules/package_files.ts";
 import { bytesText } from "../../../internal/units.ts";
-import type { FunctionHash, Key } from "../../../messages/common.ts";
-import { areSame, excessOf, type Permissions, permissionsText } from "../../../messages/permissions.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
+import {
+  areSame,
+  excessOf,
+  type Permissions,
+  permissionsText,
+} from "../../../protocol/messages/types/permissions.ts";
 import { BaseExecutor } from "../base_executor.ts";
 import { blame, secededLast, withDoubt } from "../blame.ts";
 import type {
@@ -20,11 +25,11 @@ import type {
   ProcessUsage,
   StopReason,
 } from "../executor.ts";
-import { SLOTS } from "../inside/packing.ts";
-import { heapMibOf, rulesOf } from "../inside/task_rules.ts";
+import { SLOTS } from "../channel/packing.ts";
+import { heapMibOf, rulesOf } from "../channel/task_rules.ts";
 import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
-import type {} from "./entry.ts"; // for `deno install`: see `internal/package_files.ts`
+import type {} from "./entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
 import { keptBytesOf } from "./kept_frames.ts";
 import { cacheEntry, denoCommand, ownPermissions, type ProcessOptions } from "./launch.ts";
 import { TaskPermissionError } from "./permission_error.ts";

@@ -1,11 +1,11 @@
 // deno-lint-ignore-file no-console
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import type { Key } from "../../../messages/common.ts";
-import { decodeError } from "../../../protocol/remote_error.ts";
-import { deserializeValue } from "../../../protocol/values.ts";
-import { failure, Harness, success, waitForFile } from "../../../testing/executor_harness.ts";
-import { LogWatch } from "../../../testing/logs.ts";
-import { isAlive } from "../../../testing/processes.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { decodeError } from "../../../protocol/values/remote_error.ts";
+import { deserializeValue } from "../../../protocol/values/values.ts";
+import { failure, Harness, success, waitForFile } from "../../../tests/support/executor_harness.ts";
+import { LogWatch } from "../../../tests/support/logs.ts";
+import { isAlive } from "../../../tests/support/processes.ts";
 import { currentTask } from "../current_task.ts";
 import { ProcessEndedError } from "./process_executor.ts";
 

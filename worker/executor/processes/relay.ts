@@ -10,9 +10,9 @@
  */
 
 import { parentPort } from "node:worker_threads";
-import { moduleUrl } from "../../../internal/import_module.ts";
-import { SlotState } from "../inside/packing.ts";
-import { FIRST_ORDER, PATIENT, type Slots, STOP, StopOrder } from "../inside/slots.ts";
+import { moduleUrl } from "../../../internal/modules/import_module.ts";
+import { SlotState } from "../channel/packing.ts";
+import { FIRST_ORDER, PATIENT, type Slots, STOP, StopOrder } from "../channel/slots.ts";
 import { type Parcel, ParcelKind, ParcelReader, writeParcel } from "./parcel.ts";
 
 /** What the relay gets from the thread of tasks. */

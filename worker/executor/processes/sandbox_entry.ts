@@ -8,7 +8,7 @@
 
 import { once } from "node:events";
 import { SHARE_ENV, Worker } from "node:worker_threads";
-import { threadUrl } from "../../../internal/import_module.ts";
+import { threadUrl } from "../../../internal/modules/import_module.ts";
 import { giveUp, type StartPermissions } from "./start_permissions.ts";
 
 const thread = new Worker(threadUrl(new URL("entry.ts", import.meta.url)), { env: SHARE_ENV });

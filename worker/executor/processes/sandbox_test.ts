@@ -1,10 +1,10 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { fileURLToPath } from "node:url";
-import { permissionsFrom } from "../../../messages/permissions.ts";
-import { deserializeValue } from "../../../protocol/values.ts";
-import { type AnyFunction, Harness, success } from "../../../testing/executor_harness.ts";
-import { LogWatch } from "../../../testing/logs.ts";
-import { isAlive, untilEnded } from "../../../testing/processes.ts";
+import { permissionsFrom } from "../../../protocol/messages/types/permissions.ts";
+import { deserializeValue } from "../../../protocol/values/values.ts";
+import { type AnyFunction, Harness, success } from "../../../tests/support/executor_harness.ts";
+import { LogWatch } from "../../../tests/support/logs.ts";
+import { isAlive, untilEnded } from "../../../tests/support/processes.ts";
 
 Deno.test("ProcessExecutor gives tasks their permissions and no others", async (t) => {
   const folder = await Deno.makeTempDir();

@@ -4,17 +4,17 @@
  * @module
  */
 
-import { timeOrigin } from "../../../internal/clock.ts";
+import { timeOrigin } from "../../../internal/async/clock.ts";
 import { runtime } from "../../../internal/runtime.ts";
-import type { FunctionHash } from "../../../messages/common.ts";
-import type { Permissions } from "../../../messages/permissions.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import type { Permissions } from "../../../protocol/messages/types/permissions.ts";
 import type { ExecutionOutcome, ExecutionRequest, LineLevel, ProcessUsage, StopReason } from "../executor.ts";
 import { type LinkMessage, type LinkServer, NO_LINKS, type ServeLinks } from "../links.ts";
-import { isRegistered } from "../../../telemetry/api.ts";
-import { TaskPacker, unpackOutcome } from "../inside/handover.ts";
-import { CallServer } from "../inside/packed_calls.ts";
-import { OutcomeKind, type PackedBytes, SLOTS, type ThreadCommand } from "../inside/packing.ts";
-import { StopOrder } from "../inside/slots.ts";
+import { isRegistered } from "../../../runtime/telemetry/api.ts";
+import { TaskPacker, unpackOutcome } from "../channel/handover.ts";
+import { CallServer } from "../channel/packed_calls.ts";
+import { OutcomeKind, type PackedBytes, SLOTS, type ThreadCommand } from "../channel/packing.ts";
+import { StopOrder } from "../channel/slots.ts";
 import { PipedFrames } from "./kept_frames.ts";
 import { launch, type Launched, type ProcessOptions } from "./launch.ts";
 import {

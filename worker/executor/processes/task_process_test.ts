@@ -1,9 +1,9 @@
 import { assertEquals } from "@std/assert";
-import type { FunctionHash, Key } from "../../../messages/common.ts";
-import { serializeArguments } from "../../../protocol/values.ts";
-import { OutcomeBatch } from "../inside/outcome_batch.ts";
-import { OutcomeKind, SLOTS } from "../inside/packing.ts";
-import { rulesOf } from "../inside/task_rules.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
+import { serializeArguments } from "../../../protocol/values/values.ts";
+import { OutcomeBatch } from "../guest/outcome_batch.ts";
+import { OutcomeKind, SLOTS } from "../channel/packing.ts";
+import { rulesOf } from "../channel/task_rules.ts";
 import { reportParcel, withdrawParcel } from "./messages.ts";
 import { parcel, ParcelKind } from "./parcel.ts";
 import { Entry, TaskProcess } from "./task_process.ts";

@@ -6,9 +6,9 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { importModule, tryResolveHere } from "../../../internal/import_module.ts";
-import { excessOf, type Permissions } from "../../../messages/permissions.ts";
-import { NPM_HOST } from "../inside/missing_permission.ts";
+import { importModule, tryResolveHere } from "../../../internal/modules/import_module.ts";
+import { excessOf, type Permissions } from "../../../protocol/messages/types/permissions.ts";
+import { NPM_HOST } from "../guest/guards/missing_permission.ts";
 
 /** The only package of npm that a client needs, by the name that published modules have for it. */
 const PARSER = "npm:acorn@8.19.0";

@@ -5,7 +5,7 @@
  * @module
  */
 
-import { getLogger } from "../../../config/logging.ts";
+import { getLogger } from "../../../runtime/config/logging.ts";
 import type { Entry } from "./entries.ts";
 import type { ExecutorThread } from "./thread.ts";
 

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { IndexedLine } from "../../../internal/indexed_line.ts";
+import { IndexedLine } from "../../../internal/collections/indexed_line.ts";
 import type { ExecutionRequest, StopReason } from "../executor.ts";
-import { SLOTS } from "../inside/packing.ts";
+import { SLOTS } from "../channel/packing.ts";
 import type { ExecutorThread } from "./thread.ts";
 
 const NO_BODY = new Uint8Array(0);

@@ -6,18 +6,18 @@
  */
 
 import { MessageChannel, type MessagePort, SHARE_ENV, Worker } from "node:worker_threads";
-import { threadUrl } from "../../../internal/import_module.ts";
-import { mayLoadPackage, PACKAGE } from "../../../internal/package_files.ts";
+import { threadUrl } from "../../../internal/modules/import_module.ts";
+import { mayLoadPackage, PACKAGE } from "../../../internal/modules/package_files.ts";
 import { processMemoryLimit } from "../../../internal/process_limit.ts";
 import { runtime } from "../../../internal/runtime.ts";
-import type {} from "../inside/entry.ts"; // for `deno install`: see `internal/package_files.ts`
-import { LINE_BYTES } from "../inside/line.ts";
-import type { ThreadData } from "../inside/packing.ts";
-import { Slots } from "../inside/slots.ts";
-import { heapMibOf, type TaskRules } from "../inside/task_rules.ts";
+import type {} from "../guest/entry.ts"; // for `deno install`: see `internal/modules/package_files.ts`
+import { LINE_BYTES } from "../channel/line.ts";
+import type { ThreadData } from "../channel/packing.ts";
+import { Slots } from "../channel/slots.ts";
+import { heapMibOf, type TaskRules } from "../channel/task_rules.ts";
 
 /** URL of the module that threads run. */
-export const ENTRY: string = new URL("worker/executor/inside/entry.ts", PACKAGE).href;
+export const ENTRY: string = new URL("worker/executor/guest/entry.ts", PACKAGE).href;
 
 /** A thread that was started, and what it shares with this one. */
 export interface LaunchedThread {

@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import type { Address } from "../../../messages/common.ts";
-import { Harness } from "../../../testing/executor_harness.ts";
+import type { Address } from "../../../protocol/messages/types/common.ts";
+import { Harness } from "../../../tests/support/executor_harness.ts";
 import { startThreadsAhead } from "./launch.ts";
 
 const HEAP = 2 ** 28;

@@ -1,16 +1,16 @@
 import { assertEquals } from "@std/assert";
-import type { Key } from "../../../messages/common.ts";
-import { deserializeValue, serializeValue } from "../../../protocol/values.ts";
-import { Harness, success } from "../../../testing/executor_harness.ts";
-import type { Serialized } from "../../../protocol/serialized.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { deserializeValue, serializeValue } from "../../../protocol/values/values.ts";
+import { Harness, success } from "../../../tests/support/executor_harness.ts";
+import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
 
 const LINES = serializeValue(Array.from({ length: 100_000 }, (_, i) => String(i).padEnd(200)));
 const ROOT = import.meta.resolve("../../../");
 
 /** A task. Whether a few lines keep the memory of all: of its operand, and of a value that it decodes. */
 async function keepsAll(operand: string[], root: string): Promise<boolean[]> {
-  const values = await import(`${root}protocol/values.ts`);
-  const { collectAtOnce } = await import(`${root}internal/garbage.ts`);
+  const values = await import(`${root}protocol/values/values.ts`);
+  const { collectAtOnce } = await import(`${root}internal/v8/garbage.ts`);
   const heap = () => (collectAtOnce(), Deno.memoryUsage().heapUsed);
   const fetched: string[] = values.deserializeValue(values.serializeValue(operand)); // as its client would
   return [operand, fetched].map((lines) => {

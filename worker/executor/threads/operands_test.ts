@@ -1,24 +1,24 @@
 import { Buffer } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import type { FunctionHash, Key } from "../../../messages/common.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
 import { readOnly } from "../../../client/functions/read_only.ts";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
 import { addToProcessLimit } from "../../../internal/process_limit.ts";
-import { sharedMemory } from "../../../internal/shared_memory.ts";
-import { encodeMsgpack } from "../../../protocol/msgpack.ts";
-import { Serialized } from "../../../protocol/serialized.ts";
+import { sharedMemory } from "../../../internal/v8/shared_memory.ts";
+import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
+import { Serialized } from "../../../protocol/msgpack/serialized.ts";
 import {
   bytesPayload,
   deserializeValue,
   serializeArguments,
   serializeValue,
-} from "../../../protocol/values.ts";
-import { copied } from "../../../testing/counted_copies.ts";
-import { type AnyFunction, failure, Harness, success } from "../../../testing/executor_harness.ts";
+} from "../../../protocol/values/values.ts";
+import { copied } from "../../../tests/support/counted_copies.ts";
+import { type AnyFunction, failure, Harness, success } from "../../../tests/support/executor_harness.ts";
 import type { ExecutionRequest } from "../executor.ts";
-import { shareText } from "../inside/large_texts.ts";
-import { shared } from "../inside/packing.ts";
+import { shareText } from "../guest/inputs/large_texts.ts";
+import { shared } from "../channel/packing.ts";
 
 const SIZE = 1 << 20;
 
@@ -57,7 +57,7 @@ function countCopies(harness: Harness): (fn: AnyFunction, operand?: Serialized) 
   };
 }
 
-const entry = import.meta.resolve("../../../testing/counted_copies.ts");
+const entry = import.meta.resolve("../../../tests/support/counted_copies.ts");
 
 Deno.test("A task that only reads its operand gets it without a copy, any other with one", async () => {
   await using harness = await Harness.start({ entry });
@@ -278,7 +278,7 @@ Deno.test("A thread keeps a table that tasks go on using over collections of gar
   await using harness = await Harness.start();
   const collect = ofModule(
     "async () => (await new Promise((resolve) => setTimeout(resolve)), collectAtOnce())",
-    `import { collectAtOnce } from "${import.meta.resolve("../../../internal/garbage.ts")}"`,
+    `import { collectAtOnce } from "${import.meta.resolve("../../../internal/v8/garbage.ts")}"`,
   );
   const count = countUses(harness, serializeValue({ text: "x".repeat(SIZE) }));
   const use = () => harness.run(collect).then(count);

@@ -4,7 +4,12 @@
  * @module
  */
 
-import { mergeProfiles, NO_PROFILE, type Profile, type Profiled } from "../../../messages/profile.ts";
+import {
+  mergeProfiles,
+  NO_PROFILE,
+  type Profile,
+  type Profiled,
+} from "../../../protocol/messages/types/profile.ts";
 
 /** Number of seconds that are remembered. */
 const HISTORY_MAX = 3600;

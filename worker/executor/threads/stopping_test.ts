@@ -1,16 +1,16 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { remoteModule } from "../../../client/functions/remote_module.ts";
-import type { Address, Key } from "../../../messages/common.ts";
-import { decodeError } from "../../../protocol/remote_error.ts";
-import { deserializeValue } from "../../../protocol/values.ts";
+import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import { decodeError } from "../../../protocol/values/remote_error.ts";
+import { deserializeValue } from "../../../protocol/values/values.ts";
 import {
   type AnyFunction,
   failure,
   Harness,
   success,
   waitForFile,
-} from "../../../testing/executor_harness.ts";
-import { LogWatch } from "../../../testing/logs.ts";
+} from "../../../tests/support/executor_harness.ts";
+import { LogWatch } from "../../../tests/support/logs.ts";
 import { currentTask } from "../current_task.ts";
 
 /** Text that a task evaluates has no checks, as the code of modules. */

@@ -1,8 +1,8 @@
 import { assertEquals } from "@std/assert";
-import type { FunctionHash } from "../../../messages/common.ts";
-import { bodyOfSource } from "../../../messages/packed_task.ts";
-import { deserializeValue } from "../../../protocol/values.ts";
-import { Harness, success } from "../../../testing/executor_harness.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import { bodyOfSource } from "../../../protocol/messages/types/packed_task.ts";
+import { deserializeValue } from "../../../protocol/values/values.ts";
+import { Harness, success } from "../../../tests/support/executor_harness.ts";
 
 const makeRows = (count: number) => Array.from({ length: count }, (_, id) => ({ id, half: id / 2 }));
 

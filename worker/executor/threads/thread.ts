@@ -5,15 +5,15 @@
  */
 
 import type { MessagePort, Worker } from "node:worker_threads";
-import { timeOrigin } from "../../../internal/clock.ts";
+import { timeOrigin } from "../../../internal/async/clock.ts";
 import { messageOf } from "../../../internal/errors.ts";
-import type { FunctionHash } from "../../../messages/common.ts";
-import type { Profile } from "../../../messages/profile.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import type { Profile } from "../../../protocol/messages/types/profile.ts";
 import type { CallActor, ExecutionOutcome, ExecutionRequest, LineLevel, StopReason } from "../executor.ts";
 import { type LinkMessage, type LinkServer, NO_LINKS, type ServeLinks } from "../links.ts";
-import { TaskPacker, unpackOutcome } from "../inside/handover.ts";
-import { Line } from "../inside/line.ts";
-import { CallServer } from "../inside/packed_calls.ts";
+import { TaskPacker, unpackOutcome } from "../channel/handover.ts";
+import { Line } from "../channel/line.ts";
+import { CallServer } from "../channel/packed_calls.ts";
 import {
   type DroppedCalls,
   movable,
@@ -27,9 +27,9 @@ import {
   type ThreadCommand,
   type ThreadReport,
   transferList,
-} from "../inside/packing.ts";
-import { ALL, type Slots, StopOrder } from "../inside/slots.ts";
-import type { TaskRules } from "../inside/task_rules.ts";
+} from "../channel/packing.ts";
+import { ALL, type Slots, StopOrder } from "../channel/slots.ts";
+import type { TaskRules } from "../channel/task_rules.ts";
 import { Entries, type Entry } from "./entries.ts";
 import { launchThread } from "./launch.ts";
 

@@ -4,9 +4,9 @@
  * @module
  */
 
-import { getLogger } from "../../../config/logging.ts";
-import type { FunctionHash, Key } from "../../../messages/common.ts";
-import type { Profile, Profiled } from "../../../messages/profile.ts";
+import { getLogger } from "../../../runtime/config/logging.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
+import type { Profile, Profiled } from "../../../protocol/messages/types/profile.ts";
 import { BaseExecutor } from "../base_executor.ts";
 import { blame, secededLast, withDoubt } from "../blame.ts";
 import type {
@@ -17,8 +17,8 @@ import type {
   StopReason,
   Threads,
 } from "../executor.ts";
-import { SLOTS } from "../inside/packing.ts";
-import { heapMibOf, rulesOf } from "../inside/task_rules.ts";
+import { SLOTS } from "../channel/packing.ts";
+import { heapMibOf, rulesOf } from "../channel/task_rules.ts";
 import { logFromTask } from "../reports.ts";
 import { timeoutError } from "../stop_errors.ts";
 import { AbandonedThreads } from "./abandoned_threads.ts";

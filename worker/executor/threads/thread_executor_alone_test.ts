@@ -1,6 +1,6 @@
 import { assert, assertEquals } from "@std/assert";
-import { collectGarbage } from "../../../internal/garbage.ts";
-import { Harness } from "../../../testing/executor_harness.ts";
+import { collectGarbage } from "../../../internal/v8/garbage.ts";
+import { Harness } from "../../../tests/support/executor_harness.ts";
 
 Deno.test("ThreadExecutor.collectGarbage frees the inputs of a task, also if it left a timer", async () => {
   await using harness = await Harness.start();

@@ -1,10 +1,10 @@
 import { assert, assertEquals, assertRejects } from "@std/assert";
-import type { Key } from "../../../messages/common.ts";
-import { deserializeValue, serializeValue } from "../../../protocol/values.ts";
-import { failure, Harness, success, waitForFile } from "../../../testing/executor_harness.ts";
-import { LogWatch } from "../../../testing/logs.ts";
-import { programCommand, runToEnd } from "../../../testing/processes.ts";
-import { SLOTS } from "../inside/packing.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { deserializeValue, serializeValue } from "../../../protocol/values/values.ts";
+import { failure, Harness, success, waitForFile } from "../../../tests/support/executor_harness.ts";
+import { LogWatch } from "../../../tests/support/logs.ts";
+import { programCommand, runToEnd } from "../../../tests/support/processes.ts";
+import { SLOTS } from "../channel/packing.ts";
 import { ThreadEndedError, ThreadExecutor } from "./thread_executor.ts";
 
 Deno.test("ThreadExecutor runs functions on values of every family", async () => {
@@ -348,8 +348,8 @@ Deno.test("ThreadExecutor runs from a remote URL, with net and read alone", asyn
   const host = `127.0.0.1:${server.addr.port}`;
   const program = `
     import { ThreadExecutor } from "http://${host}/worker/executor/threads/thread_executor.ts";
-    import { encodeMsgpack } from "http://${host}/protocol/msgpack.ts";
-    import { deserializeValue, serializeArguments } from "http://${host}/protocol/values.ts";
+    import { encodeMsgpack } from "http://${host}/protocol/msgpack/msgpack.ts";
+    import { deserializeValue, serializeArguments } from "http://${host}/protocol/values/values.ts";
     const { promise, resolve } = Promise.withResolvers();
     await using executor = await ThreadExecutor.start({ nthreads: 1, onOutcomes: resolve });
     executor.addFunction("f", encodeMsgpack({ kind: "source", name: "f", source: "(x) => x + 1" }));

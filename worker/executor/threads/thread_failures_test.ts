@@ -1,10 +1,10 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import type { FunctionHash } from "../../../messages/common.ts";
-import { encodeMsgpack } from "../../../protocol/msgpack.ts";
-import { decodeError } from "../../../protocol/remote_error.ts";
-import { deserializeValue } from "../../../protocol/values.ts";
-import { type AnyFunction, failure, Harness, success } from "../../../testing/executor_harness.ts";
-import { LogWatch } from "../../../testing/logs.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import { encodeMsgpack } from "../../../protocol/msgpack/msgpack.ts";
+import { decodeError } from "../../../protocol/values/remote_error.ts";
+import { deserializeValue } from "../../../protocol/values/values.ts";
+import { type AnyFunction, failure, Harness, success } from "../../../tests/support/executor_harness.ts";
+import { LogWatch } from "../../../tests/support/logs.ts";
 
 Deno.test("ThreadExecutor reports what a task threw", async () => {
   await using harness = await Harness.start();

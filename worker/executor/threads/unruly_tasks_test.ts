@@ -1,7 +1,7 @@
 // deno-lint-ignore-file no-console
 import { assert, assertEquals, assertMatch } from "@std/assert";
-import { type AnyFunction, failure, Harness } from "../../../testing/executor_harness.ts";
-import { LogWatch } from "../../../testing/logs.ts";
+import { type AnyFunction, failure, Harness } from "../../../tests/support/executor_harness.ts";
+import { LogWatch } from "../../../tests/support/logs.ts";
 
 // Tasks that do to their thread what they can. They get a result or an error, and so do the tasks after them.
 

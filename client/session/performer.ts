@@ -1,0 +1,178 @@
+/**
+ * The acting half of a client's session: it passes stimuli to the state machine, sends the messages that come
+ * out, and tells those who wait. One timer serves the deadlines of the machine. Time limits and pauses of a
+ * single call are with that call (`docs/architecture.md`, "Timers").
+ *
+ * @module
+ */
+
+import { assert } from "../../internal/assert.ts";
+import { Fifo } from "../../internal/collections/fifo.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import type { ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
+import { parseClientReport } from "../../protocol/messages/streams/scheduler_client.ts";
+import type { Key, RawMessage } from "../../protocol/messages/types/common.ts";
+import { FlushTiming } from "./flush_timing.ts";
+import { TopicListeners } from "./notices.ts";
+import { ForgottenResults } from "../futures/forgotten_results.ts";
+import { Watchers } from "../futures/watchers.ts";
+import type { ClientState } from "../state/client_state.ts";
+import type { ClientEffects } from "../state/effects.ts";
+import type { KeyState, WantRef } from "../state/key_state.ts";
+import type { ClientStimulus } from "../state/stimulus.ts";
+
+const FLUSH: ClientStimulus = { op: "flush" };
+const TICK: ClientStimulus = { op: "tick" };
+
+/** Parts of a {@linkcode Performer}. */
+export interface PerformerParts {
+  /** The state machine. */
+  readonly state: ClientState;
+  /** The clock of the machine. */
+  readonly clock: Clock;
+  /** The first link to the scheduler. */
+  readonly link: Outlet;
+  /** Whether time is virtual. Then the garbage collector releases no Future. */
+  readonly isSimulated?: boolean | undefined;
+}
+
+/** Takes messages for the scheduler. */
+interface Outlet {
+  readonly isPython: boolean;
+  send(messages: readonly ClientStreamMessage[]): void;
+  hurry(): void;
+}
+
+/** Runs the state machine of one session. */
+export class Performer {
+  /** Callbacks that wait for the ends of tasks. */
+  readonly watchers: Watchers = new Watchers();
+  /** Callbacks that wait until a result is gone, or has other holders. */
+  readonly changes: Watchers = new Watchers();
+  /** Callbacks for events of topics. */
+  readonly listeners: TopicListeners = new TopicListeners();
+  /** The present link to the scheduler. */
+  link: Outlet;
+  readonly #state: ClientState;
+  readonly #clock: Clock;
+  readonly #forgotten: ForgottenResults | undefined;
+  /** Calls that wait until the scheduler has handled the message with this number, in order. */
+  readonly #unheard = new Fifo<PromiseWithResolvers<void> & { readonly number: number }>();
+  #confirmation: Promise<void> | undefined;
+  readonly #flushes = new FlushTiming(() => this.#clock.now(), () => this.handle([FLUSH]));
+  /** Time at which this turn began, so that the clock is not read for each submit. */
+  #turn = 0;
+  /** Time of the machine's next deadline, for which a timer is set. */
+  #deadline = Infinity;
+  #cancelTimer: (() => void) | undefined;
+
+  constructor({ state, clock, link, isSimulated }: PerformerParts) {
+    this.#forgotten = isSimulated
+      ? undefined
+      : new ForgottenResults((key) => state.get(key)?.status === "finished");
+    this.#state = state;
+    this.#clock = clock;
+    this.link = link;
+    this.handle([]);
+  }
+
+  /** Returns the state of a key that this client wants. */
+  get(key: Key): KeyState | undefined {
+    return this.#state.get(key);
+  }
+
+  /** Returns the state of each task that failed. */
+  failures(): readonly KeyState[] {
+    return this.#state.failures();
+  }
+
+  /** Whether a key is still wanted by the Futures of `want`. */
+  has(want: WantRef): boolean {
+    return this.#state.has(want);
+  }
+
+  /** Passes stimuli to the machine, and carries out the effects. */
+  handle(stimuli: readonly ClientStimulus[]): ClientEffects { // hot: per task
+    if (!this.#flushes.isDue) this.#turn = this.#clock.now();
+    const effects = this.#state.handle(stimuli, this.#turn);
+    if (effects.messages.length > 0) this.link.send(effects.messages);
+    if (effects.isFlushDue) this.#flushes.request(this.#turn, !this.link.isPython);
+    if (effects.nextDeadline !== this.#deadline) this.#setTimer(effects.nextDeadline);
+    this.watchers.tell(effects.ended);
+    if (effects.changed.length > 0) this.changes.tell(effects.changed);
+    if (this.#unheard.size > 0) this.#tellHeard(effects.answered);
+    return effects;
+  }
+
+  /** Passes a stimulus to the machine that makes a Future. */
+  want(stimulus: ClientStimulus): KeyState { // hot: per task
+    const { wanted } = this.handle([stimulus]);
+    assert(wanted !== undefined, "Nothing is wanted after a call that makes a Future");
+    return wanted;
+  }
+
+  /** Passes stimuli to the machine, and sends all that waits at once. */
+  handleNow(stimuli: readonly ClientStimulus[]): ClientEffects {
+    return this.handle([...stimuli, FLUSH]);
+  }
+
+  /** Writes at once what waits for other messages. */
+  hurry(): void {
+    if (this.#flushes.isWaiting) this.handle([FLUSH]);
+    this.link.hurry();
+  }
+
+  /** Handles messages from the scheduler. */
+  readonly receive = (messages: readonly RawMessage[]): void => {
+    this.#flushes.endBurst();
+    const reports: ClientStimulus[] = [];
+    for (const message of messages) { // hot: per task
+      const report = parseClientReport(message);
+      if (report?.op === "event") this.listeners.tell(report);
+      else if (report !== undefined) reports.push(report);
+    }
+    for (const { key, nbytes } of this.handle(reports).ended) this.#forgotten?.add(key, nbytes);
+  };
+
+  /** Resolves when the scheduler has handled all messages of these effects, or is gone. */
+  answered({ last, answered }: ClientEffects): Promise<void> {
+    if (answered >= last) return Promise.resolve();
+    const wait = { number: last, ...Promise.withResolvers<void>() };
+    this.#unheard.push(wait);
+    return wait.promise;
+  }
+
+  /** As {@linkcode Performer.answered}, for a cancellation. */
+  confirmed(effects: ClientEffects): Promise<void> {
+    if (effects.answered >= effects.last) return Promise.resolve();
+    return this.#confirmation = this.answered(effects);
+  }
+
+  /** The last promise of {@linkcode Performer.confirmed}, while it is pending. */
+  get confirmation(): Promise<void> | undefined {
+    return this.#confirmation;
+  }
+
+  #tellHeard(heard: number): void {
+    for (
+      let first = this.#unheard.at(0);
+      first !== undefined && first.number <= heard;
+      first = this.#unheard.at(0)
+    ) {
+      this.#unheard.drop();
+      first.resolve();
+      if (first.promise === this.#confirmation) this.#confirmation = undefined;
+    }
+  }
+
+  #setTimer(deadline: number): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    this.#deadline = deadline;
+    if (deadline === Infinity) return;
+    this.#cancelTimer = this.#clock.timer(Math.max(deadline - this.#clock.now(), 0), () => {
+      this.#deadline = Infinity;
+      this.handle([TICK, FLUSH]);
+    });
+  }
+}

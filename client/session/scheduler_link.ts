@@ -1,0 +1,165 @@
+/**
+ * A client's link to its scheduler: the stream of messages both ways, signs of life, and the goodbye.
+ *
+ * @module
+ */
+
+import type { Comm } from "../../comm/core/comm.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import { isPython, sharesEventLoop } from "../../comm/core/handshake.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import { CLIENT_STREAM, type ClientStreamMessage } from "../../protocol/messages/streams/client_scheduler.ts";
+import { clientReportParts } from "../../protocol/messages/streams/scheduler_client.ts";
+import type { Address, ClientId, RawMessage } from "../../protocol/messages/types/common.ts";
+import { splitMap } from "../../protocol/messages/streams/split.ts";
+import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
+import { BatchedSend } from "../../comm/rpc/batched.ts";
+import { sayGoodbye } from "../../comm/rpc/goodbye.ts";
+import { SCHEDULER_PATIENCE } from "../../comm/rpc/liveness.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import { patienceWith } from "../../comm/rpc/patience.ts";
+import { splitting } from "../../comm/rpc/splitting.ts";
+import { handleStream, type OnMessages } from "../../comm/rpc/stream.ts";
+import type { TlsContext } from "../../security/live/context.ts";
+import { Pulse } from "../pulse/pulse.ts";
+import type { DaskMessages } from "../submit/dask_graph.ts";
+
+/** Callbacks of a link. */
+export interface LinkEvents {
+  /** A message can't be sent. */
+  readonly onUnsendable: (message: ClientStreamMessage, error: Error) => void;
+  /** The scheduler is gone, although the link did not end. */
+  readonly onGone: (reason: Error) => void;
+}
+
+/** The link of a registered client. */
+export class SchedulerLink {
+  /** The comm on which the client is registered. */
+  readonly comm: Comm;
+  /** Whether the scheduler is Dask's own. */
+  readonly isPython: boolean;
+  readonly #pool: ConnectionPool;
+  readonly #clock: Clock;
+  readonly #stream: BatchedSend<ClientStreamMessage>;
+  readonly #dask: DaskMessages;
+  #reading: Promise<unknown> = Promise.resolve();
+  #pulse: Pulse | undefined;
+
+  /** @param dask What Dask's own scheduler is told; the same for all links of a client. */
+  constructor(
+    comm: Comm,
+    pool: ConnectionPool,
+    clock: Clock,
+    dask: DaskMessages,
+    { onUnsendable, onGone }: LinkEvents,
+  ) {
+    this.comm = comm;
+    this.#dask = dask;
+    dask.begin();
+    this.isPython = isPython(comm.peerInfo);
+    this.#pool = pool;
+    this.#clock = clock;
+    this.#stream = new BatchedSend(comm, {
+      replace: splitting(CLIENT_STREAM, onUnsendable),
+      partsOf: this.isPython ? undefined : splitMap,
+      patience: patienceWith(CLIENT_STREAM, clock),
+    });
+    pool.liveness.watch({
+      comm,
+      address: this.address,
+      isRegular: () => !this.isPython, // not every version of Dask answers heartbeats
+      patience: () => this.isPython ? Infinity : SCHEDULER_PATIENCE,
+      onGone,
+    });
+  }
+
+  /** Address of the scheduler, as it was given. */
+  get address(): Address {
+    return this.comm.peerAddress;
+  }
+
+  /** How large a message to the scheduler may be. */
+  get limits(): MessageLimits {
+    return this.comm.peerLimits;
+  }
+
+  /**
+   * Has a thread give signs of life while the program is busy. `secret`: proves that they are this client's.
+   */
+  startPulse(client: ClientId, secret: string, context: TlsContext | undefined): void {
+    if (sharesEventLoop(this.comm.peerInfo)) return; // both are busy at the same time
+    const intervalMs = this.#pool.liveness.beatMs(this.comm);
+    if (intervalMs === Infinity) return;
+    const task = { scheduler: this.address, ip: this.comm.peerIp, client, secret, intervalMs };
+    this.#pulse = new Pulse(task, context, this.#pool, this.#clock);
+  }
+
+  /**
+   * Sends messages with this turn's batch. If the link has ended they are dropped: the reading half tells.
+   */
+  send(messages: readonly ClientStreamMessage[]): void { // hot: per batch
+    try {
+      for (const message of messages) {
+        if (!this.isPython) this.#stream.send(message);
+        else {
+          for (const said of this.#dask.translate(message)) {
+            this.#stream.send(said as unknown as ClientStreamMessage);
+          }
+        }
+      }
+    } catch (error) {
+      if (!(error instanceof CommClosed)) throw error;
+    }
+  }
+
+  /** Sends at once what waits for other messages. */
+  hurry(): void {
+    this.#stream.hurry();
+  }
+
+  /**
+   * Reads until the link ends. Returns why it did; undefined if the scheduler said goodbye. `first`: what was
+   * read before.
+   */
+  read(onMessages: OnMessages, first: readonly RawMessage[]): Promise<unknown> {
+    let isOver = false;
+    const reading = handleStream(
+      this.comm,
+      (messages) => {
+        isOver = messages.at(-1)?.["op"] === "stream-closed";
+        return onMessages(messages);
+      },
+      clientReportParts,
+      first.length === 0 ? undefined : Promise.resolve(first),
+    );
+    return this.#reading = reading.then(
+      ({ error }) => isOver ? undefined : error,
+      (error: unknown) => error,
+    );
+  }
+
+  /** Signs off, and waits until the scheduler has read everything. */
+  async leave(): Promise<void> {
+    if (this.comm.closed) return;
+    await sayGoodbye(this.address, this.#clock, async (signal) => {
+      this.#stream.send({ op: "close-client" });
+      this.#stream.send({ op: "close-stream" });
+      this.#stream.hurry();
+      // Wait for the scheduler to close the link. If this side closed first, a late report could reset it,
+      // and the goodbye would be lost unread.
+      await orAborted(this.#reading, signal);
+    });
+  }
+
+  /** Gives no more signs of life. Idempotent. */
+  stopPulse(): void {
+    this.#pulse?.stop();
+  }
+
+  /** Ends the link. Idempotent. */
+  abort(): void {
+    this.stopPulse();
+    this.#stream.abort();
+  }
+}

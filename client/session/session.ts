@@ -1,0 +1,600 @@
+/**
+ * The implementation of a client: requests, waits and Futures of one registration. `scheduler_link.ts` has
+ * the link to the scheduler, `performer.ts` runs the state machine, and `client/state/` decides.
+ *
+ * @module
+ */
+
+import type { Comm } from "../../comm/core/comm.ts";
+import { type Platform, systemPlatform } from "../../comm/core/platform.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import { DistributedError, messageOf, TimeoutError } from "../../internal/errors.ts";
+import { inParts } from "../../comm/rpc/in_parts.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import { clientPool } from "./distant_pool.ts";
+import type { Config } from "../../runtime/config/config.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { Deadline, type DeadlineOptions, orAborted } from "../../internal/async/deadline.ts";
+import {
+  type ClientStreamMessage,
+  FIRE_AND_FORGET,
+  type GraphAnnotations,
+  type TaskRow,
+} from "../../protocol/messages/streams/client_scheduler.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
+import { isBreak } from "../../comm/rpc/breaks.ts";
+import { Pickled } from "../../protocol/msgpack/serialized.ts";
+import { runningWorkers, WorkerLookout } from "./running_workers.ts";
+import type { FieldsOf, Operation } from "../../protocol/messages/types/operations.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
+import { decodeError } from "../../protocol/values/remote_error.ts";
+import { Credentials } from "../../security/live/credentials.ts";
+import { CancelledError, SchedulerClosed } from "../futures/errors.ts";
+import { taskError } from "../futures/task_error.ts";
+import {
+  type CancelOptions,
+  type Future,
+  type FutureOwner,
+  makeFuture,
+  noteRun,
+  noteSeen,
+  tellLastUnseen,
+} from "../futures/future.ts";
+import type { ProgressReport } from "../futures/progress_report.ts";
+import type { Watchers } from "../futures/watchers.ts";
+import type { FetchWindow } from "../futures/fetch_window.ts";
+import { follow } from "../fetch/follow.ts";
+import { ResultFetcher } from "../fetch/results.ts";
+import { TaskValues } from "../fetch/values.ts";
+import { WorkerRoutes } from "../fetch/worker_routes.ts";
+import { comeBack, handOver, warnOfFired } from "./comeback.ts";
+import { ClientUse } from "./lingering.ts";
+import { Performer } from "./performer.ts";
+import { openLink, type SessionOptions, type SessionTerms } from "./opening.ts";
+import type { FirstLink, RegisteredLink } from "./register.ts";
+import { SchedulerLink } from "./scheduler_link.ts";
+import type { TopicListener } from "../shared/host.ts";
+import { sharesMemory } from "../submit/isolate.ts";
+import { DaskMessages } from "../submit/dask_graph.ts";
+import { KnownTasks } from "../submit/known_tasks.ts";
+import { LargeArguments } from "../submit/large_arguments.ts";
+import { SubmitSpans } from "../submit/submit_spans.ts";
+import { callLater } from "./later.ts";
+import { Wait } from "./wait.ts";
+import { ClientState } from "../state/client_state.ts";
+import type { ClientStateOptions } from "../state/options.ts";
+import { describeTasks, type KeyState } from "../state/key_state.ts";
+import type { Announce, FunctionBody, Say } from "../state/stimulus.ts";
+
+const logger = getLogger("distributed.client");
+
+/** Creates the machine; tests pass one that checks itself, or has a bug. */
+export type MakeState = (options: ClientStateOptions) => ClientState;
+
+/** Parts of a session. */
+interface SessionParts extends SessionTerms {
+  /** Creates the machine. */
+  readonly makeState: MakeState;
+}
+
+/** A registered client of one scheduler. */
+export class Session implements FutureOwner {
+  /** The name of this client with the scheduler; `comeback.ts` says when it changes. */
+  id: ClientId;
+  /** Clock, ids and network. */
+  readonly platform: Platform;
+  /** Comms for requests, to workers and to the scheduler. */
+  readonly pool: ConnectionPool;
+  /** Certificates and keys, kept up to date. */
+  readonly credentials: Credentials;
+  /** Whether payloads must be copied, because the cluster is in this program. */
+  readonly sharesMemory: boolean;
+  /** Warns of arguments that are better scattered. */
+  readonly largeArguments: LargeArguments;
+  /** Knows whether workers are asked directly, or through the scheduler. */
+  readonly routes: WorkerRoutes;
+  /** Configuration. */
+  readonly config: Config;
+  /** What tasks were submitted with, for warnings. */
+  readonly knownTasks: KnownTasks = new KnownTasks();
+  /** Makes the spans of submitted tasks; undefined if they are not wanted. */
+  readonly spans: SubmitSpans | undefined = SubmitSpans.open();
+  readonly #parts: SessionParts;
+  #link: SchedulerLink;
+  readonly #performer: Performer;
+  /** How much the program uses this client. */
+  readonly use: ClientUse;
+  readonly #values: TaskValues;
+  /** Disposed of when the scheduler is lost; undefined after that. */
+  #owned: Set<Disposable> | undefined = new Set();
+  readonly #dask: DaskMessages;
+  readonly #lookout = new WorkerLookout(this);
+  #closing: Promise<void> | undefined;
+  /** Aborted when the client closes. */
+  readonly #closed = new AbortController();
+  #reading: Promise<void>;
+  /** While the link is broken: settles when there is another one, or none any more. Never rejects. */
+  #return: Promise<void> | undefined;
+  /** Pending while requests wait for a message of `sayAhead`. */
+  #ahead: Promise<void> | undefined;
+  /** Why the scheduler is lost, or the session halted, if it is. */
+  #lost: Error | undefined;
+  /** Number of the last message about tasks that are to run on without this client. */
+  #lastFired = 0;
+
+  private constructor(first: FirstLink, parts: SessionParts) {
+    const { client, comm, distance, start: { heard, relays } } = first;
+    const { links, platform, registration: { ticket, task } } = parts;
+    const { clock } = platform;
+    this.#parts = parts;
+    this.#dask = new DaskMessages(platform.ids, task);
+    this.id = client;
+    this.platform = platform;
+    this.largeArguments = new LargeArguments(parts.largeBytes);
+    this.config = parts.config;
+    const scheduler = comm.peerAddress;
+    const pool = this.pool = clientPool(comm, { ...links, expect: "worker", scheduler, distance, platform });
+    this.routes = new WorkerRoutes({ pool, clock, mayDial: parts.isDirect, relays, distance });
+    this.credentials = new Credentials(links.context);
+    this.sharesMemory = sharesMemory(scheduler);
+    this.#link = this.#linkOf(first);
+    const heartbeat = Math.min(parts.heartbeatMs, this.pool.liveness.beatMs(comm));
+    const [tellsNumbers, mayResume] = [heard !== undefined, ticket !== undefined];
+    this.#performer = new Performer({
+      state: parts.makeState({ client, heartbeat, now: clock.now(), tellsNumbers, mayResume }),
+      clock,
+      link: this.#link,
+      isSimulated: platform.isSimulated,
+    });
+    const fetcher = new ResultFetcher(pool, scheduler, platform, this.routes);
+    this.#values = new TaskValues(this, this.#performer, fetcher);
+    this.use = new ClientUse(this.#performer.watchers);
+    this.#reading = this.#read(this.#link, first);
+  }
+
+  /**
+   * Connects to the scheduler at `address`, or at the one that `options` or the configuration name, and
+   * registers.
+   */
+  static async open(
+    address: string | undefined,
+    options: SessionOptions,
+    platform: Platform = systemPlatform,
+    makeState: MakeState = (given) => new ClientState(given),
+  ): Promise<Session> {
+    const { first, terms } = await openLink(address, options, platform);
+    return new Session(first, { ...terms, makeState });
+  }
+
+  #linkOf({ client, comm, start: { pulse } }: RegisteredLink): SchedulerLink {
+    const { platform: { clock }, links, hasPulse } = this.#parts;
+    const link = new SchedulerLink(comm, this.pool, clock, this.#dask, {
+      onUnsendable: (message, error) => this.#onUnsendable(message, error),
+      onGone: (reason) => this.#onEnd(link, reason),
+    });
+    if (pulse !== undefined && hasPulse) link.startPulse(client, pulse, links.context);
+    return link;
+  }
+
+  async #read(link: SchedulerLink, { rest }: RegisteredLink): Promise<void> {
+    const cause = await link.read((messages) => {
+      if (link === this.#link && this.#return === undefined) this.#performer.receive(messages);
+    }, rest);
+    this.#onEnd(link, cause);
+  }
+
+  /** Address of the scheduler, as it was given. */
+  get schedulerAddress(): Address {
+    return this.#link.address;
+  }
+
+  /** How large a message to the scheduler may be. */
+  get limits(): MessageLimits {
+    return this.#link.limits;
+  }
+
+  /** Open comms. */
+  get openComms(): Comm[] {
+    return [this.#link.comm, ...this.pool.openComms];
+  }
+
+  /** Whether it works, looks for its scheduler, or has ended; in Dask's words. */
+  get status(): "running" | "connecting" | "closed" {
+    if (this.#closing !== undefined || this.#lost !== undefined) return "closed";
+    return this.#return === undefined ? "running" : "connecting";
+  }
+
+  /** @throws {SchedulerClosed} If the session has ended. */
+  checkOpen(): void {
+    if (this.#lost === undefined && !this.#closing) return;
+    this.use.onRefused();
+    throw this.#lost ?? new SchedulerClosed(this.schedulerAddress, this.use.refusal);
+  }
+
+  /** Whether the scheduler is Dask's own. */
+  get isPython(): boolean {
+    return this.#link.isPython;
+  }
+
+  /** @throws {DistributedError} If the scheduler is Dask's own, which lacks something: `reason` tells. */
+  refusePython(reason: string): void {
+    if (!this.#link.isPython) return;
+    throw new DistributedError(
+      "PYTHON_SCHEDULER",
+      `The scheduler at "${this.schedulerAddress}" is Dask's own, which ${reason}`,
+    );
+  }
+
+  /** Returns the state of a key that this client wants. */
+  get(key: Key): KeyState | undefined {
+    return this.#performer.get(key);
+  }
+
+  /** Registers a Future of a task; the message is sent at the end of the turn. */
+  submit( // hot: per task
+    fn: FunctionBody,
+    row: TaskRow,
+    annotations: GraphAnnotations,
+    inputs: readonly KeyState[] = [],
+    canceller?: AbortSignal,
+  ): KeyState {
+    if (annotations.retry_policy !== undefined) {
+      this.refusePython('runs failed tasks again at once, after all errors: give "retries" as a number');
+    }
+    if (this.isPython && !(row[1] instanceof Pickled)) {
+      this.#lookout.look(annotations.actor === true ? "Actors" : "Tasks");
+    }
+    return this.#performer.want({ op: "submit", fn, row, annotations, inputs, canceller });
+  }
+
+  /** Gives up one Future of each of `states`. */
+  release(states: readonly KeyState[]): void {
+    this.#performer.handle([{ op: "release", wants: states }]);
+  }
+
+  /**
+   * Registers a Future of a key that may already be on the cluster; {@linkcode KeyState.ended} tells whether
+   * it has ended.
+   */
+  desire(key: Key, canceller?: AbortSignal): KeyState {
+    return this.#performer.want({ op: "desire", key, canceller });
+  }
+
+  /** Registers a Future of a value that the scheduler is being given. */
+  expect(key: Key): KeyState {
+    return this.#performer.want({ op: "desire", key, isComing: true });
+  }
+
+  /** Registers a Future of a value that was stored on `workers`, and tells the scheduler. */
+  announce(value: Omit<Announce, "op">): KeyState {
+    return this.#performer.want({ op: "announce", ...value });
+  }
+
+  /** Returns a Future of `state`. */
+  future<T>(state: KeyState): Future<T> {
+    this.use.calls++;
+    return makeFuture<T>(this, state);
+  }
+
+  /** Calls `watcher` once, when the task ends. The task must not have ended yet. */
+  watch(state: KeyState, watcher: () => void): void {
+    this.#performer.watchers.add(state, watcher);
+  }
+
+  /** Removes a watcher. */
+  unwatch(state: KeyState, watcher: () => void): void {
+    this.#performer.watchers.remove(state, watcher);
+  }
+
+  /** Callbacks that wait until a result is gone, or has other holders. */
+  get changes(): Watchers {
+    return this.#performer.changes;
+  }
+
+  /**
+   * Sends a request to the scheduler.
+   *
+   * @param options What limits the wait; or the wait that the request is a part of.
+   */
+  async ask<Request, Reply>(
+    operation: Operation<Request, Reply>,
+    request: FieldsOf<Request>,
+    options: DeadlineOptions | undefined,
+    what: string,
+  ): Promise<Reply> {
+    this.checkOpen();
+    const isLimited = options !== undefined && !(options instanceof Deadline);
+    const wait = isLimited ? this.deadline(options, what) : this.use.wait();
+    const signal = (wait instanceof Deadline ? wait : options)?.signal;
+    try {
+      if (this.#return !== undefined) await this.whenBack(signal);
+      if (this.#ahead !== undefined) await orAborted(this.#ahead, signal);
+      this.#performer.hurry(); // the answer may depend on what was said before
+      return await this.pool.call(this.schedulerAddress, operation, request, signal);
+    } catch (error) {
+      if (error instanceof CommClosed) this.checkOpen();
+      throw error;
+    } finally {
+      wait[Symbol.dispose](); // `using` takes longer
+    }
+  }
+
+  /**
+   * Waits until `count` workers run. Returns their addresses.
+   *
+   * @param names Addresses, names or hosts of the workers that count; null for all.
+   */
+  async runningWorkers(
+    count: number,
+    names: readonly string[] | null,
+    options: DeadlineOptions | undefined,
+  ): Promise<readonly Address[]> {
+    using deadline = this.deadline(options, `${count} workers`);
+    return await runningWorkers(this, this.isPython, { count, names, deadline });
+  }
+
+  /** Has the scheduler run tasks to their end, even if no client wants their results. */
+  runToEnd(states: readonly KeyState[]): void {
+    this.say({ op: "client-desires-keys", keys: states.map(({ key }) => key), client: FIRE_AND_FORGET });
+    this.#lastFired = this.#performer.handle([]).last;
+  }
+
+  /** Waits while the link to the scheduler is broken. */
+  async whenBack(signal: AbortSignal | undefined): Promise<void> {
+    if (this.#return === undefined) return;
+    await orAborted(this.#return, signal);
+    this.checkOpen();
+  }
+
+  /** Sends a message about something shared, after all that was said before. */
+  say(message: Say["message"]): void {
+    this.checkOpen();
+    this.#performer.handleNow([{ op: "say", message }]);
+  }
+
+  /** Says a message that later requests wait for, until the scheduler has heard it or is gone. */
+  sayAhead(message: Say["message"]): void {
+    this.say(message);
+    const ahead = this.#ahead = this.#performer.answered(this.#performer.handleNow([{ op: "beat" }]));
+    void ahead.then(() => this.#ahead === ahead && (this.#ahead = undefined));
+  }
+
+  /** Calls `listener` with each event of a topic, until the returned function is called. */
+  listen(topic: string, listener: TopicListener): () => void {
+    const { listeners } = this.#performer;
+    if (!this.isPython) listeners.checkRoom(topic);
+    if (listeners.add(topic, listener)) this.say({ op: "subscribe-topic", topic });
+    return () => {
+      const wasLast = listeners.remove(topic, listener);
+      if (wasLast && this.status !== "closed") this.say({ op: "unsubscribe-topic", topic });
+    };
+  }
+
+  /** Calls `act` when what was sent is on its way, or the session ends. */
+  readonly later = (act: () => void): void => callLater(this, act);
+
+  /** Disposes of something when the session ends, unless the returned function is called before. */
+  own(resource: Disposable): () => void {
+    if (this.#owned === undefined) resource[Symbol.dispose]();
+    this.#owned?.add(resource);
+    return () => void this.#owned?.delete(resource);
+  }
+
+  /** Yields how far tasks are, and all that they need; see `progressOf`. */
+  async *follow(
+    states: readonly KeyState[],
+    intervalMs: number,
+    options: DeadlineOptions,
+  ): AsyncGenerator<ProgressReport, undefined> {
+    this.checkOpen();
+    using deadline = this.deadline(options, describeTasks(states));
+    const links = this.#link.isPython ? undefined : this.#parts.links;
+    yield* follow(this, states, { links, intervalMs, signal: deadline.signal });
+  }
+
+  /** Drops a Future. */
+  drop(state: KeyState): void { // hot: per task
+    this.release([state]);
+  }
+
+  /** Cancels keys, see `Future.cancel`. Resolves when the scheduler has done it, or is gone. */
+  async cancel(states: readonly KeyState[], options: CancelOptions = {}): Promise<void> {
+    const { force = false, reason = "cancelled by the program" } = options;
+    const stimulus = { op: "cancel", wants: states, force, reason } as const;
+    using _wait = this.use.wait();
+    await this.#performer.confirmed(this.#performer.handleNow([stimulus]));
+  }
+
+  /** Resolves when the scheduler has answered all that was said, or is gone. */
+  async answered(options: DeadlineOptions | undefined): Promise<void> {
+    using deadline = this.deadline(options, "the scheduler");
+    await orAborted(this.#performer.answered(this.#performer.handleNow([{ op: "beat" }])), deadline.signal);
+  }
+
+  /** Resolves when all reports have come that the scheduler has made so far, or it is gone. */
+  caughtUp(options: DeadlineOptions): Promise<void> {
+    this.say({ op: "client-desires-keys", keys: [] }); // asks for nothing, but gets a number
+    return this.answered(options);
+  }
+
+  /** Cancels some Futures, and no others of their keys; each for its reason. */
+  abort(wants: ReadonlyMap<KeyState, string>): void {
+    this.#performer.handleNow([{ op: "abort", wants }]);
+  }
+
+  /** Runs failed tasks again, see `Future.retry`. */
+  async retry(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void> {
+    states.forEach(noteRun);
+    const { retrying } = this.#performer.handle([{ op: "retry", wants: states }]);
+    if (retrying.length === 0) return;
+    const answers: (readonly Key[])[] = [];
+    using deadline = this.deadline(options, "retry");
+    try {
+      const ask = async (keys: readonly Key[]) => {
+        answers.push(
+          await this.ask(SCHEDULER_OPERATIONS.retry, { keys, client: this.id }, deadline, "retry"),
+        );
+      };
+      await inParts(retrying.map((state) => state.key), ask);
+      await this.caughtUp(deadline); // with the news that their dependents run again, too
+    } finally {
+      this.#performer.handleNow([{ op: "retry-answer", wants: retrying, running: answers.flat() }]);
+    }
+  }
+
+  /**
+   * Resolves when each task has ended once; the result of an early one may be lost by then. A cancellation
+   * before may still reach them, and is waited for.
+   */
+  async waitFor(states: readonly KeyState[], options: DeadlineOptions | undefined): Promise<void> {
+    const { confirmation, watchers } = this.#performer;
+    if (confirmation !== undefined) {
+      using deadline = this.deadline(options, "the scheduler to cancel tasks");
+      await orAborted(confirmation, deadline.signal);
+    }
+    const watched = states.filter((state) => !state.ended);
+    if (watched.length === 0) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const unwatch = watchers.addForAll(watched, resolve);
+    using deadline = this.deadline(options, describeTasks(watched));
+    try {
+      await orAborted(promise, deadline.signal);
+    } catch (error) {
+      unwatch();
+      throw error;
+    }
+  }
+
+  /** Returns the values of states when all have ended. A result that is lost meanwhile is awaited again. */
+  fetch(states: readonly KeyState[], wait?: DeadlineOptions, ahead?: FetchWindow): Promise<unknown[]> {
+    return this.#values.fetch(states, wait, ahead);
+  }
+
+  /** The error of a task that failed or was cancelled. */
+  errorOf(state: KeyState): Error {
+    if (state.status === "error") {
+      noteSeen(state);
+      return taskError(state.key, decodeError(state.exception), state.blame);
+    }
+    return this.#lost ?? new CancelledError(state.key, state.reason);
+  }
+
+  /** Begins a wait that lasts until the result is disposed of; `what` names it in errors. */
+  deadline(options: DeadlineOptions | undefined, what: string): Deadline {
+    const gaveUp = (ms: number) => new TimeoutError(`Gave up waiting for ${what} after ${ms} ms`);
+    return new Wait(options, gaveUp, this.platform.clock, this.use);
+  }
+
+  /** Cancels all Futures for that reason, says goodbye and closes. Idempotent. */
+  close(reason = "the client was closed"): Promise<void> {
+    return this.#closing ??= this.#close(reason);
+  }
+
+  /** A message can't be sent: what waits for it is cancelled. */
+  #onUnsendable(message: ClientStreamMessage, error: Error): void {
+    logger.error(`Cannot send "${message.op}": ${error.message}`);
+    this.#performer.handle([{ op: "unsendable", message, reason: error.message }]);
+  }
+
+  /** Whether it still needs a link: the scheduler is not lost, and `close` has not begun to say goodbye. */
+  get #needsLink(): boolean {
+    return !this.#closed.signal.aborted && this.#lost === undefined;
+  }
+
+  /** A link ended; both halves of it may tell. */
+  #onEnd(link: SchedulerLink, cause: unknown): void {
+    link.abort();
+    if (link !== this.#link || this.#return !== undefined) return;
+    if (this.#needsLink && this.#mayReturn(link, cause)) this.#return = this.#comeBack(link, cause);
+    else this.#end(cause);
+  }
+
+  /** Whether another link can take the place of one that ended. */
+  #mayReturn({ comm, isPython }: SchedulerLink, cause: unknown): boolean {
+    const { reconnectMs, ticket } = this.#parts.registration;
+    const canBreak = comm.receivedBytes !== undefined; // one within this process can't
+    if (reconnectMs === 0 || !canBreak) return false;
+    return (isPython || ticket !== undefined) && isBreak(cause);
+  }
+
+  /**
+   * Looks for the scheduler. Dask's has forgotten what this client wants, so the client begins anew there.
+   */
+  async #comeBack({ isPython }: SchedulerLink, cause: unknown): Promise<void> {
+    const { registration, links, platform } = this.#parts;
+    const address = this.schedulerAddress;
+    const reason = `The link to the scheduler at "${address}" broke: ${messageOf(cause)}`;
+    const then = isPython ? "All Futures are cancelled, as it forgets them" : "Futures are kept";
+    logger.warning(`${reason}. ${then}. Looking for it for ${registration.reconnectMs / 1000} s`);
+    if (isPython && this.#performer.handle([]).answered < this.#lastFired) warnOfFired(cause);
+    this.#performer.handle([{ op: "interrupt", keeps: !isPython, reason }]);
+    this.pool.dropIdle(address);
+    try {
+      const { signal } = this.#closed;
+      const found = await comeBack(address, registration, { signal, links, platform, logger });
+      this.#performer.link = this.#link = this.#linkOf(found);
+      this.id = found.client;
+      this.#return = undefined;
+      logger.warning(`Connected again to the scheduler at "${address}"`);
+      this.#performer.handleNow([{ op: "resume", heard: found.start.heard ?? 0 }, { op: "beat" }]);
+      for (const [topic, heard] of this.#performer.listeners.heard) {
+        if (this.status === "running") this.say({ op: "subscribe-topic", topic, ...!isPython && { heard } });
+      }
+      this.#reading = this.#read(this.#link, found);
+    } catch (error) {
+      this.#return = undefined;
+      this.#end(cause, error);
+    }
+  }
+
+  /** The scheduler is lost for good, unless this client closes. `failure`: why it was not found again. */
+  #end(cause: unknown, failure?: unknown): void {
+    if (this.#needsLink) {
+      const reason = cause === undefined ? "it said goodbye" : messageOf(cause);
+      const why = failure === undefined ? "" : `. ${messageOf(failure)}`;
+      const text = `Lost the scheduler at "${this.schedulerAddress}": ${reason}${why}`;
+      logger.error(text);
+      this.#giveUp(text, { cause: failure ?? cause });
+    }
+    this.#disposeOwned();
+  }
+
+  /** Fails all waits and later calls. The client stays registered, with its leases, until it is closed. */
+  halt(reason: string): void {
+    if (!this.#needsLink) return;
+    this.#performer.handle([{ op: "flush" }]);
+    this.#giveUp(reason);
+    void this.pool.close();
+    this.#disposeOwned();
+  }
+
+  #giveUp(reason: string, options?: ErrorOptions): void {
+    this.#lost = new SchedulerClosed(this.schedulerAddress, reason, options);
+    this.#performer.handle([{ op: "disconnect", reason }]);
+    this.pool.remove(this.schedulerAddress); // requests that still look for it
+    this.pool.retire(); // results may be under way from workers
+    void this.credentials.close();
+  }
+
+  #disposeOwned(): void {
+    for (const resource of this.#owned ?? []) resource[Symbol.dispose]();
+    this.#owned = undefined;
+  }
+
+  async #close(reason: string): Promise<void> {
+    using _wait = this.use.wait();
+    const isUnheard = this.#performer.handle([]).answered < this.#lastFired;
+    if (isUnheard) await handOver(this, this.#parts.registration, () => this.#lost);
+    this.#link.stopPulse();
+    this.#closed.abort(new SchedulerClosed(this.schedulerAddress, this.use.refusal));
+    await this.#return;
+    tellLastUnseen(this, this.#performer.failures());
+    if (this.#lost === undefined) this.#performer.handle([{ op: "flush" }, { op: "disconnect", reason }]);
+    this.#disposeOwned(); // before the goodbye, which gives its locks to others
+    await this.#link.leave();
+    this.#link.abort();
+    await this.#reading;
+    await Promise.all([this.pool.close(), this.credentials.close()]);
+  }
+}

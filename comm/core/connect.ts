@@ -1,0 +1,52 @@
+/**
+ * Connecting: an address becomes a {@linkcode Comm}, after as many tries as make sense.
+ *
+ * @module
+ */
+
+import { parseTimedelta } from "../../internal/units.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { normalizeAddress, parseAddress } from "./address.ts";
+import type { Comm } from "./comm.ts";
+import { dialling, type DialOptions } from "./dial.ts";
+import { connectInproc } from "./inproc.ts";
+import { checkLink } from "./link_options.ts";
+import { withRetries } from "./retry.ts";
+
+/** Dask's `distributed.comm.timeouts.connect`. */
+export const CONNECT_TIMEOUT = "30s";
+
+/** Options of a connection. */
+export interface ConnectOptions extends DialOptions {
+  /** Tries at most. Default: as many as fit into the time. */
+  readonly tries?: number | undefined;
+  /** Cancels the attempt; the promise rejects with its reason. */
+  readonly signal?: AbortSignal | undefined;
+  /** Time, for tests. */
+  readonly clock?: Clock | undefined;
+  /** Randomness of pauses, for tests. */
+  readonly random?: (() => number) | undefined;
+  /** Called with the error of each try that fails. */
+  readonly onFailure?: ((error: unknown) => void) | undefined;
+}
+
+/**
+ * Connects, and tries again after failures that may be temporary. Returns a comm whose handshake is complete.
+ *
+ * @param address Such as `"tls://10.0.0.7:8786"`; the port may be left out if it is 8786.
+ * @throws {AddressError} If the address can't be read.
+ * @throws {SecurityError} If the options forbid such a link, or have no certificates for it.
+ * @throws {CommAuthError} If one end refused the other. Final.
+ * @throws {CommTimeoutError} If there is no link within `timeout`.
+ */
+export async function connect(address: string, options: ConnectOptions = {}): Promise<Comm> {
+  const { signal, timeout = CONNECT_TIMEOUT, tries, clock, random, onFailure } = options;
+  const parsed = parseAddress(address);
+  const peer = normalizeAddress(address);
+  checkLink("connect to", address, parsed, options);
+  signal?.throwIfAborted();
+  if (parsed.scheme === "inproc") return connectInproc(peer);
+  const timeoutMs = parseTimedelta(timeout, "ms") * 1000;
+  const attempt = dialling(peer, parsed, options);
+  return await withRetries(peer, attempt, { timeoutMs, tries, signal, clock, random, onFailure });
+}

@@ -1,0 +1,95 @@
+/**
+ * Dask's handshake on an accepted link. The result is a {@linkcode Comm}.
+ *
+ * @module
+ */
+
+import { getLogger } from "../../runtime/config/logging.ts";
+import { messageOf, TimeoutError } from "../../internal/errors.ts";
+import { certificateName } from "../../security/x509/certificate.ts";
+import type { ByteStream } from "../transport/byte_stream.ts";
+import { formatAddress, type Scheme } from "./address.ts";
+import type { Comm } from "./comm.ts";
+import { ClosedBeforeHandshake } from "./handshake.ts";
+import type { FullLinkLimits } from "./limits/limits.ts";
+import type { LinkOptions } from "./link_options.ts";
+import { openStreamComm } from "./stream_comm.ts";
+
+const logger = getLogger("distributed.comm");
+
+/** Options of a listener. */
+export interface CommTaker extends LinkOptions {
+  /** Takes a new comm; it owns it from then on. Must not throw. */
+  readonly onComm: (comm: Comm) => void;
+}
+
+/** Logs a peer that only checked whether the port is open (`knock.ts`), or did not wait for an answer. */
+export function onLeft(peerAddress: string): void {
+  logger.debug(`${peerAddress} came and went without a word`);
+}
+
+/** Exchanges handshakes and hands over the comm. Returns false if that failed. */
+export async function greet(
+  stream: ByteStream,
+  scheme: Scheme,
+  options: CommTaker & { readonly limits: FullLinkLimits },
+  ended: AbortSignal,
+  refuse: (reason: unknown, peer: string) => void,
+): Promise<boolean> {
+  const { localAddr, remoteAddr } = stream;
+  const peerAddress = formatAddress(scheme, remoteAddr.hostname, remoteAddr.port);
+  const late = new AbortController();
+  const timeoutMs = options.limits.handshakeTimeout;
+  const timer = setTimeout(
+    () => late.abort(new TimeoutError(`no handshake message within ${timeoutMs / 1000} s`)),
+    timeoutMs,
+  );
+  let comm: Comm;
+  try {
+    comm = await openStreamComm(stream, {
+      localAddress: formatAddress(scheme, localAddr.hostname, localAddr.port),
+      peerAddress,
+      compression: options.compression ?? null,
+      silenceTimeout: options.silenceTimeout,
+      isAlone: options.isAlone,
+      shardBytes: options.shardBytes,
+      handshake: options.handshake,
+      limits: options.limits,
+      memory: options.memory,
+      isAccepted: true,
+      signal: AbortSignal.any([late.signal, ended]),
+    });
+  } catch (error) {
+    if (ended.aborted) return false;
+    if (error instanceof ClosedBeforeHandshake && !error.afterTls && !error.hasBegun) onLeft(peerAddress);
+    else refuse(suspected(error, options), peerAddress);
+    return false;
+  } finally {
+    clearTimeout(timer);
+  }
+  handOver(comm, options);
+  return true;
+}
+
+/**
+ * A peer that ends the link right after the TLS handshake may have refused our certificate; the log says so.
+ */
+function suspected(error: unknown, { context }: CommTaker): unknown {
+  if (!(error instanceof ClosedBeforeHandshake) || !error.afterTls || context === undefined) return error;
+  return new Error(
+    `${error.message} after TLS, before it said anything: it went away, or refuses our certificate "${
+      certificateName(context.certificate)
+    }"; its log has the reason`,
+    { cause: error },
+  );
+}
+
+/** Hands over a comm to the listener's owner. */
+export function handOver(comm: Comm, options: CommTaker): void {
+  try {
+    options.onComm(comm);
+  } catch (error) {
+    comm.abort();
+    logger.error(`Cannot handle a connection from ${comm.peerAddress}: ${messageOf(error)}`);
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * The first message of each side (`distributed/comm/core.py`, `handshake_info` and
+ * `handshake_configuration`). Both write at once; neither waits for the other before it has written.
+ *
+ * @module
+ */
+
+import { EVENT_LOOP } from "../../internal/async/event_loop.ts";
+import { described } from "../../internal/options/options.ts";
+import { isRecord, type RawMessage } from "../../protocol/messages/types/common.ts";
+import { SHORT_FORMS } from "../../protocol/messages/streams/short_forms.ts";
+import type { ShortForms } from "../../protocol/msgpack/short_forms.ts";
+import type { HandshakeInfo, JavascriptHandshake } from "./comm.ts";
+import { sameHost } from "./host.ts";
+import { parseMessageLimits } from "./message_limits.ts";
+
+/** Highest pickle protocol that our roles read. */
+export const PICKLE_PROTOCOL = 5;
+
+/**
+ * Version of the additions in `docs/wire.md`. It must not change, because existing peers refuse any other
+ * number. To extend the protocol, add a name to {@linkcode FEATURES}.
+ */
+export const WIRE_VERSION = 22;
+
+/**
+ * Names of the extensions of wire version 22 that this package supports. A role uses an extension only with
+ * peers for which {@linkcode sharedFeatures} has its name.
+ */
+export const FEATURES: readonly string[] = [];
+
+/** The agreed options. They apply to what this side writes. */
+export interface Negotiated {
+  /** Lower one of the two. */
+  readonly pickleProtocol: number;
+  /** The compression that both sides named, or null. */
+  readonly compression: string | null;
+}
+
+/** The peer's first message is not Dask's handshake. */
+export class HandshakeError extends Error {
+  /** Class name. */
+  override readonly name: string = "HandshakeError";
+}
+
+/** The peer answered a plain-text link with TLS. */
+export class SpeaksTlsError extends HandshakeError {
+  /** Class name. */
+  override readonly name = "SpeaksTlsError";
+}
+
+/** The peer ended the link before its first message. Over TLS, this can be a refusal. */
+export class ClosedBeforeHandshake extends Error {
+  /** Class name. */
+  override readonly name = "ClosedBeforeHandshake";
+  /** Whether the TLS handshake succeeded on this side. */
+  readonly afterTls: boolean;
+  /** Whether it had sent a part of a message. */
+  readonly hasBegun: boolean;
+
+  /** Made while a link is opened. */
+  constructor(message: string, afterTls: boolean, options?: ErrorOptions, hasBegun = false) {
+    super(message, options);
+    this.afterTls = afterTls;
+    this.hasBegun = hasBegun;
+  }
+}
+
+/**
+ * Returns this side's first message. Between processes of one host nothing is compressed, as in Dask.
+ *
+ * @param compression From `distributed.comm.compression`, resolved to a name or nothing.
+ * @param more What else peers of this package are told. Default: nothing.
+ */
+export function handshakeInfo(
+  localAddress: string,
+  peerAddress: string,
+  compression: string | null,
+  more: Omit<JavascriptHandshake, "protocol" | "wire" | "features"> = {},
+): HandshakeInfo {
+  return {
+    compression: compression === null || sameHost(localAddress, peerAddress) ? null : compression,
+    python: [0, 0, 0],
+    "pickle-protocol": PICKLE_PROTOCOL,
+    javascript: { protocol: 1, wire: WIRE_VERSION, features: FEATURES, loop: EVENT_LOOP, ...more },
+  };
+}
+
+/**
+ * Parses the peer's first message. Unknown keys are ignored.
+ *
+ * @throws {HandshakeError} If it is not a handshake.
+ */
+export function parseHandshake(message: unknown): HandshakeInfo {
+  if (!isRecord(message)) {
+    throw new HandshakeError(`the first message is not a handshake but ${describe(message)}`);
+  }
+  const compression = message["compression"];
+  if (compression !== null && typeof compression !== "string") {
+    throw new HandshakeError(
+      `"compression" of the handshake is ${describe(compression)}, not a name or nil`,
+    );
+  }
+  const pickleProtocol = message["pickle-protocol"];
+  if (typeof pickleProtocol !== "number" || !Number.isInteger(pickleProtocol)) {
+    throw new HandshakeError(
+      `"pickle-protocol" of the handshake is ${describe(pickleProtocol)}, not an integer: ` +
+        `versions of dask and distributed may not be in sync`,
+    );
+  }
+  const python = message["python"];
+  const javascript = message["javascript"];
+  return {
+    compression,
+    python: Array.isArray(python) ? python.filter((part) => typeof part === "number") : [],
+    "pickle-protocol": pickleProtocol,
+    ...isRecord(javascript) && javascript["protocol"] === 1 && { javascript: parseJavascript(javascript) },
+  };
+}
+
+function parseJavascript(javascript: RawMessage): JavascriptHandshake {
+  const { wire, loop, silence } = javascript as { readonly [field in "wire" | "loop" | "silence"]?: unknown };
+  const features = javascript["features"];
+  const limits = parseMessageLimits(javascript["limits"]);
+  return {
+    protocol: 1,
+    wire: typeof wire === "number" ? wire : 1, // version 0.1.0 does not tell it
+    ...Array.isArray(features) && { features: features.filter((name) => typeof name === "string") },
+    ...limits !== undefined && { limits },
+    ...typeof loop === "string" && { loop },
+    ...typeof silence === "number" && silence > 0 && { silence },
+    ...javascript["alone"] === true && { alone: true },
+  };
+}
+
+/** Returns why a peer is incompatible; undefined if it is not. Python's roles are always compatible. */
+export function wireFault({ javascript }: HandshakeInfo): string | undefined {
+  if (javascript === undefined || javascript.wire === WIRE_VERSION) return undefined;
+  return `the other end speaks version ${javascript.wire} of the wire protocol, and this one version ${WIRE_VERSION}: ` +
+    `run the same release of @dask/distributed at both`;
+}
+
+/**
+ * Returns the features that may be used with a peer, in both directions: those that both sides announced.
+ *
+ * @param peer The `peerInfo` of a comm.
+ * @param own The features that this side announced. Default: {@linkcode FEATURES}.
+ */
+export function sharedFeatures(peer: HandshakeInfo, own: readonly string[] = FEATURES): ReadonlySet<string> {
+  return new Set(own.filter((name) => peer.javascript?.features?.includes(name)));
+}
+
+/** Returns the short forms of messages that a peer knows. */
+export function formsFor({ javascript }: HandshakeInfo): ShortForms | undefined {
+  return javascript?.wire === WIRE_VERSION ? SHORT_FORMS : undefined;
+}
+
+/** Whether a peer is a role of Python's Dask, and not of this package. */
+export function isPython({ javascript }: HandshakeInfo): boolean {
+  return javascript === undefined;
+}
+
+/** Whether the peer runs in this thread's event loop, so that both are always busy at the same time. */
+export function sharesEventLoop({ javascript }: HandshakeInfo): boolean {
+  return javascript?.loop === EVENT_LOOP;
+}
+
+/** Whether the peer may be alive and say nothing for long, while this thread goes on. */
+export function mayBeBusy(peer: HandshakeInfo): boolean {
+  return !sharesEventLoop(peer) && peer.javascript?.alone !== true;
+}
+
+/** Returns the options that both sides support. Both sides get the same result from the two messages. */
+export function negotiate(local: HandshakeInfo, remote: HandshakeInfo): Negotiated {
+  return {
+    pickleProtocol: Math.min(local["pickle-protocol"], remote["pickle-protocol"]),
+    compression: local.compression === remote.compression ? local.compression : null,
+  };
+}
+
+function describe(value: unknown): string {
+  if (value === null) return "nil";
+  if (value === undefined) return "missing";
+  if (Array.isArray(value)) return "an array";
+  return typeof value === "object" ? "a map" : described(value);
+}

@@ -1,0 +1,47 @@
+import { assert, assertEquals } from "@std/assert";
+import { LinkPair } from "../../tests/support/links.ts";
+
+/** More than what was sent before the message, such as the handshake. */
+const FIRST_BYTES = 1000;
+
+Deno.test("Small messages are heard while a large one is decoded", async () => {
+  await using large = await LinkPair.make("tcp");
+  await using small = await LinkPair.make("tcp");
+  for (const comm of [large.client, large.server]) comm.becomeStream(); // requests are never as large
+  const writing = large.client.write(Array.from({ length: 800_000 }, (_, i) => [`key-${i}`, [], {}]));
+  let isDecoded = false;
+  const reading = large.server.read().then(() => isDecoded = true);
+  let heard = 0;
+  while (!isDecoded) {
+    await small.client.write("ping");
+    await small.server.read();
+    const [{ sentBytes = 0 }, { receivedBytes = 0 }] = [large.client, large.server];
+    if (receivedBytes > FIRST_BYTES && receivedBytes >= sentBytes - FIRST_BYTES) heard++; // all is there
+  }
+  await Promise.all([writing, reading]);
+  assert(heard > 3, `${heard} small messages were heard meanwhile`);
+});
+
+Deno.test("A small message waits for one of those who have much to do at each step of its way", async () => {
+  await using pair = await LinkPair.make("tcp");
+  let parts = 0;
+  let isOver = false;
+  const work = async (): Promise<void> => {
+    while (!isOver) {
+      for (const start = performance.now(); performance.now() - start < 25;);
+      parts++;
+      await pair.server.pause();
+    }
+  };
+  const working = [work(), work(), work()];
+  const most: number[] = [];
+  for (let i = 0; i < 10; i++) {
+    const before = parts;
+    await pair.client.write("ping");
+    assertEquals(await pair.server.read(), "ping");
+    most.push(parts - before);
+  }
+  isOver = true;
+  await Promise.all(working);
+  assert(Math.max(...most) <= 5, `${most} parts of other work were done meanwhile`);
+});

@@ -1,0 +1,273 @@
+/**
+ * Listening: each accepted connection becomes a {@linkcode Comm} after TLS and Dask's handshake.
+ *
+ * @module
+ */
+
+import { isIP } from "node:net";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { runtime } from "../../internal/runtime.ts";
+import { Scope } from "../../internal/async/scope.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { SecurityError } from "../../security/material/errors.ts";
+import { addressHost, formatAddress, parseAddress, type ParsedAddress, type Scheme } from "./address.ts";
+import { Admission } from "./limits/admission.ts";
+import type { FullLinkLimits } from "./limits/limits.ts";
+import type { ByteStream, SocketAddress } from "../transport/byte_stream.ts";
+import type { Listener } from "./comm.ts";
+import { AddressError } from "./errors.ts";
+import { marked, messageOf } from "../../internal/errors.ts";
+import { type CommTaker, greet, handOver, onLeft } from "./greet.ts";
+import { isLoopback } from "./host.ts";
+import { contactHost } from "./network_interfaces.ts";
+import { listenInproc } from "./inproc.ts";
+import { checkLink } from "./link_options.ts";
+import { PeerLog } from "./peer_log.ts";
+import { openTextNotice } from "./plain_text.ts";
+import { listenTcp } from "../transport/tcp.ts";
+import { isLinkLocal, NO_LINK_LOCAL } from "../transport/tls/link_local.ts";
+import type { TlsTransport } from "../transport/tls/tls_transport.ts";
+import { tlsTransport } from "../transport/tls/transport.ts";
+
+const logger = getLogger("distributed.comm");
+const peers = PeerLog.warnings(logger);
+
+/** Options of a listener. */
+export interface ListenOptions extends CommTaker {
+  /** Called with a peer that was refused, in addition to the log. */
+  readonly onRefused?: ((reason: unknown, peer: string) => void) | undefined;
+  /** Host of the contact address if this listens on all interfaces. Default: see {@linkcode contactHost}. */
+  readonly contactHost?: string | undefined;
+  /** Closes the listener when aborted. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Listens at `address`. The default port is 0, any. Peers that are refused or silent are logged, and do not
+ * delay others. Plain text that other machines can reach is warned about.
+ *
+ * @throws {AddressError} If the address can't be read.
+ * @throws {SecurityError} If the options forbid such a listener, or have no certificates for it.
+ * @throws {Deno.errors.AddrInUse} If the port is taken.
+ * @throws {AddressError} If the address can't be bound for another reason.
+ */
+export async function listen(address: string, options: ListenOptions): Promise<Listener> {
+  const parsed = parseAddress(address);
+  checkLink("listen on", address, parsed, options);
+  const { signal } = options;
+  signal?.throwIfAborted();
+  const listener = parsed.scheme === "inproc"
+    ? listenInproc(address as Address, (comm) => handOver(comm, options))
+    : await bind(parsed, options).catch((error) => refuseAddress(address, error));
+  if (parsed.scheme === "tcp" && !isLoopback(addressHost(listener.listenAddress))) {
+    logger.warning(openTextNotice(listener.listenAddress));
+  }
+  if (signal === undefined) return listener;
+  const onAbort = () => void listener.close();
+  signal.addEventListener("abort", onAbort, { once: true });
+  const close = (): Promise<void> => {
+    signal.removeEventListener("abort", onAbort);
+    return listener.close();
+  };
+  return {
+    listenAddress: listener.listenAddress,
+    contactAddress: listener.contactAddress,
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}
+
+function bind(parsed: ParsedAddress, options: ListenOptions): Promise<Listener> {
+  return listenForStreams(parsed, options, (stream, { limits, ended, refuse }) => {
+    return greet(stream, parsed.scheme, { ...options, limits }, ended, refuse);
+  });
+}
+
+/** Options of a listener for streams. */
+export type StreamListenOptions = Pick<ListenOptions, "context" | "limits" | "onRefused" | "contactHost">;
+
+/** What is known to who takes a stream. */
+export interface Accepted {
+  /** Limits on peers. */
+  readonly limits: FullLinkLimits;
+  /** Aborted when the listener closes. */
+  readonly ended: AbortSignal;
+  /** Logs and counts why a peer is refused. */
+  readonly refuse: (reason: unknown, peer: string) => void;
+}
+
+/**
+ * Listens for connections that have passed admission and, with TLS, the policy. `take` resolves to whether
+ * the peer speaks as it should: then its host is trusted more.
+ */
+export function listenForStreams(
+  parsed: ParsedAddress,
+  options: StreamListenOptions,
+  take: (stream: ByteStream, accepted: Accepted) => Promise<boolean>,
+): Promise<Listener> {
+  return listenBy(tlsTransport.listen, parsed, options, take);
+}
+
+/**
+ * As {@linkcode listenForStreams}, for peers that have no certificate. What they may learn is next to
+ * nothing, and never a comm comes of it.
+ */
+export function listenToStrangers(
+  parsed: ParsedAddress,
+  options: StreamListenOptions,
+  take: (stream: ByteStream, accepted: Accepted) => Promise<boolean>,
+): Promise<Listener> {
+  return listenBy(tlsTransport.listenToStrangers, parsed, options, take);
+}
+
+async function listenBy(
+  listenTls: TlsTransport["listen"],
+  parsed: ParsedAddress,
+  options: StreamListenOptions,
+  take: (stream: ByteStream, accepted: Accepted) => Promise<boolean>,
+): Promise<Listener> {
+  const { scheme, host, port = 0 } = parsed;
+  const handshakes = new Scope();
+  const hostname = host === "" || host === "*" ? "0.0.0.0" : host;
+  const admission = new Admission(options.limits);
+  const { limits } = admission;
+  const handshakeTimeoutMs = limits.handshakeTimeout;
+  let where = formatAddress(scheme, hostname, port); // with the real port once it is known
+  const refuse = (reason: unknown, peer: string, costMs?: number) => {
+    admission.refused(addressHost(peer), performance.now(), costMs);
+    peers.about(peer, `Refused a connection from ${peer} on ${where}: ${messageOf(reason)}`);
+    options.onRefused?.(reason, peer);
+  };
+  const admit = (peerHost: string): boolean => {
+    const now = performance.now();
+    if (admission.admit(peerHost, now)) return true;
+    if (admission.isNews(peerHost, now)) {
+      peers.write(
+        peerHost,
+        `Keeping out ${peerHost} on ${where}: it opens links too fast, was refused too often, ` +
+          `or too many peers are in their handshake or were refused. If it is yours, raise ` +
+          `accepts-per-second, handshakes-per-host or handshakes in distributed.comm.limits`,
+      );
+    }
+    return false;
+  };
+  const onConnection = (stream: ByteStream) => {
+    const peerHost = stream.remoteAddr.hostname;
+    const started = handshakes.add(async (ended) => {
+      if (await take(stream, { limits, ended, refuse })) admission.proved(peerHost);
+      admission.settled(peerHost);
+    });
+    if (!started) stream.abort();
+  };
+  const { context } = options;
+  // `checkLink` has refused this before.
+  if (scheme === "tls" && context === undefined) throw new TypeError("TLS without certificates");
+  const bound = scheme === "tls" && context !== undefined
+    ? await listenTls({
+      hostname,
+      port,
+      context,
+      handshakeTimeoutMs,
+      admit,
+      onConnection,
+      onLeft: (peer, costMs) => {
+        const peerHost = addressHost(`${scheme}://${peer}`);
+        admission.settled(peerHost);
+        // Anybody can give a handshake up, and it was as much work as one that is refused.
+        if (costMs !== undefined) admission.refused(peerHost, performance.now(), costMs);
+        onLeft(`${scheme}://${peer}`);
+      },
+      onRefused: (reason, peer, costMs) => {
+        admission.settled(addressHost(`${scheme}://${peer}`));
+        refuse(reason, `${scheme}://${peer}`, costMs);
+      },
+    })
+    : listenTcp({
+      hostname,
+      port,
+      onConnection: (stream) => {
+        if (admit(stream.remoteAddr.hostname)) onConnection(stream);
+        else stream.abort();
+      },
+      onAcceptError: (error) =>
+        logger.error(`Cannot accept a connection on tcp://${hostname}, trying again: ${messageOf(error)}`),
+    });
+  // A link-local address has a meaning only with its interface ("fe80::1%eth0"), which the system leaves out.
+  const addr = { hostname: hostname.includes("%") ? hostname : bound.addr.hostname, port: bound.addr.port };
+  where = formatAddress(scheme, addr.hostname, addr.port);
+  return new StreamListener(scheme, { addr, close: () => bound.close() }, handshakes, options.contactHost);
+}
+
+/** Returns the error for a port that is taken. */
+export function addressInUse(message: string, cause: unknown): Error {
+  return marked(new Deno.errors.AddrInUse(message, { cause }), "EADDRINUSE");
+}
+
+/** What systems say of an address of another machine; Deno's TLS calls it an invalid argument. */
+const NO_ADDRESS: ReadonlySet<unknown> = new Set(["EADDRNOTAVAIL", "EINVAL"]);
+
+/** Throws the same error for the same reason with any transport. */
+export function refuseAddress(address: string, error: unknown): never {
+  const fault = runtime.faultOf(error);
+  if (fault === "unpermitted" || error instanceof SecurityError) throw error;
+  if (fault === "in use" || systemCode(error) === "EADDRINUSE") {
+    throw addressInUse(
+      `Cannot listen on "${address}": another program uses this port; choose another, or 0 for any`,
+      error,
+    );
+  }
+  const parsed = parseAddress(address);
+  const why = isIP(parsed.host) !== 0 && NO_ADDRESS.has(systemCode(error))
+    ? whyNoAddress(parsed)
+    : messageOf(error);
+  throw new AddressError(address, `Cannot listen on "${address}": ${why}`, { cause: error });
+}
+
+function whyNoAddress({ scheme, host }: ParsedAddress): string {
+  if (isLinkLocal(host) && scheme === "tls") return NO_LINK_LOCAL;
+  if (isLinkLocal(host) && !host.includes("%")) {
+    return `${host} is a link-local address, which needs its interface, as in fe80::1%eth0`;
+  }
+  return `this machine has no address ${host}. Listen on one that it has, or on all (0.0.0.0); what others ` +
+    "connect to can be another one, the contact address";
+}
+
+/** Returns the code of the operating system, which can be in the error's cause. */
+function systemCode(error: unknown): unknown {
+  if (!(error instanceof Error)) return undefined;
+  return "code" in error ? error.code : systemCode(error.cause);
+}
+
+class StreamListener implements Listener {
+  readonly listenAddress: Address;
+  readonly contactAddress: Address;
+  readonly #bound: { close(): Promise<void> };
+  readonly #handshakes: Scope;
+  #closing: Promise<void> | undefined = undefined;
+
+  constructor(
+    scheme: Scheme,
+    bound: { readonly addr: SocketAddress; close(): Promise<void> },
+    handshakes: Scope,
+    defaultHost: string | undefined,
+  ) {
+    const { hostname, port } = bound.addr;
+    this.listenAddress = formatAddress(scheme, hostname, port);
+    this.contactAddress = formatAddress(scheme, contactHost(hostname, defaultHost), port);
+    this.#bound = bound;
+    this.#handshakes = handshakes;
+  }
+
+  close(): Promise<void> {
+    return this.#closing ??= this.#close();
+  }
+
+  async #close(): Promise<void> {
+    await this.#bound.close();
+    await this.#handshakes.close();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+}

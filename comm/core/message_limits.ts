@@ -1,0 +1,74 @@
+/**
+ * Limits on a peer's messages. They depend on the peer's rights and on the use of the link, which are known
+ * before a message is decoded. Each end sends its limits in the handshake.
+ *
+ * @module
+ */
+
+import { isRecord } from "../../protocol/messages/types/common.ts";
+import type { Grant } from "../../protocol/messages/types/grant.ts";
+import {
+  type MessageLimits,
+  OBSERVER,
+  REQUEST_VALUES,
+  UNLIMITED,
+} from "../../protocol/framing/message_limits.ts";
+import type { FullLinkLimits } from "./limits/limits.ts";
+
+/** Limits of one end of a link. */
+export interface LinkMessageLimits {
+  /** Limits while the link carries requests and their answers. */
+  readonly request: MessageLimits;
+  /** Limits once the link is a stream. */
+  readonly stream: MessageLimits;
+}
+
+/** No limits, for peers that sent none and for links within a process. */
+export const NO_MESSAGE_LIMITS: LinkMessageLimits = { request: UNLIMITED, stream: UNLIMITED };
+
+/** Minimum that every role of this package accepts. */
+const LEAST: MessageLimits = { bytes: 65_536, frames: 16, values: 10_000 };
+
+/**
+ * Returns the limits on a peer's messages.
+ *
+ * @param grant Rights of the peer; undefined if all peers may do everything.
+ * @param isAccepted Whether the peer opened the link, and so sends requests. Else it sends answers, which can
+ * be about the whole cluster.
+ */
+export function messageLimitsFor(
+  limits: FullLinkLimits,
+  grant: Grant | undefined,
+  isAccepted: boolean,
+): LinkMessageLimits {
+  const stream = { bytes: limits.messageBytes, frames: limits.messageFrames, values: limits.messageValues };
+  if (!isAccepted) return { request: stream, stream };
+  if (grant?.role === "client" && grant.access === "observe") {
+    const least = atMost(stream, OBSERVER);
+    return { request: least, stream: least };
+  }
+  return { request: atMost(stream, { ...UNLIMITED, values: REQUEST_VALUES }), stream };
+}
+
+function atMost(limits: MessageLimits, most: MessageLimits): MessageLimits {
+  return {
+    bytes: Math.min(limits.bytes, most.bytes),
+    frames: Math.min(limits.frames, most.frames),
+    values: Math.min(limits.values, most.values),
+  };
+}
+
+/** Parses the peer's limits. Missing and invalid ones are no limits. */
+export function parseMessageLimits(value: unknown): LinkMessageLimits | undefined {
+  if (!isRecord(value)) return undefined;
+  return { request: limitsOf(value["request"]), stream: limitsOf(value["stream"]) };
+}
+
+function limitsOf(value: unknown): MessageLimits {
+  const told = isRecord(value) ? value : {};
+  const limit = (name: keyof MessageLimits): number => {
+    const number = told[name];
+    return typeof number === "number" && number >= 1 ? Math.max(number, LEAST[name]) : Infinity;
+  };
+  return { bytes: limit("bytes"), frames: limit("frames"), values: limit("values") };
+}

@@ -1,0 +1,90 @@
+import { assertEquals, assertRejects } from "@std/assert";
+import type { Grant } from "../../protocol/messages/types/grant.ts";
+import { MessageTooLarge, UNLIMITED } from "../../protocol/framing/message_limits.ts";
+import { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { LinkPair } from "../../tests/support/links.ts";
+import { DEFAULT_LINK_LIMITS } from "./limits/limits.ts";
+import { messageLimitsFor, parseMessageLimits } from "./message_limits.ts";
+
+const observer: Grant = { role: "client", access: "observe" };
+const submitter: Grant = { role: "client", access: "submit" };
+const worker: Grant = { role: "worker", access: "observe" };
+const scheduler: Grant = { role: "scheduler", access: "observe" };
+
+Deno.test("messageLimitsFor lets observers say little, and others more on streams than in requests", () => {
+  const values = (grant: Grant | undefined, isAccepted: boolean) => {
+    const { request, stream } = messageLimitsFor(DEFAULT_LINK_LIMITS, grant, isAccepted);
+    return [request.values, stream.values];
+  };
+  assertEquals(values(observer, true), [10_000, 10_000]);
+  for (const grant of [undefined, submitter, worker]) {
+    assertEquals(values(grant, true), [250_000, 10_000_000]);
+  }
+  // Answers can be about the whole cluster.
+  assertEquals(values(scheduler, false), [10_000_000, 10_000_000]);
+});
+
+Deno.test("messageLimitsFor never allows more than the settings", () => {
+  const limits = { ...DEFAULT_LINK_LIMITS, messageValues: 100_000, messageBytes: 65_536, messageFrames: 16 };
+  const configured = { values: 100_000, bytes: 65_536, frames: 16 };
+  const { request, stream } = messageLimitsFor(limits, submitter, true);
+  assertEquals([request, stream], [configured, configured]);
+  assertEquals(messageLimitsFor(limits, observer, true).request, { ...configured, values: 10_000 });
+});
+
+Deno.test("parseMessageLimits takes what is no number for no limit, and too little for the least", () => {
+  const told = { request: { bytes: 2 ** 30, frames: -1, values: 5 }, stream: "none", more: 1 };
+  assertEquals(parseMessageLimits(told), {
+    request: { bytes: 2 ** 30, frames: Infinity, values: 10_000 },
+    stream: UNLIMITED,
+  });
+  assertEquals(parseMessageLimits(undefined), undefined);
+});
+
+Deno.test("Comm.write refuses what the other end does not take, which costs neither end the link", async () => {
+  const limits = { messageValues: 100_000, messageFrames: 20, messageBytes: 70_000 };
+  await using pair = await LinkPair.make("tcp", { limits });
+  const { client, server } = pair;
+  assertEquals(client.peerLimits, { values: 100_000, frames: 20, bytes: 70_000 });
+  const payloads = Array.from({ length: 10 }, () => new Serialized({}, [new Uint8Array(1)]));
+  for (
+    const [message, what] of [
+      [Array(100_001).fill(0), "100001 values"],
+      [payloads, "21 frames"],
+      ["x".repeat(70_000), "70005 bytes"],
+    ]
+  ) {
+    await assertRejects(() => client.write(message), MessageTooLarge, `a message of ${what}`);
+  }
+  await client.write("next");
+  assertEquals(await server.read(), "next");
+});
+
+Deno.test("Comm.becomeStream raises the limits of both ends", async () => {
+  await using pair = await LinkPair.make("tcp");
+  const { client, server } = pair;
+  const much = Array(250_001).fill(0);
+  await assertRejects(() => client.write(much), MessageTooLarge, "the other end takes 250000");
+  server.becomeStream();
+  client.becomeStream();
+  const written = client.write(much);
+  assertEquals((await server.read() as unknown[]).length, much.length);
+  await written;
+});
+
+Deno.test("Comm.read takes repeated texts only on a stream", async () => {
+  await using pair = await LinkPair.make("tcp");
+  const { client, server } = pair;
+  const batch = [{ op: "update-graph", keys: ["k".repeat(40), "k".repeat(40)] }];
+  client.becomeStream();
+  await client.write(batch);
+  await assertRejects(() => server.read(), Error, "repeated texts");
+  server.becomeStream();
+  await client.write(batch);
+  assertEquals(await server.read(), batch);
+});
+
+Deno.test("Comm.peerLimits within a process are none", async () => {
+  await using pair = await LinkPair.make("inproc");
+  assertEquals(pair.client.peerLimits, UNLIMITED);
+});

@@ -1,0 +1,66 @@
+/**
+ * Reads the file that a scheduler writes (`--scheduler-file`).
+ *
+ * @module
+ */
+
+import { messageOf } from "../../internal/errors.ts";
+import { runtime } from "../../internal/runtime.ts";
+import { type Address, isRecord } from "../../protocol/messages/types/common.ts";
+import { splitAddress } from "./address.ts";
+import { AddressError } from "./errors.ts";
+
+/** Why a scheduler file has no address yet; it may still be written. */
+export interface Unwritten {
+  /** What there was, to be followed by "within 3 s". */
+  readonly what: string;
+  /** What the parser or the system says. */
+  readonly cause?: unknown;
+}
+
+/**
+ * Reads a scheduler file.
+ *
+ * @returns The address, or why there is none yet.
+ * @throws {Deno.errors.NotCapable} If the program may not read it; it does not prompt for permission.
+ * @throws {AddressError} If it can't be read for a reason that stays, or has content of another kind.
+ */
+export async function readSchedulerFile(
+  path: string,
+  signal: AbortSignal | undefined,
+): Promise<Address | Unwritten> {
+  if (!runtime.may({ name: "read", path })) {
+    throw runtime.notAllowed(`Cannot read scheduler file "${path}": add ${runtime.readFlag}=${path}`);
+  }
+  let text: string;
+  try {
+    text = await runtime.readText(path, signal);
+  } catch (cause) {
+    if (signal?.aborted === true) throw signal.reason;
+    const fault = runtime.faultOf(cause);
+    if (fault === "absent") return { what: `There was no scheduler file "${path}"` };
+    if (fault === "passing") return { what: `Scheduler file "${path}" could not be read`, cause };
+    throw new AddressError(path, `Cannot read scheduler file "${path}": ${messageOf(cause)}`, { cause });
+  }
+  if (text.trim() === "") return { what: `There was nothing in scheduler file "${path}"` };
+  let identity: unknown;
+  try {
+    identity = JSON.parse(text);
+  } catch (cause) {
+    return { what: `There was no complete JSON in scheduler file "${path}"`, cause };
+  }
+  return addressOf(path, identity);
+}
+
+function addressOf(path: string, identity: unknown): Address {
+  const address = isRecord(identity) ? identity["address"] : undefined;
+  if (typeof address !== "string") {
+    throw new AddressError(path, `Cannot use scheduler file "${path}": there is no "address" in it`);
+  }
+  try {
+    splitAddress(address, { strict: true });
+  } catch (cause) {
+    throw new AddressError(path, `Cannot use scheduler file "${path}": ${messageOf(cause)}`, { cause });
+  }
+  return address as Address;
+}

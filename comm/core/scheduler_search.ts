@@ -1,0 +1,234 @@
+/**
+ * Finds a scheduler that may not be running yet, or may have another address than before.
+ *
+ * @module
+ */
+
+import type { Config } from "../../runtime/config/config.ts";
+import type { Logger } from "../../runtime/config/logging.ts";
+import { Deadline, type DeadlineOptions, timeoutMs } from "../../internal/async/deadline.ts";
+import { messageOf, TimeoutError, wrongArgument } from "../../internal/errors.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { ContradictionError, SecurityError } from "../../security/material/errors.ts";
+import type { Comm } from "./comm.ts";
+import { CommTimeoutError } from "./errors.ts";
+import type { LinkOptions } from "./link_options.ts";
+import { type DefaultScheme, dialPlace, type Place } from "./plain_text.ts";
+import type { Platform } from "./platform.ts";
+import { moreTelling, seconds, wasSilence } from "./retry.ts";
+import { readSchedulerFile } from "./scheduler_file.ts";
+
+/** Milliseconds between two reads of a scheduler file. */
+const LOOK_MS = 200;
+/** Maximum milliseconds of one series of tries. The pauses between tries grow; a new series begins again. */
+const SERIES_MS = 30_000;
+/** Milliseconds after which a search is logged. Each pause until the next line is ten times as long. */
+const TELL_MS = 3000;
+/** Maximum milliseconds between two such lines. */
+const TELL_MAX_MS = 3_600_000;
+
+/** Location of a scheduler: an address, or the file that the scheduler writes. */
+export type SchedulerPlace = Place | { readonly file: string };
+
+/** Options for the location of a scheduler. */
+export interface SchedulerWish {
+  /** Its address. */
+  readonly address?: string | undefined;
+  /** The file that it writes. */
+  readonly schedulerFile?: string | undefined;
+}
+
+/**
+ * Returns the location of a scheduler from options, or from the setting `scheduler-address`; `undefined` if
+ * neither is set.
+ *
+ * @param scheme Scheme of an address that has none.
+ * @throws {TypeError} If two places were said.
+ * @throws {DistributedError} With code `PLAIN_TEXT`, as {@linkcode dialPlace}.
+ */
+export function schedulerPlace(
+  { address, schedulerFile }: SchedulerWish,
+  scheme: DefaultScheme,
+  config: Config,
+): SchedulerPlace | undefined {
+  if (address !== undefined && schedulerFile !== undefined) {
+    throw wrongArgument(`Both "${address}" and "schedulerFile" say where the scheduler is: leave one out`);
+  }
+  if (schedulerFile !== undefined) return { file: schedulerFile };
+  const known = address ?? config.text("scheduler-address");
+  return known === undefined ? undefined : dialPlace(known, scheme, config);
+}
+
+/** Options of a {@linkcode SchedulerSearch}. */
+export interface SearchOptions extends DeadlineOptions {
+  /** Options of a connection. */
+  readonly links: LinkOptions;
+  /** Clock, randomness and network. */
+  readonly platform: Platform;
+  /** Reports a search that takes long. */
+  readonly logger: Logger;
+}
+
+/**
+ * Connects to a scheduler, and tries again until it answers. A scheduler file is read again between tries,
+ * because a restarted scheduler has another address.
+ *
+ * The time-out ends when the search is disposed of, so it includes the registration.
+ */
+export class SchedulerSearch implements Disposable {
+  /** Aborted when the time is over, or by the caller's signal. */
+  readonly signal: AbortSignal | undefined;
+  readonly #place: SchedulerPlace;
+  readonly #options: SearchOptions;
+  readonly #deadline: Deadline;
+  readonly #began: number;
+  readonly #end: number;
+  #cancelReport: () => void = () => {};
+  #address: Address | undefined;
+  /** What there is instead of a scheduler, to be followed by "within 3 s", … */
+  #what = "There was no scheduler";
+  /** … and why. */
+  #cause: unknown;
+
+  /** Starts the clock. */
+  constructor(place: SchedulerPlace, options: SearchOptions) {
+    const { clock } = options.platform;
+    this.#place = place;
+    this.#options = options;
+    this.#deadline = new Deadline(options, () => this.#gaveUp(), clock);
+    this.signal = this.#deadline.signal;
+    this.#began = clock.now();
+    this.#end = this.#began + timeoutMs(options.timeout);
+    this.#reportAfter(TELL_MS);
+  }
+
+  /**
+   * Returns a link to the scheduler. The route of the links, if they have one, follows it.
+   *
+   * @throws {TimeoutError} If the time is over; the message has the last cause. If there was an address, it
+   * is a {@linkcode CommTimeoutError}.
+   * @throws {CommAuthError} If one side refuses the other's certificate.
+   * @throws {AddressError} If the address, or what is in the file, can't be used.
+   */
+  async reach(): Promise<Comm> {
+    const { clock } = this.#options.platform;
+    for (;;) {
+      try {
+        const comm = "file" in this.#place
+          ? await this.#dialFile(this.#place.file)
+          : await this.#dial(this.#place.address, this.signal);
+        this.#cancelReport();
+        this.#options.links.route?.follow(comm);
+        this.#found(`The scheduler at "${comm.peerAddress}" took the link, but did not answer`);
+        return comm;
+      } catch (error) {
+        this.signal?.throwIfAborted();
+        if (!(error instanceof CommTimeoutError || error instanceof Moved)) throw error;
+        if (clock.now() >= this.#end) throw this.#gaveUp();
+      }
+    }
+  }
+
+  async #dial(address: Address, signal: AbortSignal | undefined): Promise<Comm> {
+    const { links, platform: { clock, ids, network }, logger } = this.#options;
+    const what = `No scheduler answered at "${address}"`;
+    if (what !== this.#what) {
+      logger.info(`Waiting to connect to: ${address.padStart(26)}`);
+      this.#address = address;
+      this.#found(what);
+    }
+    return await network.connect(address, {
+      ...links,
+      route: undefined, // the scheduler may be elsewhere now
+      expect: "scheduler",
+      signal,
+      timeout: Math.max(1, Math.min(SERIES_MS, this.#end - clock.now())),
+      clock,
+      random: () => ids.random(),
+      onFailure: (error) => {
+        this.#cause = moreTelling(this.#cause, error);
+      },
+    });
+  }
+
+  /**
+   * Returns the address of the scheduler. Waits until it is in the scheduler file, if there is one.
+   *
+   * @throws {TimeoutError | AddressError} As {@linkcode SchedulerSearch.reach}.
+   */
+  async locate(): Promise<Address> {
+    if ("address" in this.#place) return this.#place.address;
+    for (;;) {
+      const found = await readSchedulerFile(this.#place.file, this.signal);
+      if (typeof found === "string") return found;
+      this.#found(found.what, found.cause);
+      await this.#options.platform.clock.sleep(LOOK_MS, this.signal);
+    }
+  }
+
+  /** Connects to the address in the file, as long as the file has it. */
+  async #dialFile(file: string): Promise<Comm> {
+    const address = await this.locate();
+    const moved = new AbortController();
+    const done = new AbortController();
+    const watching = this.#untilMoved(file, address, done.signal).then(
+      () => moved.abort(new Moved()),
+      () => {}, // it is done, or the file can't be read any more, which the next look tells
+    );
+    try {
+      const signals = this.signal === undefined ? [moved.signal] : [moved.signal, this.signal];
+      return await this.#dial(address, AbortSignal.any(signals));
+    } catch (error) {
+      if (!(error instanceof ContradictionError)) throw error;
+      // Trying again may help: the next scheduler writes its own address.
+      throw new SecurityError(error.message, { cause: error });
+    } finally {
+      done.abort();
+      await watching;
+    }
+  }
+
+  async #untilMoved(file: string, address: Address, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      await this.#options.platform.clock.sleep(LOOK_MS, signal);
+      const found = await readSchedulerFile(file, signal);
+      if (typeof found === "string" && found !== address) return;
+    }
+  }
+
+  #found(what: string, cause?: unknown): void {
+    this.#what = what;
+    this.#cause = cause;
+  }
+
+  #gaveUp(): TimeoutError {
+    const text = this.#text(this.#end - this.#began);
+    const options = { cause: this.#cause };
+    return this.#address === undefined
+      ? new TimeoutError(text, options)
+      : new CommTimeoutError(this.#address, text, options);
+  }
+
+  #text(milliseconds: number): string {
+    const why = wasSilence(this.#cause) ? "" : `: ${messageOf(this.#cause)}`;
+    return `${this.#what} within ${seconds(milliseconds)}${why}`;
+  }
+
+  #reportAfter(milliseconds: number): void {
+    const { platform: { clock }, logger } = this.#options;
+    if (this.#began + milliseconds >= this.#end) return; // the error says it
+    this.#cancelReport = clock.timer(Math.max(0, this.#began + milliseconds - clock.now()), () => {
+      logger.warning(`${this.#text(milliseconds)}. Still trying`);
+      this.#reportAfter(milliseconds + Math.min(9 * milliseconds, TELL_MAX_MS));
+    });
+  }
+
+  /** Stops the clock. */
+  [Symbol.dispose](): void {
+    this.#cancelReport();
+    this.#deadline[Symbol.dispose]();
+  }
+}
+
+/** The scheduler file has another address now. */
+class Moved extends Error {}

@@ -1,0 +1,475 @@
+/**
+ * Comms over byte streams, for `tcp://` and `tls://`. Source: `distributed/comm/tcp.py`.
+ *
+ * After a failed read or write the link is dropped, because it is unknown how much was sent. A message that
+ * was framed well and can't be decoded costs nothing: `read` rejects with the reason, and the next one may be
+ * fine.
+ *
+ * @module
+ */
+
+import { FairTurns } from "../../internal/async/fair_turns.ts";
+import { pauseIfBusy } from "../../internal/async/turns.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Grant } from "../../protocol/messages/types/grant.ts";
+import { encodeFrames, type FrameMemory, FrameReader } from "../../protocol/framing/frames.ts";
+import type { DecodeLimits } from "../../protocol/msgpack/decode_limits.ts";
+import {
+  decodeLimits,
+  decodeMessage,
+  encodeMessage,
+  type EncodeOptions,
+} from "../../protocol/framing/message.ts";
+import type { MessageLimits } from "../../protocol/framing/message_limits.ts";
+import { TlsRefusedError } from "../../security/verdict.ts";
+import type { ByteStream } from "../transport/byte_stream.ts";
+import { Carrier } from "../transport/carrier.ts";
+import type { Channels, Comm, HandshakeInfo } from "./comm.ts";
+import type { TlsInfo } from "../../security/peer.ts";
+import { CommClosed } from "./errors.ts";
+import { messageOf } from "../../internal/errors.ts";
+import {
+  ClosedBeforeHandshake,
+  formsFor,
+  HandshakeError,
+  handshakeInfo,
+  negotiate,
+  parseHandshake,
+  SpeaksTlsError,
+  wireFault,
+} from "./handshake.ts";
+import { decodeFairly } from "./large_messages.ts";
+import { DEFAULT_LINK_LIMITS, type FullLinkLimits } from "./limits/limits.ts";
+import { type LinkMessageLimits, messageLimitsFor, NO_MESSAGE_LIMITS } from "./message_limits.ts";
+
+/** Maximum number of entries of one map in a request. Answers and graphs can have more. */
+const MAP_ENTRIES = 250_000;
+
+/** A link that takes longer for the next bytes of a message leaves time for others. */
+const SLOW_MS = 10;
+
+/** All roles of this process share it. */
+const turns = new FairTurns();
+
+/** Options of a comm over a byte stream. */
+export interface StreamCommOptions {
+  /** Limits on the peer's messages. */
+  readonly limits?: Partial<FullLinkLimits> | undefined;
+  /** Whether the peer opened the link. */
+  readonly isAccepted: boolean;
+  /** This end. */
+  readonly localAddress: Address;
+  /** The other end. */
+  readonly peerAddress: Address;
+  /** See {@linkcode Comm.peerIp}. */
+  readonly peerIp?: string | undefined;
+  /** Compression that this side offers. */
+  readonly compression: string | null;
+  /** See {@linkcode LinkOptions}. */
+  readonly silenceTimeout?: number | undefined;
+  /** See {@linkcode LinkOptions}. */
+  readonly isAlone?: boolean | undefined;
+  /** See {@linkcode LinkOptions}. */
+  readonly shardBytes?: number | undefined;
+  /** See {@linkcode LinkOptions}. */
+  readonly memory?: FrameMemory | undefined;
+  /** Replaces fields of this side's first message. */
+  readonly handshake?: Partial<HandshakeInfo> | undefined;
+  /** Whether this side's first message, that of {@linkcode greetingOf}, was sent already. Default: no. */
+  readonly hasGreeted?: boolean | undefined;
+  /** Aborted when it takes too long; the link is dropped then. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Returns this side's first message, and the limits that it tells of. */
+function ownTerms(options: StreamCommOptions, grant?: Grant) {
+  const { localAddress, peerAddress, compression, silenceTimeout: silence } = options;
+  const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
+  const ours = messageLimitsFor(limits, grant, options.isAccepted);
+  const more = {
+    limits: ours,
+    ...silence !== undefined && { silence },
+    ...options.isAlone === true && { alone: true as const },
+  };
+  const local = { ...handshakeInfo(localAddress, peerAddress, compression, more), ...options.handshake };
+  return { limits, ours, local };
+}
+
+function bytesOf(local: HandshakeInfo): readonly Uint8Array[] {
+  return encodeFrames(encodeMessage(local, { compression: null }));
+}
+
+/** Returns the first message of a side that dials, for those who must have it before there is a link. */
+export function greetingOf(
+  options: StreamCommOptions & { readonly compression: null },
+): readonly Uint8Array[] {
+  return bytesOf(ownTerms(options).local);
+}
+
+/**
+ * Exchanges handshakes. Before that, the peer may send only a few KiB.
+ *
+ * @throws {ClosedBeforeHandshake} If the peer went away before.
+ * @throws {HandshakeError} If the peer says something else.
+ */
+export async function openStreamComm(stream: ByteStream, options: StreamCommOptions): Promise<Comm> {
+  const { signal } = options;
+  const { limits, ours, local } = ownTerms(options, stream.tls?.peer.grant);
+  const onAbort = () => stream.abort();
+  signal?.addEventListener("abort", onAbort, { once: true });
+  try {
+    signal?.throwIfAborted();
+    const handshakeLimits = { frames: limits.handshakeFrames, bytes: limits.handshakeBytes };
+    const reader = new FrameReader(handshakeLimits, options.memory, !options.isAccepted);
+    const [first, written] = await Promise.allSettled([
+      readFirst(stream, reader),
+      options.hasGreeted === true ? undefined : stream.write(bytesOf(local)),
+    ]);
+    signal?.throwIfAborted();
+    // The peer's message explains more than the failed write.
+    if (first.status === "rejected") throw first.reason;
+    if (written.status === "rejected") throw closedEarly(stream, messageOf(written.reason), written.reason);
+    const remote = parseHandshake(first.value);
+    // The accepting side sends the reason as a message that older versions can read.
+    const fault = options.isAccepted ? undefined : wireFault(remote);
+    if (fault !== undefined) throw new HandshakeError(fault);
+    const { compression: negotiated } = negotiate(local, remote);
+    const decoding = decodeLimits({
+      depth: limits.messageDepth,
+      mapEntries: options.isAccepted ? MAP_ENTRIES : Infinity,
+      repeatedBytes: 0, // only streams have them
+      forms: formsFor(remote),
+    });
+    return new StreamComm(stream, reader, {
+      options,
+      peerInfo: remote,
+      compression: negotiated,
+      ours,
+      decoding,
+    });
+  } catch (error) {
+    stream.abort();
+    throw signal?.aborted === true ? signal.reason : error;
+  } finally {
+    signal?.removeEventListener("abort", onAbort);
+  }
+}
+
+async function readFirst(stream: ByteStream, reader: FrameReader): Promise<unknown> {
+  let seen = 0;
+  for (;;) {
+    let chunk: Uint8Array | null;
+    try {
+      chunk = await stream.read();
+    } catch (cause) {
+      throw cause instanceof TlsRefusedError ? cause : closedEarly(stream, messageOf(cause), cause, seen > 0);
+    }
+    if (chunk === null) throw closedEarly(stream, "the peer closed the connection", undefined, seen > 0);
+    if (seen === 0 && looksLikeTls(chunk)) {
+      throw new SpeaksTlsError(`the other end speaks TLS, and this link is plain: use "tls://" at both ends`);
+    }
+    if (seen === 0 && looksLikeHttp(chunk)) {
+      throw new HandshakeError(
+        "the other end speaks HTTP, such as a dashboard: use the address of the scheduler, which its log names " +
+          'at "Scheduler at"; mostly its port is 8786',
+      );
+    }
+    seen += chunk.length;
+    try {
+      reader.push(chunk);
+      const frames = reader.next();
+      if (frames !== undefined) return decodeMessage(frames);
+    } catch (cause) {
+      throw new HandshakeError(`the other end does not speak Dask's protocol: ${messageOf(cause)}`, {
+        cause,
+      });
+    }
+  }
+}
+
+function closedEarly(
+  stream: ByteStream,
+  message: string,
+  cause?: unknown,
+  hasBegun?: boolean,
+): ClosedBeforeHandshake {
+  return new ClosedBeforeHandshake(message, stream.tls !== undefined, { cause }, hasBegun);
+}
+
+/** A TLS record (alert or handshake) of version 3.x. As the length of a Dask message it would be absurd. */
+function looksLikeTls(chunk: Uint8Array): boolean {
+  return (chunk[0] === 0x15 || chunk[0] === 0x16) && chunk[1] === 3 && (chunk[2] ?? 0) <= 4 &&
+    chunk.length >= 3;
+}
+
+/** An answer of HTTP. */
+function looksLikeHttp(chunk: Uint8Array): boolean {
+  return new TextDecoder().decode(chunk.subarray(0, 7)) === "HTTP/1.";
+}
+
+/** What the handshakes have settled. It holds for the channels of the link, too. */
+interface Terms {
+  readonly options: Omit<StreamCommOptions, "signal">;
+  readonly peerInfo: HandshakeInfo;
+  readonly compression: string | null;
+  readonly ours: LinkMessageLimits;
+  readonly decoding: DecodeLimits;
+}
+
+class StreamComm implements Comm {
+  readonly localAddress: Address;
+  readonly peerAddress: Address;
+  readonly peerInfo: HandshakeInfo;
+  readonly tls?: TlsInfo;
+  readonly carrier: Comm | undefined;
+  readonly #terms: Terms;
+  readonly #stream: ByteStream;
+  readonly #reader: FrameReader;
+  readonly #ours: LinkMessageLimits;
+  readonly #theirs: LinkMessageLimits;
+  #use: keyof LinkMessageLimits = "request";
+  #encoding: EncodeOptions;
+  #decoding: DecodeLimits;
+  #reading = false;
+  /** Number of bytes that were written to the stream so far. */
+  #givenBytes: number;
+  #receivedBytes = 0;
+  /** Reads and writes the stream, once that carries channels. */
+  #channels: Carrier | undefined = undefined;
+  #ended: CommClosed | undefined = undefined;
+  #closing: Promise<void> | undefined = undefined;
+
+  constructor(stream: ByteStream, reader: FrameReader, terms: Terms, carrier?: Comm) {
+    const { options: ends, peerInfo, compression, ours, decoding } = terms;
+    this.#terms = terms;
+    this.carrier = carrier;
+    this.localAddress = ends.localAddress;
+    this.peerAddress = ends.peerAddress;
+    this.peerInfo = peerInfo;
+    if (stream.tls !== undefined) this.tls = stream.tls;
+    this.#stream = stream;
+    this.#givenBytes = stream.sentBytes;
+    this.#reader = reader;
+    this.#ours = ours;
+    this.#theirs = peerInfo.javascript?.limits ?? NO_MESSAGE_LIMITS;
+    reader.limits = ours.request;
+    this.#encoding = {
+      compression,
+      limits: this.#theirs.request,
+      ...ends.shardBytes !== undefined && { shardBytes: ends.shardBytes },
+    };
+    this.#decoding = { ...decoding, values: ours.request.values };
+  }
+
+  get peerIp(): string | undefined {
+    return this.#terms.options.peerIp;
+  }
+
+  get peerLimits(): MessageLimits {
+    return this.#theirs[this.#use];
+  }
+
+  pause(): Promise<void> | undefined {
+    return pauseIfBusy("go on");
+  }
+
+  turn(peer: string): Promise<void> | undefined {
+    return turns.enter(peer);
+  }
+
+  charge<T>(peer: string, work: () => T): T { // hot: per request
+    const began = performance.now();
+    const result = work();
+    turns.charge(peer, performance.now() - began);
+    return result;
+  }
+
+  becomeStream(): void {
+    this.#use = "stream";
+    this.#reader.limits = this.#ours.stream;
+    this.#encoding = { ...this.#encoding, limits: this.#theirs.stream, forms: this.#decoding.forms };
+    const { values, bytes } = this.#ours.stream;
+    this.#decoding = { ...this.#decoding, values, repeatedBytes: bytes, mapEntries: Infinity };
+  }
+
+  becomeCarrier(accept?: (channel: Comm) => void): Channels {
+    if (this.#ended !== undefined) throw this.#ended;
+    if (this.#reader.isInside) throw this.#fail(`"${this.peerAddress}" spoke before its channels began`);
+    const { options: { memory, isAccepted }, ours } = this.#terms;
+    const commOf = (channel: ByteStream) =>
+      new StreamComm(channel, new FrameReader(ours.request, memory, !isAccepted), this.#terms, this);
+    const carrier = this.#channels = new Carrier(
+      this.#stream,
+      accept && ((channel) => accept(commOf(channel))),
+    );
+    return {
+      ended: carrier.ended,
+      open() {
+        const channel = carrier.open();
+        return channel && commOf(channel);
+      },
+      isInUse: () => carrier.isInUse(),
+      retire: () => carrier.retire(),
+      abort: () => this.abort(),
+    };
+  }
+
+  get closed(): boolean {
+    return this.#ended !== undefined;
+  }
+
+  get sentBytes(): number {
+    return this.#stream.sentBytes;
+  }
+
+  get receivedBytes(): number {
+    return this.#receivedBytes + (this.#channels?.readBytes ?? 0);
+  }
+
+  get queuedBytes(): number {
+    return this.#givenBytes + (this.#channels?.writtenBytes ?? 0) - this.#stream.sentBytes;
+  }
+
+  async read(): Promise<unknown> {
+    if (this.#ended !== undefined) throw this.#ended;
+    if (this.#reading) throw new TypeError(`Cannot read from "${this.peerAddress}": another read is pending`);
+    this.#reading = true;
+    try {
+      let frames = this.#framesOf(undefined);
+      if (frames === undefined && !this.#reader.isInside) { // hot: most messages come in one chunk
+        let chunk: Uint8Array | null;
+        try {
+          chunk = await this.#stream.read();
+        } catch (error) {
+          throw this.#broke(error);
+        }
+        frames = this.#framesOf(chunk);
+      }
+      frames ??= await this.#restOfMessage();
+      const pause = pauseIfBusy("begin");
+      if (pause !== undefined) await pause;
+      if (this.#ended !== undefined) throw this.#ended; // meanwhile
+      const message = decodeFairly(frames, this.#decoding, this.#isClosed);
+      if (!(message instanceof Promise)) return message;
+      const decoded: unknown = await message;
+      if (this.#ended !== undefined) throw this.#ended;
+      return decoded;
+    } finally {
+      this.#reading = false;
+    }
+  }
+
+  readonly #isClosed = (): boolean => this.closed;
+
+  /** Reads a message that has begun. */
+  async #restOfMessage(): Promise<Uint8Array[]> {
+    let [began, last] = [-Infinity, -Infinity];
+    for (;;) {
+      // A fast peer always has the next chunk ready, and would keep all others waiting.
+      const now = performance.now();
+      if (now - last > SLOW_MS) began = now;
+      const pause = pauseIfBusy("go on", began);
+      if (pause !== undefined) await pause;
+      last = performance.now();
+      let chunk: Uint8Array | null;
+      try {
+        chunk = await this.#stream.read(this.#reader.room);
+      } catch (error) {
+        throw this.#broke(error);
+      }
+      const frames = this.#framesOf(chunk);
+      if (frames !== undefined) return frames;
+    }
+  }
+
+  #broke(error: unknown): CommClosed {
+    return this.#fail(`Link to "${this.peerAddress}" broke: ${messageOf(error)}`, error);
+  }
+
+  /**
+   * Returns the next message, if it is complete.
+   *
+   * @param chunk What was read; null at the end of the link; undefined to look at earlier chunks.
+   */
+  #framesOf(chunk: Uint8Array | null | undefined): Uint8Array[] | undefined {
+    if (chunk === null) {
+      const where = this.#reader.isInside ? " in the middle of a message" : "";
+      throw this.#fail(`Link to "${this.peerAddress}" was closed by the peer${where}`);
+    }
+    try {
+      if (chunk !== undefined) {
+        this.#receivedBytes += chunk.byteLength;
+        this.#reader.push(chunk);
+      }
+      return this.#reader.next();
+    } catch (error) {
+      throw this.#fail(`Link to "${this.peerAddress}" dropped: ${messageOf(error)}`, error);
+    }
+  }
+
+  write(message: unknown): Promise<void> {
+    if (this.#ended !== undefined) return Promise.reject(this.#ended);
+    let chunks: readonly Uint8Array[];
+    try {
+      chunks = this.#encode(message);
+    } catch (error) {
+      return Promise.reject(error); // nothing was sent: the link stays
+    }
+    return this.#send(chunks); // without the message, which is not kept in memory while its bytes wait
+  }
+
+  prepare(message: unknown): () => Promise<void> {
+    const chunks = this.#encode(message);
+    return () => this.#send(chunks);
+  }
+
+  #encode(message: unknown): readonly Uint8Array[] {
+    return encodeFrames(encodeMessage(message, this.#encoding));
+  }
+
+  #send(chunks: readonly Uint8Array[]): Promise<void> { // hot: per batch
+    if (this.#ended !== undefined) return Promise.reject(this.#ended);
+    for (let i = 0; i < chunks.length; i++) this.#givenBytes += chunks[i]?.byteLength ?? 0;
+    return this.#stream.write(chunks).then(undefined, this.#writeFailed);
+  }
+
+  readonly #writeFailed = (error: unknown): never => {
+    throw this.#fail(`Cannot write to "${this.peerAddress}": ${messageOf(error)}`, error);
+  };
+
+  close(): Promise<void> {
+    return this.#closing ??= this.#close();
+  }
+
+  async #close(): Promise<void> {
+    if (this.#ended !== undefined) return;
+    this.#ended = this.#byThisSide("closed");
+    await this.#stream.close();
+  }
+
+  askMachine(): void {
+    this.#stream.askMachine?.();
+  }
+
+  abort(reason?: CommClosed): void {
+    this.#ended ??= reason ?? this.#byThisSide("aborted");
+    this.#stream.abort();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  #byThisSide(what: string): CommClosed {
+    return new CommClosed(this.peerAddress, `Link to "${this.peerAddress}" was ${what} by this side`);
+  }
+
+  /** Ends the link with a reason, unless this side has ended it before. */
+  #fail(message: string, cause?: unknown): CommClosed {
+    if (this.#ended === undefined) {
+      this.#ended = new CommClosed(this.peerAddress, message, cause === undefined ? undefined : { cause });
+      this.#stream.abort();
+    }
+    return this.#ended;
+  }
+}

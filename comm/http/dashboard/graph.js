@@ -1,0 +1,172 @@
+/** The graph of the tasks: each stands right of all that it needs. */
+
+import { ask, colourOf, counted, number, the, themed, write } from "./tools.js";
+
+/** @typedef {import("../../../protocol/messages/types/picture.ts").TaskGraph} TaskGraph */
+
+const canvas = /** @type {HTMLCanvasElement} */ (the("#graph canvas"));
+const note = the("#graph .note");
+
+/** @type {TaskGraph | undefined} */
+let graph;
+/** @type {(readonly [x: number, y: number])[]} */
+let places = [];
+let radius = 0;
+let text = "";
+
+/** Reads the graph again, and draws it. */
+export async function showGraph() {
+  graph = /** @type {TaskGraph} */ (await ask("graph"));
+  const { nodes, total, nodeCount, keys, edges } = graph;
+  const part = keys.length < nodeCount ? `the first ${number(keys.length)} of ` : "";
+  places = placed(keys.length, edges);
+  text = total === 0
+    ? "No tasks. They appear as soon as a client submits some"
+    : nodes === "tasks"
+    ? `${counted(total, "task")}. Full: done. With a ring: running. Empty: not yet. Red: failed`
+    : `${number(total)} tasks are too many to show each: these are ${part}their ${
+      counted(nodeCount, "group")
+    }, ` +
+      "the fuller the more of them is done. With a ring: some run. Red: some failed";
+  write(note, text);
+  canvas.setAttribute("aria-label", text);
+  draw();
+}
+
+/**
+ * Columns by the longest way from a task that needs nothing, and rows near those of what a task needs. Both
+ * are from 0 to 1.
+ *
+ * @param {number} count
+ * @param {TaskGraph["edges"]} edges
+ * @returns {(readonly [number, number])[]}
+ */
+function placed(count, edges) {
+  /** @type {number[][]} */
+  const needs = Array.from({ length: count }, () => []);
+  for (const [from, to] of edges) needs[to]?.push(from);
+  /** @type {number[]} */
+  const depths = new Array(count).fill(-1);
+  for (let first = 0; first < count; first++) {
+    const path = [first]; // by hand: a chain can be longer than the stack
+    while (path.length > 0) {
+      const node = path.at(-1) ?? 0;
+      if (depths[node] === -1) {
+        depths[node] = -2; // entered, and only once: groups can need each other
+        path.push(...(needs[node] ?? []).filter((other) => depths[other] === -1));
+        continue;
+      }
+      path.pop();
+      if (depths[node] !== -2) continue;
+      depths[node] = 1 + Math.max(-1, ...(needs[node] ?? []).map((other) => depths[other] ?? 0));
+    }
+  }
+  const columns = Map.groupBy(depths.keys(), (node) => depths[node] ?? 0);
+  const last = Math.max(...columns.keys(), 1);
+  /** @type {(readonly [number, number])[]} */
+  const found = new Array(count);
+  for (const depth of [...columns.keys()].sort((a, b) => a - b)) {
+    const column = columns.get(depth) ?? [];
+    /** @param {number} node */
+    const wish = (node) => {
+      const rows = (needs[node] ?? []).map((other) => found[other]?.[1] ?? 0.5);
+      return rows.length === 0 ? 0 : rows.reduce((sum, row) => sum + row, 0) / rows.length;
+    };
+    const wishes = new Map(column.map((node) => [node, wish(node)]));
+    column.sort((a, b) => (wishes.get(a) ?? 0) - (wishes.get(b) ?? 0));
+    column.forEach((node, i) => found[node] = [depth / last, (i + 0.5) / column.length]);
+  }
+  radius = Math.max(...columns.values().map(({ length }) => length));
+  return found;
+}
+
+/** Pixels from one line of text to the next. */
+const LABEL = 16;
+
+/** How full a node is drawn in each state. */
+const STRENGTH = /** @type {Record<string, number>} */ ({ memory: 1, processing: 1, released: 0.35 });
+
+function draw() {
+  const context = canvas.getContext("2d");
+  if (graph === undefined || context === null) return;
+  const scale = devicePixelRatio;
+  const [width, height] = [canvas.clientWidth, canvas.clientHeight];
+  canvas.width = width * scale;
+  canvas.height = height * scale;
+  context.scale(scale, scale);
+  const size = Math.min(Math.max(height / radius / 2.6, 1.5), 9);
+  const at = (/** @type {number} */ node) => {
+    const [x = 0, y = 0] = places[node] ?? [];
+    return /** @type {const} */ ([16 + x * (width - 32), y * height]);
+  };
+  context.strokeStyle = themed("soft");
+  context.globalAlpha = Math.min(0.5, Math.max(0.03, 100 / graph.edges.length));
+  context.beginPath();
+  for (const [from, to] of graph.edges) {
+    const [[x, y], [x2, y2]] = [at(from), at(to)];
+    context.moveTo(x, y);
+    context.bezierCurveTo((x + x2) / 2, y, (x + x2) / 2, y2, x2, y2);
+  }
+  context.stroke();
+  const ground = themed("panel");
+  /** @type {(readonly [left: number, right: number, y: number])[]} */
+  const labels = [];
+  graph.names.forEach((name, node) => {
+    const state = graph?.states[node] ?? "";
+    const [x, y] = at(node);
+    const colour = state === "erred" ? "#d92d3a" : colourOf(name);
+    context.globalAlpha = 1;
+    context.beginPath();
+    context.arc(x, y, size * (state === "processing" ? 1.3 : 1), 0, 7);
+    context.fillStyle = ground;
+    context.fill();
+    const [count = 1, done = 0] = [graph?.counts[node], graph?.done[node]];
+    const strength = graph?.nodes === "groups" ? done / count : STRENGTH[state] ?? 0;
+    context.globalAlpha = state === "erred" ? 1 : strength;
+    context.fillStyle = colour;
+    context.fill();
+    context.globalAlpha = 1;
+    context.strokeStyle = state === "processing" ? themed("ink") : colour;
+    context.lineWidth = state === "processing" ? 2 : 1;
+    if (size > 2) context.stroke();
+    if (graph?.nodes === "groups") {
+      context.fillStyle = themed("ink");
+      context.font = "12px system-ui, sans-serif";
+      const text = `${name} · ${number(done)} of ${number(count)}`;
+      const wide = context.measureText(text).width;
+      const left = Math.max(Math.min(x - wide / 2, width - wide), 0);
+      let below = y + size + 18;
+      // On a phone, those beside each other would cover each other.
+      while (labels.some(([from, to, y]) => left < to && from < left + wide && Math.abs(y - below) < LABEL)) {
+        below += LABEL;
+      }
+      labels.push([left, left + wide + 6, below]);
+      context.fillText(text, left, below);
+    }
+  });
+}
+
+new ResizeObserver(draw).observe(canvas);
+
+/** @param {MouseEvent} event */
+function nodeUnder({ offsetX, offsetY }) {
+  const [width, height] = [canvas.clientWidth, canvas.clientHeight];
+  let [found, nearest] = [-1, 15];
+  places.forEach(([x, y], node) => {
+    const distance = Math.hypot(16 + x * (width - 32) - offsetX, y * height - offsetY);
+    if (distance < nearest) [found, nearest] = [node, distance];
+  });
+  return found;
+}
+
+canvas.addEventListener("mousemove", (event) => {
+  const node = nodeUnder(event);
+  write(note, node < 0 ? text : `${graph?.keys[node]}: ${graph?.states[node]}`);
+});
+canvas.addEventListener("mouseleave", () => write(note, text));
+canvas.addEventListener("click", (event) => {
+  const node = nodeUnder(event);
+  if (node < 0 || graph === undefined) return;
+  const key = encodeURIComponent(graph.keys[node] ?? "");
+  location.hash = graph.nodes === "tasks" ? `task/${key}` : `tasks?text=${key}`;
+});

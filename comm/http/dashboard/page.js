@@ -1,0 +1,154 @@
+/** Which part of the page is seen, and the stream of what it shows. */
+
+import { showGraph } from "./graph.js";
+import { addMoment, clearMoments, drawMoments, drawPresent, drawWaiting } from "./overview.js";
+import { drawLogSources, drawWorkers, showLinks, showLog, showTask, showTasks } from "./tables.js";
+import { clock, the, write } from "./tools.js";
+
+/** @typedef {import("../../../protocol/messages/types/picture.ts").Present} Present */
+
+/** Parts that ask for what they show, and milliseconds until they ask again; 0 for never. */
+const ASKING =
+  /** @type {Record<string, readonly [(rest: string, query: URLSearchParams) => Promise<void>, number]>} */ ({
+    graph: [showGraph, 2000],
+    tasks: [(_, query) => showTasks(query), 0],
+    task: [showTask, 2000],
+    log: [showLog, 0],
+    links: [showLinks, 10_000],
+  });
+
+/** @type {Present | undefined} */
+let present;
+const trouble = the("#trouble");
+let shown = "overview";
+/** @type {ReturnType<typeof setTimeout> | undefined} */
+let timer;
+
+/** Shows the part of the page that the address names. */
+async function go() {
+  clearTimeout(timer);
+  const [place = "", search = ""] = location.hash.slice(1).split("?");
+  const [name = "", ...rest] = place.split("/");
+  shown = document.querySelector(`main#${CSS.escape(name || "overview")}`) === null
+    ? "overview"
+    : name || "overview";
+  for (const main of document.querySelectorAll("main")) main.hidden = main.id !== shown;
+  for (const link of document.querySelectorAll("nav a")) {
+    const isHere = link.getAttribute("href") === `#${shown === "task" ? "tasks" : shown}`;
+    if (isHere) link.setAttribute("aria-current", "page");
+    else link.removeAttribute("aria-current");
+  }
+  draw();
+  listenIfNeeded();
+  const [show, pause] = ASKING[shown] ?? [];
+  if (show === undefined) return;
+  const here = location.hash;
+  /** @param {string} text */
+  const say = (text) => {
+    if (here !== location.hash) return;
+    write(trouble, text);
+    trouble.hidden = text === "";
+  };
+  if (!document.hidden) {
+    await Promise.resolve(rest.join("/"))
+      .then((text) => show(decodeURIComponent(text), new URLSearchParams(search)))
+      .then(() => say(""), (/** @type {Error} */ { message }) => say(`Can't show this now: ${message}`));
+  }
+  if (pause && here === location.hash) timer = setTimeout(go, pause);
+}
+
+function draw() {
+  if (document.hidden) return;
+  if (present !== undefined) drawWaiting(present);
+  if (shown === "overview") {
+    drawMoments();
+    if (present !== undefined) drawPresent(present);
+  } else if (shown === "workers") drawWorkers(present);
+  else if (shown === "log" && present !== undefined) drawLogSources(present);
+}
+
+let frame = 0;
+
+/** Draws once for all events that come together. */
+function drawSoon() {
+  cancelAnimationFrame(frame);
+  frame = requestAnimationFrame(draw);
+}
+
+addEventListener("hashchange", () => {
+  trouble.hidden = true;
+  void go();
+});
+document.addEventListener("visibilitychange", () => void go());
+
+const link = the("#link");
+let scheduler = "";
+let heard = 0;
+/** Milliseconds until a page that was refused tries again. */
+const AGAIN_MS = 3000;
+
+/** @type {EventSource | undefined} */
+let stream;
+
+/**
+ * A browser opens six connections to a host, and a stream keeps one. So a hidden tab does without, unless it
+ * shows the overview, whose charts would have a gap.
+ */
+function listenIfNeeded() {
+  const isNeeded = !document.hidden || shown === "overview";
+  if (isNeeded && (stream === undefined || stream.readyState === EventSource.CLOSED)) stream = listen();
+  if (isNeeded || stream === undefined) return;
+  stream.close();
+  stream = undefined;
+  link.className = "";
+  write(link, "Connecting …");
+}
+
+function listen() {
+  const events = new EventSource("events");
+  events.addEventListener("scheduler", ({ data }) => {
+    const { id, address } = JSON.parse(data);
+    if (id !== scheduler) { // it was started again
+      clearMoments();
+      heard = 0;
+    }
+    scheduler = id;
+    write(the("#address"), address);
+    document.title = `Dask ${address}`;
+  });
+  events.addEventListener("moment", ({ data }) => {
+    const moment = JSON.parse(data);
+    if (moment.time <= heard) return; // a new stream begins with what was before
+    heard = moment.time;
+    addMoment(moment);
+    drawSoon(); // with hundreds of workers, most moments come without the present
+  });
+  events.addEventListener("present", ({ data }) => {
+    present = JSON.parse(data);
+    link.className = "live";
+    write(link, "Live");
+    drawSoon();
+  });
+  events.addEventListener("error", async () => {
+    // Browsers connect again by themselves, but not all of them after each kind of error.
+    if (events.readyState === EventSource.CLOSED) setTimeout(listenIfNeeded, AGAIN_MS);
+    link.className = "lost";
+    const reason = await refusal();
+    const since = heard > 0 ? ` since ${clock(heard)}` : "";
+    const lost = `No answer${since}. The scheduler is gone, or no longer takes this browser's certificate`;
+    write(link, reason ?? lost);
+  });
+  return events;
+}
+
+/** What the scheduler says if it answers, and refuses. */
+async function refusal() {
+  try {
+    const response = await fetch("health");
+    return response.ok ? "Connecting …" : `Refused: ${(await response.text()).trim()}`;
+  } catch {
+    return undefined;
+  }
+}
+
+void go();

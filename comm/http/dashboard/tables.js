@@ -1,0 +1,420 @@
+/** Pages to read: workers, tasks, one task, logs, certificates. */
+
+import { ask, bytes, clock, counted, make, number, seconds, the, write } from "./tools.js";
+
+/** @typedef {import("../../../protocol/messages/types/picture.ts").Present} Present */
+/** @typedef {import("../../../protocol/messages/types/picture.ts").TaskList} TaskList */
+/** @typedef {import("../../../protocol/messages/types/picture.ts").TaskPage} TaskPage */
+/** @typedef {import("../../../protocol/messages/types/picture.ts").RelatedTasks} RelatedTasks */
+/** @typedef {import("../../../protocol/messages/types/facts.ts").SecurityFacts} SecurityFacts */
+/** @typedef {import("../../../protocol/messages/types/facts.ts").LinkFacts} LinkFacts */
+/** @typedef {import("../../../protocol/values/remote_error.ts").RemoteErrorInfo} RemoteErrorInfo */
+/** @typedef {import("./tools.js").Child} Child */
+
+/** Rows that are shown: others are found by the filter. */
+const ROWS = 200;
+
+/**
+ * @param {readonly string[]} heads
+ * @param {readonly (readonly Child[])[]} rows
+ */
+function table(heads, rows) {
+  return make(
+    "table",
+    {},
+    make("thead", {}, make("tr", {}, ...heads.map((head) => make("th", { scope: "col" }, head)))),
+    make("tbody", {}, ...rows.map((row) => make("tr", {}, ...row.map((cell) => make("td", {}, cell))))),
+  );
+}
+
+/**
+ * @type {readonly [
+ *   string, keyof Present["workers"], (value: never, workers: Present["workers"], i: number) => string
+ * ][]}
+ */
+const COLUMNS = [
+  ["Name", "name", (/** @type {string} */ name) => name],
+  ["Status", "status", (/** @type {string} */ status) => status],
+  ["Threads", "threads", number],
+  ["Tasks", "processing", number],
+  ["Work", "occupancy", seconds],
+  ["CPU", "cpu", (/** @type {number} */ cpu) => `${number(cpu)} %`],
+  ["Memory", "managed", (_, workers, i) => {
+    const limit = workers.limit[i];
+    return `${bytes(memoryOf(workers, i))}${limit ? ` of ${bytes(limit)}` : ""}`;
+  }],
+  ["Results", "results", number],
+  ["On disk", "spilled", bytes],
+  ["Fetched", "fetched", bytes],
+  ["Given back", "returned", number],
+  ["Last heard", "silence", (/** @type {number} */ silence) => `${seconds(silence)} ago`],
+  ["Address", "address", (/** @type {string} */ address) => address],
+];
+
+/**
+ * @param {Present["workers"]} workers
+ * @param {number} i
+ */
+function memoryOf({ managed, unmanaged, recent }, i) {
+  return (managed[i] ?? 0) + (unmanaged[i] ?? 0) + (recent[i] ?? 0);
+}
+
+const { compare } = new Intl.Collator("en", { numeric: true });
+
+/**
+ * Compares two workers by what the sorted column shows.
+ *
+ * @param {Present["workers"]} workers
+ * @param {number} a
+ * @param {number} b
+ */
+function order(workers, a, b) {
+  if (sortedBy === "managed") return memoryOf(workers, a) - memoryOf(workers, b);
+  const [left, right] = [workers[sortedBy][a], workers[sortedBy][b]];
+  if (typeof left === "number" && typeof right === "number") return left - right;
+  return compare(String(left), String(right));
+}
+
+/** @type {keyof Present["workers"]} */
+let sortedBy = "name";
+let isDown = false;
+/** @type {Present | undefined} */
+let latest;
+
+const workerTable = /** @type {HTMLTableElement} */ (the("#workers table"));
+const filter = /** @type {HTMLInputElement} */ (the("#worker-filter"));
+const workerBody = make("tbody");
+const heads = COLUMNS.map(([head, column]) => {
+  const button = make("button", {}, head);
+  button.addEventListener("click", () => {
+    isDown = sortedBy === column ? !isDown : column !== "name";
+    sortedBy = column;
+    drawWorkers();
+  });
+  return make("th", { scope: "col" }, button);
+});
+workerTable.append(make("thead", {}, make("tr", {}, ...heads)), workerBody);
+filter.addEventListener("input", () => drawWorkers());
+
+/** @param {Present} [present] */
+export function drawWorkers(present = latest) {
+  latest = present;
+  if (present === undefined) return;
+  const { workers, workerCount } = present;
+  const among = workerCount > workers.name.length
+    ? ` among the first ${number(workers.name.length)} of ${number(workerCount)}`
+    : "";
+  const first = `, the first ${ROWS} of them below`;
+  const text = filter.value.toLowerCase();
+  const found = [...workers.name.keys()]
+    .filter((i) => `${workers.name[i]} ${workers.address[i]}`.toLowerCase().includes(text))
+    .sort((a, b) => order(workers, a, b) * (isDown ? -1 : 1));
+  write(
+    the("#workers .note"),
+    workers.name.length === 0
+      ? "No worker is here yet"
+      : `${counted(found.length, "worker")}${among}${found.length > ROWS ? first : ""}`,
+  );
+  heads.forEach((head, i) => {
+    const isSorted = COLUMNS[i]?.[1] === sortedBy;
+    head.setAttribute("aria-sort", isSorted ? isDown ? "descending" : "ascending" : "none");
+  });
+  // Rows stay: a table that is made anew each second loses what somebody has marked.
+  const rows = found.slice(0, ROWS);
+  while (workerBody.rows.length > rows.length) workerBody.deleteRow(-1);
+  while (workerBody.rows.length < rows.length) {
+    workerBody.append(make("tr", {}, ...COLUMNS.map(() => make("td"))));
+  }
+  rows.forEach((i, at) => {
+    COLUMNS.forEach(([, column, text], cell) => {
+      const element = workerBody.rows[at]?.cells[cell];
+      if (element === undefined) return;
+      const value = text(/** @type {never} */ (workers[column][i]), workers, i);
+      if (column === "name") {
+        writeLink(element, value, `#tasks?worker=${encodeURIComponent(workers.address[i] ?? "")}`);
+      } else write(element, value);
+    });
+  });
+}
+
+/**
+ * @param {HTMLElement} cell
+ * @param {string} text
+ * @param {string} href
+ */
+function writeLink(cell, text, href) {
+  const link = cell.querySelector("a") ?? make("a");
+  if (link.parentElement === null) cell.append(link);
+  write(link, text);
+  if (link.getAttribute("href") !== href) link.setAttribute("href", href);
+}
+
+const taskForm = /** @type {HTMLFormElement} */ (the("#tasks form"));
+taskForm.addEventListener("submit", (event) => {
+  event.preventDefault();
+  const { text, state } = Object.fromEntries(new FormData(taskForm));
+  const before = location.hash;
+  location.hash = `tasks?${new URLSearchParams({ text: String(text), state: String(state) })}`;
+  if (location.hash === before) dispatchEvent(new Event("hashchange")); // the same search finds other tasks now
+});
+
+/** @param {URLSearchParams} query */
+export async function showTasks(query) {
+  for (const name of ["text", "state"]) {
+    const field = /** @type {HTMLInputElement} */ (taskForm.elements.namedItem(name));
+    field.value = query.get(name) ?? "";
+  }
+  const worker = query.get("worker");
+  const { tasks, isPart } = /** @type {TaskList} */ (await ask("tasks", Object.fromEntries(query)));
+  const where = worker === null ? "" : ` on ${worker}`;
+  the("#found").replaceChildren(
+    make(
+      "p",
+      {},
+      tasks.length === 0
+        ? isPart
+          ? `None found${where}, but there are too many tasks to look at all: give a state, or the whole key`
+          : `No such task${where}`
+        : `${isPart ? "The first " : ""}${counted(tasks.length, "task")}${where}`,
+    ),
+    ...tasks.length === 0 ? [] : [table(
+      ["Key", "State", "Worker", "Size"],
+      tasks.map(({ key, text, state, worker, nbytes }) => [
+        taskLink(key, text),
+        stateMark(state),
+        worker,
+        nbytes < 0 ? "" : bytes(nbytes),
+      ]),
+    )],
+  );
+}
+
+/**
+ * @param {string} key
+ * @param {string} text
+ */
+function taskLink(key, text) {
+  return make("a", { href: `#task/${encodeURIComponent(key)}` }, text);
+}
+
+/** @param {string | null} state */
+function stateMark(state) {
+  return make("span", { class: `state ${state}` }, state ?? "unknown");
+}
+
+/** Names of facts for people; the others are not for them. */
+const FACTS = /** @type {Record<string, string>} */ ({
+  prefix: "Name",
+  nbytes: "Size of its result",
+  processing_on: "Runs on",
+  priority: "Priority",
+  retries: "Retries left",
+  failures: "Failed runs",
+  suspicious: "Workers that died running it",
+  exception_blame: "Failed because of",
+  worker_restrictions: "May run on",
+  resource_restrictions: "Needs resources",
+});
+
+/** What the page of a task was made of: it is made anew only if that changes, or readers lose their place. */
+let madeOf = "";
+
+/** @param {string} key */
+export async function showTask(key) {
+  const page = /** @type {TaskPage} */ (await ask("task", { key }));
+  const text = key + JSON.stringify(page);
+  if (text === madeOf) return;
+  madeOf = text;
+  const { explanation, facts, clients, holders, dependencies, dependents, story } = page;
+  const { state, reason, blockers, workers } = explanation;
+  const listed = Object.entries(FACTS).map(([name, text]) => {
+    const value = facts[name] || "";
+    return [text, name === "nbytes" && value !== "" ? bytes(Number(value)) : String(value)];
+  });
+  the("#task").replaceChildren(
+    make(
+      "section",
+      { class: "panel" },
+      make("h2", {}, page.text),
+      make("p", { class: "answer" }, stateMark(state), ` ${reason}`),
+      make(
+        "dl",
+        {},
+        ...[...listed, ["Result is on", holders.join(", ")], ["Wanted by", clients.join(", ")]]
+          .flatMap(([text, value]) => value ? [make("dt", {}, text), make("dd", {}, value)] : []),
+      ),
+    ),
+    state === "erred" ? await errorPanel(key) : "",
+    blockers.length === 0 ? "" : panel(
+      "It waits for",
+      table(
+        ["Key", "State", "Why"],
+        blockers.map((
+          one,
+          i,
+        ) => [taskLink(one.key, page.blockerTexts[i] ?? ""), stateMark(one.state), one.reason]),
+      ),
+    ),
+    Object.keys(workers).length === 0 ? "" : panel(
+      "Where it could run",
+      table(["Worker", "It"], Object.entries(workers)),
+    ),
+    related("Needs", dependencies),
+    related("Is needed by", dependents),
+    story.length === 0 ? "" : panel(
+      "What happened",
+      table(
+        ["Time", "From", "To", "Because of"],
+        story.map(([time, from, to, why]) => [clock(time), from, to, why]),
+      ),
+    ),
+  );
+}
+
+/**
+ * @param {string} title
+ * @param {...Child} children
+ */
+function panel(title, ...children) {
+  return make(
+    "section",
+    { class: "panel" },
+    make("h2", {}, title),
+    make("div", { class: "scroll", tabindex: 0, role: "region", "aria-label": title }, ...children),
+  );
+}
+
+/**
+ * @param {string} title
+ * @param {RelatedTasks} tasks
+ */
+function related(title, { count, first }) {
+  if (count === 0) return "";
+  const rows = first.map(([key, text, state]) => [taskLink(key, text), stateMark(state)]);
+  return panel(`${title} ${counted(count, "task")}`, table(["Key", "State"], rows));
+}
+
+/** @param {string} key */
+async function errorPanel(key) {
+  /** @type {(error: RemoteErrorInfo) => string} */
+  const text = ({ name, message, stack, cause }) => {
+    const own = stack?.includes(message) ? stack : `${name}: ${message}\n${stack ?? ""}`;
+    return cause === undefined ? own : `${own}\n\nCaused by ${text(cause)}`;
+  };
+  const shown = await ask("error", { key }).then(text, (/** @type {Error} */ { message }) => message);
+  return panel("Error", make("pre", {}, shown));
+}
+
+const logForm = /** @type {HTMLFormElement} */ (the("#log form"));
+const source = /** @type {HTMLSelectElement} */ (the("#log select"));
+logForm.addEventListener("submit", (event) => {
+  event.preventDefault();
+  void showLog();
+});
+source.addEventListener("change", () => void showLog());
+
+const workerSources = make("optgroup", { label: "Workers" });
+/** Addresses of the workers in it: it is made anew only if they change, as somebody may be choosing. */
+let offered = "";
+
+/** @param {Present} present */
+export function drawLogSources({ workers: { name, address } }) {
+  if (address.join() === offered) return;
+  offered = address.join();
+  const chosen = source.value;
+  workerSources.replaceChildren(
+    ...name.map((text, i) => make("option", { value: `worker ${address[i]}` }, text)),
+  );
+  source.value = chosen;
+}
+
+/** Shows the log of a role, or the events of a topic. */
+export async function showLog() {
+  const chosen = source.value;
+  const topics = /** @type {Record<string, [number, unknown][]>} */ (await ask("topics"));
+  source.replaceChildren(
+    make("option", { value: "" }, "the scheduler"),
+    workerSources,
+    make(
+      "optgroup",
+      { label: "Events" },
+      ...Object.keys(topics).sort().map((topic) => {
+        return make("option", { value: `topic ${topic}` }, topic);
+      }),
+    ),
+  );
+  source.value = chosen;
+  if (source.selectedIndex < 0) source.value = "";
+  const [kind, ...rest] = source.value.split(" ");
+  const place = the("#log .scroll");
+  if (kind === "topic") {
+    const events = topics[rest.join(" ")] ?? [];
+    const rows = events.toReversed().map(([time, event]) => [clock(time), eventText(event)]);
+    place.replaceChildren(rows.length === 0 ? "No events" : table(["Time", "Event"], rows));
+    return;
+  }
+  const lines = await ask("log", { worker: rest.join(" ") }).catch((
+    /** @type {Error} */ { message },
+  ) => [["", message]]);
+  place.replaceChildren(
+    ...lines.length === 0 ? ["No lines"] : lines.map((/** @type {[string, string]} */ [level, text]) => {
+      return make("p", {}, make("code", { class: `level ${level}` }, text));
+    }),
+  );
+}
+
+/** @param {unknown} event */
+function eventText(event) {
+  if (typeof event !== "object" || event === null) return String(event);
+  return Object.entries(event).map(([name, value]) => {
+    return `${name}: ${typeof value === "object" ? JSON.stringify(value) : value}`;
+  }).join(", ");
+}
+
+/** Shows which certificates are linked, and when they end. */
+export async function showLinks() {
+  const { security, links } =
+    /** @type {{ security: SecurityFacts | null, links: LinkFacts[] }} */ (await ask("links"));
+  const note = the("#links .note");
+  const place = the("#links .scroll");
+  if (security === null) {
+    write(
+      note,
+      "There are no certificates: links are in plain text, and whoever reaches the port can use it",
+    );
+    place.replaceChildren(table(["Peer"], links.map(({ peer }) => [peer])));
+    return;
+  }
+  const refused = Object.entries(security.refused).filter(([, count]) => count > 0);
+  write(
+    note,
+    refused.length === 0
+      ? "No peer was refused"
+      : `Refused so far: ${
+        refused.map(([reason, count]) => `${number(count)} ${reason.replace("_", " ")}`).join(", ")
+      }`,
+  );
+  const byCertificate = Map.groupBy(links, ({ tls }) => tls?.peer.fingerprint256 ?? "");
+  /** @type {(facts: SecurityFacts["certificate"], whose: string) => Child[]} */
+  const row = (facts, whose) => {
+    const own = byCertificate.get(facts.fingerprint256) ?? [];
+    const grant = own[0]?.tls?.peer.grant;
+    return [
+      facts.name,
+      grant === undefined ? whose : grant.role === "client" ? `client, may ${grant.access}` : grant.role,
+      own.length === 0 ? "" : number(own.length),
+      daysLeft(facts.days_left),
+      facts.valid_to,
+    ];
+  };
+  place.replaceChildren(table(["Certificate", "Whose", "Links", "Days left", "Ends"], [
+    row(security.certificate, "this scheduler"),
+    ...security.ca.map((facts) => row(facts, "trusted authority")),
+    ...security.peers.map((facts) => row(facts, "peer")),
+  ]));
+}
+
+/** @param {number} days */
+function daysLeft(days) {
+  return make("span", { class: days < 14 ? "state erred" : days < 60 ? "state waiting" : "" }, number(days));
+}

@@ -1,0 +1,61 @@
+/**
+ * Pages that are written by a role itself: plain tables, without scripts.
+ *
+ * @module
+ */
+
+import { type Content, Markup, markup } from "../../internal/markup.ts";
+import type { Routes } from "./http_side.ts";
+
+/** Returns a link; `parts` of the path are encoded. */
+export function link(text: Content, folder: string, name: string, end = ".html"): Markup {
+  return markup`<a href="${folder}${encodeURIComponent(name)}${end}">${text}</a>`;
+}
+
+/** Returns a table; without rows, a word that says so. */
+export function table(head: readonly string[], rows: readonly (readonly Content[])[]): Markup {
+  if (rows.length === 0) return markup`<p>There are none.</p>`;
+  const line = (cells: readonly Content[], tag: string) =>
+    markup`<tr>${cells.map((cell) => [new Markup(`<${tag}>`), cell])}</tr>\n`;
+  const body = rows.map((cells) => line(cells, "td"));
+  return markup`<div><table><thead>${line(head, "th")}</thead><tbody>${body}</tbody></table></div>\n`;
+}
+
+/**
+ * Returns a page.
+ *
+ * @param root Path from the page to the first one, such as `"../../"`.
+ */
+export function htmlPage(title: string, root: string, content: Content, status = 200): Response {
+  const page = markup`<!doctype html>
+<html lang="en">
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width">
+<title>${title}</title>
+<link rel="icon" href="data:,">
+<link rel="stylesheet" href="${root}info.css">
+<h1>${title}</h1>
+${content}
+</html>
+`;
+  return new Response(page.text, { status, headers: { "content-type": "text/html; charset=utf-8" } });
+}
+
+/** The looks of the pages. */
+export const STYLE_ROUTE: Routes = {
+  "/info.css": {
+    access: "observe",
+    answer: () => new Response(STYLE, { headers: { "content-type": "text/css; charset=utf-8" } }),
+  },
+};
+
+const STYLE = `:root { color-scheme: light dark; font: 15px/1.45 system-ui, sans-serif; }
+body { margin: 0 auto; max-width: 75rem; padding: 1rem; }
+h1 { font-size: 1.4rem; overflow-wrap: anywhere; }
+h2 { font-size: 1.1rem; }
+div { overflow-x: auto; }
+table { border-collapse: collapse; font-variant-numeric: tabular-nums; }
+th, td { border-bottom: 1px solid #8886; padding: .3rem 1rem .3rem 0; text-align: left; vertical-align: top; }
+pre { overflow-x: auto; }
+nav a { margin-right: 1rem; }
+`;

@@ -1,0 +1,102 @@
+/**
+ * Metrics that all roles have: their process, how late its main thread is, and their certificates. Those of
+ * the process are named as Prometheus' own clients name them.
+ *
+ * @module
+ */
+
+import { cpuUsage } from "node:process";
+import type { Clock } from "../../internal/async/clock.ts";
+import type { SecurityFacts } from "../../protocol/messages/types/facts.ts";
+import type { Metric, MetricMaker } from "./exposition.ts";
+import { samplesBy } from "./exposition.ts";
+
+/** Milliseconds between two ticks. */
+const TICK_MS = 100;
+
+/** Looks how late the main thread is, as `tick_duration` of Dask. */
+export class Ticks implements Disposable {
+  readonly #clock: Clock;
+  readonly #stop: () => void;
+  #last: number;
+  #count = 0;
+  #longest = 0;
+
+  /** Begins to look. */
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#last = clock.now();
+    this.#stop = clock.every(TICK_MS, () => {
+      const now = clock.now();
+      this.#longest = Math.max(this.#longest, now - this.#last);
+      this.#last = now;
+      this.#count++;
+    });
+  }
+
+  /** Returns the metrics, and begins the longest tick anew. */
+  metrics({ gauge, counter }: MetricMaker): Metric[] {
+    const longest = Math.max(this.#longest, this.#clock.now() - this.#last) / 1000;
+    this.#longest = 0;
+    return [
+      gauge(
+        "tick_duration_maximum_seconds",
+        "Longest time between two looks of the main thread at its work, which are 0.1 s apart, since the metrics " +
+          "were last read",
+        longest,
+      ),
+      counter("tick_count", "Number of these looks", this.#count),
+    ];
+  }
+
+  /** Looks no more. */
+  [Symbol.dispose](): void {
+    this.#stop();
+  }
+}
+
+/** Metrics of this process. */
+export function processMetrics(): Metric[] {
+  const { user, system } = cpuUsage();
+  return [
+    {
+      name: "process_resident_memory_bytes",
+      type: "gauge",
+      help: "Resident memory size in bytes.",
+      value: Deno.memoryUsage().rss,
+    },
+    {
+      name: "process_start_time_seconds",
+      type: "gauge",
+      help: "Start time of the process since unix epoch in seconds.",
+      value: performance.timeOrigin / 1000,
+    },
+    {
+      name: "process_cpu_seconds_total",
+      type: "counter",
+      help: "Total user and system CPU time spent in seconds.",
+      value: (user + system) / 1e6,
+    },
+  ];
+}
+
+/** Metrics of certificates and refusals; none without TLS. */
+export function securityMetrics(
+  { gauge, counter }: MetricMaker,
+  facts: SecurityFacts | undefined,
+): Metric[] {
+  if (facts === undefined) return [];
+  const { certificate, ca, refused, reloads } = facts;
+  const end = (of: string, { name, valid_to }: typeof certificate) => {
+    return { labels: { certificate: of, name }, value: Date.parse(valid_to) / 1000 };
+  };
+  return [
+    gauge(
+      "certificate_expiry_timestamp_seconds",
+      "When certificates end: the role's own, and those of the CAs that it trusts",
+      [end("own", certificate), ...ca.map((one) => end("ca", one))],
+    ),
+    counter("certificate_reloads", "Number of times that certificates were read again", reloads),
+    counter("refused_peers", "Peers that were refused", samplesBy("reason", { ...refused })),
+  ];
+}

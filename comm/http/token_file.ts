@@ -1,0 +1,87 @@
+/**
+ * The text that lets a monitor without a certificate read metrics. It is in a file, because what is on a
+ * command line can be read by others on the machine.
+ *
+ * @module
+ */
+
+import { timingSafeEqual } from "node:crypto";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { DistributedError, messageOf } from "../../internal/errors.ts";
+import { runtime } from "../../internal/runtime.ts";
+
+const logger = getLogger("distributed.http");
+
+/** Characters of a token, at least: what is shorter can be guessed. */
+const LENGTH_MIN = 16;
+/** Milliseconds for which what was read counts. */
+const FRESH_MS = 5000;
+
+/** A token that is read again from time to time. */
+export class TokenFile {
+  readonly #path: string;
+  #token: Uint8Array | undefined;
+  #readAt = 0;
+  #reading: Promise<void> | undefined;
+
+  private constructor(path: string) {
+    this.#path = path;
+  }
+
+  /**
+   * Reads the file.
+   *
+   * @throws {DistributedError} With code `PROBE_TOKEN`, if it can't be read, or its text is too short.
+   */
+  static async open(path: string): Promise<TokenFile> {
+    const file = new TokenFile(path);
+    file.#token = await tokenIn(path);
+    file.#readAt = performance.now();
+    return file;
+  }
+
+  /** Whether `authorization`, a header, has the token. */
+  async accepts(authorization: string | null): Promise<boolean> {
+    const [, given] = /^Bearer +([!-~]+)$/i.exec(authorization ?? "") ?? [];
+    if (given === undefined) return false;
+    if (performance.now() - this.#readAt > FRESH_MS) await (this.#reading ??= this.#read());
+    if (this.#token === undefined) return false;
+    // Equally long digests, so that the time tells nothing about the token.
+    const [left, right] = await Promise.all([digest(new TextEncoder().encode(given)), digest(this.#token)]);
+    return timingSafeEqual(left, right);
+  }
+
+  async #read(): Promise<void> {
+    try {
+      this.#token = await tokenIn(this.#path);
+    } catch (error) {
+      if (this.#token !== undefined) logger.warning(`Monitors can't read metrics now: ${messageOf(error)}`);
+      this.#token = undefined; // removing the file takes the right to read away
+    }
+    this.#readAt = performance.now();
+    this.#reading = undefined;
+  }
+}
+
+async function tokenIn(path: string): Promise<Uint8Array> {
+  const refuse = (why: string, cause?: unknown): never => {
+    throw new DistributedError("PROBE_TOKEN", `Cannot use the token in "${path}": ${why}`, { cause });
+  };
+  let text = "";
+  try {
+    text = new TextDecoder().decode(await runtime.readFile(path)).trim();
+  } catch (error) {
+    refuse(messageOf(error), error);
+  }
+  if (!/^[!-~]*$/.test(text)) refuse("it must be one line of letters, digits and signs");
+  if (text.length < LENGTH_MIN) {
+    refuse(
+      `it has ${text.length} characters, and needs ${LENGTH_MIN}: openssl rand -hex 32 makes a good one`,
+    );
+  }
+  return new TextEncoder().encode(text);
+}
+
+async function digest(bytes: Uint8Array): Promise<Uint8Array> {
+  return new Uint8Array(await crypto.subtle.digest("SHA-256", new Uint8Array(bytes)));
+}

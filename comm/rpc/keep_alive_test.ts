@@ -1,0 +1,46 @@
+import { assertEquals } from "@std/assert";
+import { connect } from "../core/connect.ts";
+import { untyped } from "../../protocol/messages/types/operations.ts";
+import { RawPeer } from "../../tests/support/links.ts";
+import { pollUntil } from "../../tests/support/poll.ts";
+import { served } from "../../tests/support/served.ts";
+import { call } from "./call.ts";
+import { Server } from "./server.ts";
+
+/** A server that answers `hold` when a test says so, and tells callers of it every 10 ms. */
+function holding(): { readonly server: Server; readonly answer: PromiseWithResolvers<string> } {
+  const answer = Promise.withResolvers<string>();
+  const server = new Server({
+    name: "Test",
+    silenceTimeout: 60,
+    operations: served({ hold: () => answer.promise, echo: ({ x }) => x }),
+  });
+  return { server, answer };
+}
+
+Deno.test("A server tells a caller that its request is being handled, until it answers", async () => {
+  const { server, answer } = holding();
+  await using _server = server;
+  const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
+  await using comm = await connect(contactAddress);
+  const before = comm.receivedBytes ?? 0;
+  const reply = call(comm, untyped("hold"), {});
+  await pollUntil(() => (comm.receivedBytes ?? 0) >= before + 100);
+  answer.resolve("done");
+  assertEquals(await reply, "done");
+  assertEquals(await call(comm, untyped("echo"), { x: 1 }), 1);
+});
+
+Deno.test("A server tells callers of Python nothing but the answer", async () => {
+  const { server, answer } = holding();
+  await using _server = server;
+  const { contactAddress } = await server.listen("tcp://127.0.0.1:0");
+  await using ours = await connect(contactAddress);
+  using python = await RawPeer.greet(contactAddress);
+  await python.write({ op: "hold" });
+  const other = call(ours, untyped("hold"), {});
+  const before = ours.receivedBytes ?? 0;
+  await pollUntil(() => (ours.receivedBytes ?? 0) >= before + 50);
+  answer.resolve("done");
+  assertEquals([await python.read(), await other], ["done", "done"]);
+});

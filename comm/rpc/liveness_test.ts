@@ -1,0 +1,354 @@
+import { assertEquals, assertMatch } from "@std/assert";
+import type { Comm, HandshakeInfo } from "../core/comm.ts";
+import type { CommClosed } from "../core/errors.ts";
+import { WIRE_VERSION } from "../core/handshake.ts";
+import { NotAskedError } from "../core/knock.ts";
+import { systemPlatform } from "../core/platform.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import { EVENT_LOOP } from "../../internal/async/event_loop.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { LivenessMonitor, type WatchedLink } from "./liveness.ts";
+
+const PEER = "tcp://10.0.0.1:8786" as Address;
+const never = new Promise<never>(() => {});
+
+/** What a link shows of itself. */
+class FakeComm {
+  readonly peerAddress: Address = PEER;
+  receivedBytes = 0;
+  sentBytes = 0;
+  queuedBytes = 0;
+  closed = false;
+  readonly peerInfo: HandshakeInfo;
+
+  constructor(javascript: HandshakeInfo["javascript"]) {
+    this.peerInfo = { compression: null, python: [], "pickle-protocol": 5, ...javascript && { javascript } };
+  }
+
+  abort(): void {
+    this.closed = true;
+  }
+
+  as(): Comm {
+    return this as unknown as Comm;
+  }
+}
+
+/** A monitor whose time passes when a test says so. */
+class Fixture {
+  readonly gone: string[] = [];
+  /** How far a new connection to the peer comes. */
+  reach: "nobody" | "machine" | "process" = "nobody";
+  asked = 0;
+  /** How often a machine was asked on which nobody listens. */
+  machineAsked = 0;
+  /** Number of these questions that wait for an answer. */
+  machineWaits = 0;
+  /** Whether this machine can't open connections. */
+  isOutOfSockets = false;
+  /** When a process answers that can be reached. */
+  answer: Promise<unknown> = Promise.resolve();
+  readonly monitor: LivenessMonitor;
+  #step: (() => void) | undefined;
+
+  constructor() {
+    const clock = {
+      ...systemPlatform.clock,
+      every: (milliseconds: number, callback: () => void) => {
+        assertEquals(milliseconds, 1000);
+        this.#step = callback;
+        return () => this.#step = undefined;
+      },
+    };
+    const knock = () => {
+      this.asked++;
+      return this.reach === "nobody" ? never : Promise.resolve();
+    };
+    const findMachine = async (_: Address, signal: AbortSignal) => {
+      this.machineAsked++;
+      if (this.isOutOfSockets) throw new NotAskedError("no sockets");
+      if (this.reach !== "nobody") return;
+      this.machineWaits++;
+      await orAborted(never, signal).finally(() => this.machineWaits--);
+    };
+    this.monitor = new LivenessMonitor({
+      silenceTimeout: 10_000,
+      platform: { ...systemPlatform, clock, network: { ...systemPlatform.network, knock, findMachine } },
+      connect: () => this.reach === "process" ? this.answer.then(() => new FakeComm(undefined).as()) : never,
+    });
+  }
+
+  /** Whether it has a timer. */
+  get isWatching(): boolean {
+    return this.#step !== undefined;
+  }
+
+  watch(comm: FakeComm, link: Partial<WatchedLink> = {}): () => void {
+    return this.monitor.watch({
+      comm: comm.as(),
+      address: PEER,
+      patience: () => 3,
+      onGone: (reason: CommClosed) => {
+        this.gone.push(reason.message);
+        comm.abort();
+      },
+      ...link,
+    });
+  }
+
+  async pass(seconds: number): Promise<void> {
+    for (let i = 0; i < seconds; i++) {
+      this.#step?.();
+      await new Promise((resolve) => setTimeout(resolve, 0)); // what was asked is answered
+    }
+  }
+}
+
+const OTHER_LOOP = { protocol: 1, wire: WIRE_VERSION, loop: "other", silence: 10_000 } as const;
+
+Deno.test("LivenessMonitor gives a peer up within the limit if no new connection to it can be opened", async () => {
+  const fixture = new Fixture();
+  const comm = new FakeComm(OTHER_LOOP);
+  fixture.watch(comm);
+  await fixture.pass(8);
+  comm.receivedBytes++; // a sign of life
+  await fixture.pass(9);
+  assertEquals(fixture.gone, []);
+  await fixture.pass(1);
+  assertEquals(fixture.gone, [
+    `No sign of life from "${PEER}" for 9 s, and new connections to it fail (distributed.comm.timeouts.tcp)`,
+  ]);
+  assertEquals(fixture.isWatching, false);
+});
+
+Deno.test("LivenessMonitor gives all links to an address up at once", async () => {
+  const fixture = new Fixture();
+  fixture.watch(new FakeComm(OTHER_LOOP));
+  await fixture.pass(4);
+  fixture.watch(new FakeComm(OTHER_LOOP));
+  fixture.watch(new FakeComm(OTHER_LOOP), { address: "tcp://10.0.0.2:1" as Address });
+  await fixture.pass(5);
+  assertEquals(fixture.gone.length, 2);
+});
+
+Deno.test("LivenessMonitor lets a busy peer be, as long as it has patience with it", async () => {
+  const fixture = new Fixture();
+  fixture.reach = "machine";
+  fixture.watch(new FakeComm(OTHER_LOOP));
+  fixture.watch(new FakeComm(OTHER_LOOP), { patience: () => Infinity });
+  await fixture.pass(26);
+  assertEquals(fixture.gone, []);
+  await fixture.pass(1);
+  assertEquals(fixture.gone.length, 1);
+  assertMatch(fixture.gone[0] ?? "", /for 27 s, though its machine accepts connections/);
+  await fixture.pass(100);
+  assertEquals(fixture.gone.length, 1);
+  fixture.reach = "nobody"; // now it vanishes
+  await fixture.pass(17);
+  assertEquals(fixture.gone.length, 2);
+});
+
+Deno.test("LivenessMonitor has no patience with a peer in its own event loop, which can't be busy alone", async () => {
+  const fixture = new Fixture();
+  fixture.reach = "machine";
+  const link = { address: undefined, patience: () => Infinity };
+  fixture.watch(new FakeComm({ protocol: 1, wire: WIRE_VERSION, loop: EVENT_LOOP }), link);
+  fixture.watch(new FakeComm(OTHER_LOOP), link);
+  fixture.watch(new FakeComm(undefined), link);
+  await fixture.pass(50);
+  assertEquals(fixture.gone.length, 1);
+  assertEquals(fixture.asked, 0);
+});
+
+Deno.test("LivenessMonitor misses a peer that listens nowhere when its machine refuses no connection any more", async () => {
+  const fixture = new Fixture();
+  fixture.reach = "machine";
+  const comm = new FakeComm(undefined);
+  fixture.watch(comm, { address: undefined, patience: () => Infinity });
+  await fixture.pass(50); // it is busy
+  assertEquals(fixture.gone, []);
+  comm.receivedBytes++;
+  await fixture.pass(1);
+  fixture.reach = "nobody";
+  await fixture.pass(8);
+  assertEquals(fixture.gone, []);
+  await fixture.pass(1);
+  assertEquals(fixture.gone, [
+    `No sign of life from "${PEER}" for 9 s, and its machine does not answer (distributed.comm.timeouts.tcp)`,
+  ]);
+  await fixture.monitor.close();
+});
+
+Deno.test("LivenessMonitor misses a peer within the limit that vanishes as soon as its machine has answered", async () => {
+  const fixture = new Fixture();
+  fixture.reach = "machine";
+  fixture.watch(new FakeComm(undefined), { address: undefined, patience: () => Infinity });
+  await fixture.pass(0);
+  await new Promise((resolve) => setTimeout(resolve, 0)); // it has answered
+  fixture.reach = "nobody";
+  await fixture.pass(9);
+  assertEquals(fixture.gone.length, 1);
+  await fixture.monitor.close();
+});
+
+Deno.test("LivenessMonitor takes a peer for alive while it can't ask", async () => {
+  const fixture = new Fixture();
+  fixture.reach = "machine";
+  fixture.watch(new FakeComm(undefined), { address: undefined, patience: () => Infinity });
+  await fixture.pass(1);
+  fixture.isOutOfSockets = true;
+  await fixture.pass(50);
+  assertEquals(fixture.gone, []);
+});
+
+Deno.test("LivenessMonitor does not miss a machine that never answered: a firewall may forbid it", async () => {
+  const fixture = new Fixture();
+  fixture.watch(new FakeComm(undefined), { address: undefined, patience: () => Infinity });
+  await fixture.pass(50);
+  assertEquals([fixture.gone, fixture.machineAsked, fixture.machineWaits], [[], 1, 0]);
+  await fixture.monitor.close();
+});
+
+Deno.test("LivenessMonitor asks a machine no longer than for a while, and not for a link that has ended", async () => {
+  const fixture = new Fixture();
+  const comm = new FakeComm(undefined);
+  const link = { address: undefined, patience: () => Infinity };
+  fixture.watch(comm, link);
+  for (let i = 0; i < 9; i++) {
+    assertEquals(fixture.machineWaits, 1);
+    comm.receivedBytes++;
+    await fixture.pass(1);
+  }
+  assertEquals(fixture.machineWaits, 0);
+  const unwatch = fixture.watch(new FakeComm(undefined), link);
+  assertEquals(fixture.machineWaits, 1);
+  unwatch();
+  await fixture.pass(1);
+  assertEquals(fixture.machineWaits, 0);
+  await fixture.monitor.close();
+});
+
+Deno.test("LivenessMonitor takes a link for dead if its peer answers on a new one, and should on this one", async () => {
+  const fixture = new Fixture();
+  fixture.reach = "process";
+  fixture.watch(new FakeComm(OTHER_LOOP));
+  fixture.watch(new FakeComm(OTHER_LOOP), { isRegular: () => false });
+  // Its signs of life are rarer.
+  fixture.watch(new FakeComm({ protocol: 1, wire: WIRE_VERSION, silence: 60_000 }));
+  fixture.watch(new FakeComm(undefined)); // Python gives none
+  await fixture.pass(50);
+  assertEquals(fixture.gone, [
+    `No sign of life from "${PEER}" for 9 s, though it answers on new links (distributed.comm.timeouts.tcp)`,
+  ]);
+});
+
+Deno.test("LivenessMonitor gives a peer that has just become free the time for a sign of life", async () => {
+  const fixture = new Fixture();
+  fixture.reach = "process";
+  const free = Promise.withResolvers<void>();
+  fixture.answer = free.promise;
+  fixture.watch(new FakeComm(OTHER_LOOP));
+  await fixture.pass(8);
+  free.resolve();
+  await fixture.pass(9);
+  assertEquals(fixture.gone, []);
+  await fixture.pass(1);
+  assertEquals(fixture.gone.length, 1);
+});
+
+Deno.test("LivenessMonitor gives a link as long again as an outage lasted", async () => {
+  const fixture = new Fixture();
+  fixture.reach = "process";
+  const back = Promise.withResolvers<void>();
+  fixture.answer = back.promise;
+  fixture.watch(new FakeComm(OTHER_LOOP));
+  await fixture.pass(5);
+  back.resolve(); // heard of after the next step
+  await fixture.pass(8);
+  assertEquals(fixture.gone, []);
+  await fixture.pass(1);
+  assertEquals(fixture.gone.length, 1);
+});
+
+Deno.test("LivenessMonitor takes progress of what waits to be sent for a sign of life, and nothing else that is sent", async () => {
+  const fixture = new Fixture();
+  const [uploading, chatting] = [new FakeComm(OTHER_LOOP), new FakeComm(OTHER_LOOP)];
+  uploading.queuedBytes = 1e9;
+  fixture.watch(uploading);
+  fixture.watch(chatting);
+  for (let i = 0; i < 30; i++) {
+    uploading.sentBytes++;
+    chatting.sentBytes++;
+    await fixture.pass(1);
+  }
+  assertEquals([uploading.closed, chatting.closed], [false, true]);
+});
+
+Deno.test("LivenessMonitor does not take a message that is just being written for progress", async () => {
+  const fixture = new Fixture();
+  const comm = new FakeComm(OTHER_LOOP);
+  fixture.watch(comm);
+  await fixture.pass(5);
+  comm.queuedBytes = 46; // a heartbeat, on its way to the machine's own buffer
+  await fixture.pass(1);
+  comm.queuedBytes = 0;
+  comm.sentBytes += 46;
+  await fixture.pass(4);
+  assertEquals(fixture.gone.length, 1);
+});
+
+Deno.test("LivenessMonitor expects signs of life only while the peer owes one", async () => {
+  const fixture = new Fixture();
+  let isAwaited = false;
+  fixture.watch(new FakeComm(OTHER_LOOP), { isAwaited: () => isAwaited });
+  await fixture.pass(30);
+  isAwaited = true;
+  await fixture.pass(8);
+  assertEquals(fixture.gone.length, 0);
+  isAwaited = false;
+  await fixture.pass(1);
+  isAwaited = true;
+  await fixture.pass(8);
+  assertEquals(fixture.gone.length, 0);
+  await fixture.pass(1);
+  assertEquals(fixture.gone.length, 1);
+});
+
+Deno.test("LivenessMonitor has a timer only while it watches", async () => {
+  const fixture = new Fixture();
+  assertEquals(fixture.isWatching, false);
+  const unwatch = fixture.watch(new FakeComm(OTHER_LOOP));
+  assertEquals(fixture.isWatching, true);
+  unwatch();
+  assertEquals(fixture.isWatching, false);
+  const comm = new FakeComm(OTHER_LOOP);
+  fixture.watch(comm);
+  comm.closed = true;
+  await fixture.pass(1);
+  assertEquals([fixture.isWatching, fixture.gone], [false, []]);
+  fixture.watch(new FakeComm(OTHER_LOOP));
+  await fixture.monitor.close();
+  assertEquals(fixture.isWatching, false);
+});
+
+Deno.test("LivenessMonitor.beatMs suits the end that gives up first", () => {
+  const { monitor } = new Fixture();
+  const beat = (silence: number | undefined) =>
+    monitor.beatMs(new FakeComm({ protocol: 1, wire: WIRE_VERSION, ...silence && { silence } }).as());
+  assertEquals([beat(undefined), beat(60_000), beat(600)].map(Math.round), [1667, 1667, 100]);
+});
+
+Deno.test("LivenessMonitor keeps an idle link known to firewalls, twice within the limit", async () => {
+  const fixture = new Fixture();
+  let probes = 0;
+  const comm = Object.assign(new FakeComm(OTHER_LOOP), { askMachine: () => void probes++ });
+  fixture.watch(comm, { isAwaited: () => false });
+  await fixture.pass(30);
+  assertEquals([probes, fixture.asked, fixture.gone], [6, 0, []]);
+  for (let i = 0; i < 10; i++) { // a link in use needs none
+    comm.receivedBytes++;
+    await fixture.pass(1);
+  }
+  assertEquals(probes, 6);
+  await fixture.monitor.close();
+});

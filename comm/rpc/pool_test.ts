@@ -1,0 +1,447 @@
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { type Operation, untyped } from "../../protocol/messages/types/operations.ts";
+import { served } from "../../tests/support/served.ts";
+import type { Address, RawMessage } from "../../protocol/messages/types/common.ts";
+import { SCHEMES, sidesOf } from "../../tests/support/links.ts";
+import type { Comm } from "../core/comm.ts";
+import { CommClosed, CommTimeoutError } from "../core/errors.ts";
+import { systemPlatform } from "../core/platform.ts";
+import { type Clock, systemClock } from "../../internal/async/clock.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import { HANGS_MS } from "./dials.ts";
+import { RpcError } from "./errors.ts";
+import { DIAL_LOOKS, DIALS_MAX, LOOK_MS } from "./throttle.ts";
+import { ConnectionPool } from "./pool.ts";
+import { Server } from "./server.ts";
+
+/** A server whose `hold` answers when the test says so. */
+class Peer implements AsyncDisposable {
+  readonly held: PromiseWithResolvers<unknown>[] = [];
+  readonly #server: Server;
+  #address = "" as Address;
+  #onHeld: PromiseWithResolvers<void> = Promise.withResolvers();
+  /** Comms as the peer sees them. */
+  readonly comms = new Set<Comm>();
+
+  private constructor() {
+    this.#server = new Server({
+      name: "Peer",
+      operations: served({
+        echo: (request, comm) => {
+          this.comms.add(comm);
+          return request["x"];
+        },
+        fails: () => Promise.reject(new RangeError("no")),
+        hold: async (_request, comm, signal) => {
+          this.comms.add(comm);
+          const held = Promise.withResolvers<unknown>();
+          signal.addEventListener("abort", () => held.resolve(null));
+          this.held.push(held);
+          this.#onHeld.resolve();
+          this.#onHeld = Promise.withResolvers();
+          return await held.promise;
+        },
+      }),
+    });
+  }
+
+  static async start(scheme: keyof typeof SCHEMES = "tcp"): Promise<Peer> {
+    const peer = new Peer();
+    const { server } = await sidesOf(scheme);
+    peer.#address = (await peer.#server.listen(SCHEMES[scheme], server)).contactAddress;
+    return peer;
+  }
+
+  get address(): Address {
+    return this.#address;
+  }
+
+  async holding(count: number): Promise<void> {
+    while (this.held.length < count) await this.#onHeld.promise;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#server.close();
+  }
+}
+
+type Ask = readonly [operation: Operation<RawMessage>, request: RawMessage];
+const echo = (x: unknown): Ask => [untyped("echo"), { x }];
+const hold: Ask = [untyped("hold"), {}];
+
+for (const scheme of ["tcp", "tls", "inproc"] as const) {
+  Deno.test(`ConnectionPool over ${scheme} asks one after the other over one link`, async () => {
+    await using peer = await Peer.start(scheme);
+    await using pool = new ConnectionPool((await sidesOf(scheme)).client);
+    for (let i = 0; i < 5; i++) assertEquals(await pool.call(peer.address, ...echo(i)), i);
+    assertEquals([pool.open, pool.active, peer.comms.size, pool.openComms.length], [1, 0, 1, 1]);
+  });
+}
+
+Deno.test("ConnectionPool uses several links for concurrent requests, and keeps them", async () => {
+  await using peer = await Peer.start();
+  await using pool = new ConnectionPool();
+  const replies = [1, 2, 3].map(() => pool.call(peer.address, ...hold));
+  await peer.holding(3);
+  assertEquals([pool.open, pool.active], [3, 3]);
+  for (const [i, held] of peer.held.entries()) held.resolve(i);
+  assertEquals((await Promise.all(replies)).sort(), [0, 1, 2]);
+  assertEquals([pool.open, pool.active], [3, 0]);
+  assertEquals(await pool.call(peer.address, ...echo("again")), "again");
+  assertEquals(pool.open, 3);
+});
+
+Deno.test("ConnectionPool serves a hundred requests at once over TLS", async () => {
+  await using peer = await Peer.start("tls");
+  await using pool = new ConnectionPool({ ...(await sidesOf("tls")).client, timeout: "5 minutes" });
+  const numbers = Array.from({ length: 100 }, (_, x) => x);
+  assertEquals(await Promise.all(numbers.map((x) => pool.call(peer.address, ...echo(x)))), numbers);
+  assertEquals([pool.open, pool.active], [peer.comms.size, 0]);
+});
+
+Deno.test("ConnectionPool closes idle links to make room for others", async () => {
+  await using one = await Peer.start();
+  await using two = await Peer.start();
+  await using pool = new ConnectionPool({ limit: 1 });
+  for (const peer of [one, two, one]) {
+    assertEquals(await pool.call(peer.address, ...echo(1)), 1);
+    assertEquals(pool.open, 1);
+  }
+  assertEquals(one.comms.size, 2);
+});
+
+Deno.test("ConnectionPool lets requests wait at its limit", async () => {
+  await using peer = await Peer.start();
+  await using pool = new ConnectionPool({ limit: 2 });
+  const held = [pool.call(peer.address, ...hold), pool.call(peer.address, ...hold)];
+  await peer.holding(2);
+  const waiting = [1, 2, 3].map((x) => pool.call(peer.address, ...echo(x)));
+  const controller = new AbortController();
+  const givenUp = assertRejects(
+    () => pool.call(peer.address, ...echo(4), controller.signal),
+    Error,
+    "enough",
+  );
+  controller.abort(new Error("enough"));
+  await givenUp;
+  assertEquals(pool.open, 2);
+  peer.held[0]?.resolve("first");
+  assertEquals(await Promise.all(waiting), [1, 2, 3]);
+  peer.held[1]?.resolve("second");
+  assertEquals(await Promise.all(held), ["first", "second"]);
+  assertEquals(peer.comms.size, 2);
+});
+
+Deno.test("ConnectionPool keeps a link whose request failed at the other end", async () => {
+  await using peer = await Peer.start();
+  await using pool = new ConnectionPool();
+  await assertRejects(() => pool.call(peer.address, untyped("fails"), {}), RpcError, "RangeError: no");
+  assertEquals(pool.open, 1);
+  assertEquals(await pool.call(peer.address, ...echo(1)), 1);
+  assertEquals(pool.open, 1);
+});
+
+Deno.test("ConnectionPool drops the link of a request that is given up", async () => {
+  await using peer = await Peer.start();
+  await using pool = new ConnectionPool();
+  const controller = new AbortController();
+  const reply = assertRejects(() => pool.call(peer.address, ...hold, controller.signal), Error, "enough");
+  await peer.holding(1);
+  controller.abort(new Error("enough"));
+  await reply;
+  assertEquals(pool.open, 0);
+  assertEquals(await pool.call(peer.address, ...echo("not the old reply")), "not the old reply");
+});
+
+Deno.test("ConnectionPool notices that an idle link was closed, and dials anew", async () => {
+  await using pool = new ConnectionPool();
+  await using peer = await Peer.start("inproc");
+  await pool.call(peer.address, ...echo(1));
+  for (const comm of peer.comms) comm.abort();
+  await Promise.resolve(); // the pending read settles
+  await Promise.resolve();
+  assertEquals(pool.open, 0);
+  assertEquals(await pool.call(peer.address, ...echo(2)), 2);
+});
+
+Deno.test("ConnectionPool drops a peer that talks without being asked", async () => {
+  await using pool = new ConnectionPool();
+  await using peer = await Peer.start("inproc");
+  await pool.call(peer.address, ...echo(1));
+  for (const comm of peer.comms) await comm.write("gossip");
+  await Promise.resolve();
+  assertEquals(pool.open, 0);
+  assertEquals(await pool.call(peer.address, ...echo(2)), 2);
+});
+
+Deno.test("ConnectionPool remove drops all links to a peer", async () => {
+  await using one = await Peer.start();
+  await using two = await Peer.start();
+  await using pool = new ConnectionPool();
+  await pool.call(one.address, ...echo(1));
+  await pool.call(two.address, ...echo(1));
+  const busy = assertRejects(() => pool.call(one.address, ...hold), CommClosed);
+  await one.holding(1);
+  pool.remove(one.address);
+  await busy;
+  assertEquals(pool.openComms.map((comm) => comm.peerAddress), [two.address]);
+});
+
+Deno.test("ConnectionPool remove ends what is being dialled, and the next request dials again", async () => {
+  using silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const address = `tcp://127.0.0.1:${silent.addr.port}` as Address;
+  await using pool = new ConnectionPool({ timeout: 60_000 });
+  for (let i = 0; i < 2; i++) {
+    const waiting = assertRejects(() => pool.call(address, ...echo(1)), CommClosed, "it is gone");
+    using _accepted = await silent.accept();
+    pool.remove(address);
+    await waiting;
+    assertEquals(pool.open, 0);
+  }
+});
+
+Deno.test("ConnectionPool frees its place if there is no link", async () => {
+  await using pool = new ConnectionPool({ limit: 1 });
+  const free = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const nobody = `tcp://127.0.0.1:${free.addr.port}` as Address;
+  free.close();
+  await assertRejects(() => pool.call(nobody, ...echo(1), undefined, { tries: 1 }), CommTimeoutError);
+  await using peer = await Peer.start();
+  assertEquals(pool.open, 0);
+  assertEquals(await pool.call(peer.address, ...echo(1)), 1);
+});
+
+Deno.test("ConnectionPool close ends requests, dials and waits, and takes no more", async () => {
+  await using peer = await Peer.start();
+  const silent = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  const accepted = silent.accept();
+  const pool = new ConnectionPool({ limit: 2 });
+  const busy = assertRejects(() => pool.call(peer.address, ...hold), CommClosed);
+  const dialling = assertRejects(
+    () => pool.call(`tcp://127.0.0.1:${silent.addr.port}` as Address, ...echo(1)),
+    CommClosed,
+  );
+  await peer.holding(1);
+  const conn = await accepted;
+  const waiting = assertRejects(() => pool.call(peer.address, ...echo(1)), CommClosed);
+  await pool.close();
+  await pool.close();
+  await Promise.all([busy, dialling, waiting]);
+  assertEquals(pool.open, 0);
+  const error = await assertRejects(() => pool.call(peer.address, ...echo(1)), CommClosed, "is closed");
+  assert(error.address === peer.address);
+  conn.close();
+  silent.close();
+});
+
+Deno.test("ConnectionPool asks for results again if nothing came over a link: it may be dead", async () => {
+  await using peer = await Peer.start();
+  const looks = new Set<() => void>();
+  const every = (_milliseconds: number, look: () => void) => {
+    looks.add(look);
+    return () => void looks.delete(look);
+  };
+  const platform = { ...systemPlatform, clock: { ...systemClock, every } };
+  await using pool = new ConnectionPool({ platform, silenceTimeout: 10_000 });
+  const asked = pool.call(peer.address, { ...untyped("hold"), isPaced: true }, {});
+  await peer.holding(1);
+  for (let i = 0; i < 8; i++) for (const look of looks) look();
+  await peer.holding(2);
+  peer.held[1]?.resolve("well");
+  assertEquals([await asked, peer.comms.size], ["well", 2]);
+});
+
+/** A pool whose requests wait in their throttles until `look` is called. */
+function poolWithLooks(network = systemPlatform.network) {
+  let now = 0;
+  const looks = new Set<() => void>();
+  const every: Clock["every"] = (milliseconds, callback) => {
+    if (milliseconds !== LOOK_MS) return systemClock.every(milliseconds, callback);
+    looks.add(callback);
+    return () => void looks.delete(callback);
+  };
+  const platform = { ...systemPlatform, network, clock: { ...systemClock, every, now: () => now } };
+  const look = (after = LOOK_MS) => {
+    now += after;
+    for (const one of [...looks]) one();
+  };
+  return { pool: new ConnectionPool({ platform }), look };
+}
+
+const numbersTo = (length: number) => Array.from({ length }, (_, x) => x);
+
+Deno.test("ConnectionPool sends many short requests over a few links", async () => {
+  await using peer = await Peer.start();
+  await using pool = poolWithLooks().pool;
+  const numbers = numbersTo(1000);
+  assertEquals(await Promise.all(numbers.map((x) => pool.call(peer.address, ...echo(x)))), numbers);
+  assertEquals(peer.comms.size, 8);
+});
+
+Deno.test("ConnectionPool opens more links for requests that take long, and uses them again", async () => {
+  await using peer = await Peer.start();
+  const { pool, look } = poolWithLooks();
+  await using _ = pool;
+  const replies = numbersTo(30).map(() => pool.call(peer.address, ...hold));
+  look(); // it is still dialling
+  for (const count of [8, 24, 30]) {
+    await peer.holding(count);
+    assertEquals(pool.open, count);
+    look();
+  }
+  for (const held of peer.held) held.resolve(null);
+  await Promise.all(replies);
+  const again = numbersTo(30).map(() => pool.call(peer.address, ...hold));
+  await peer.holding(60);
+  for (const held of peer.held) held.resolve(null);
+  await Promise.all(again);
+  assertEquals(peer.comms.size, 30);
+});
+
+Deno.test("ConnectionPool gives requests time after slow dials, before it opens more links", async () => {
+  await using peer = await Peer.start();
+  const { pool, look } = poolWithLooks();
+  await using _ = pool;
+  const replies = Promise.allSettled(numbersTo(30).map(() => pool.call(peer.address, ...hold)));
+  const openAfter = async (ms: number) => {
+    look(ms);
+    await nextTurn(); // a request that is let in begins its dial by promises alone
+    return pool.open;
+  };
+  look(500); // this process was busy with the handshakes
+  await peer.holding(8);
+  assertEquals([await openAfter(LOOK_MS), await openAfter(1500), await openAfter(LOOK_MS)], [8, 8, 24]);
+  await peer.holding(24);
+  await pool.close();
+  await replies;
+});
+
+Deno.test("ConnectionPool opens few links at a time, however many peers it has", async () => {
+  await using stack = new AsyncDisposableStack();
+  const peers: Peer[] = [];
+  while (peers.length < 20) peers.push(stack.use(await Peer.start("inproc")));
+  await using pool = poolWithLooks().pool;
+  const numbers = numbersTo(200);
+  const replies = numbers.map((x) => pool.call((peers[x % 20] as Peer).address, ...echo(x)));
+  const { open } = pool;
+  assertEquals([await Promise.all(replies), open], [numbers, DIALS_MAX]);
+});
+
+Deno.test("ConnectionPool adds one link at a time while requests move on", async () => {
+  await using peer = await Peer.start();
+  const { pool, look } = poolWithLooks();
+  await using _ = pool;
+  const replies = Promise.allSettled(numbersTo(30).map(() => pool.call(peer.address, ...hold)));
+  await peer.holding(8);
+  for (const held of peer.held) held.resolve(null);
+  await peer.holding(16);
+  look();
+  await peer.holding(17);
+  assertEquals(pool.open, 9);
+  await pool.close();
+  await replies;
+});
+
+Deno.test("ConnectionPool lets no request stand behind those that wait for it", async () => {
+  await using peer = await Peer.start();
+  await using pool = new ConnectionPool({ limit: 20, scheduler: peer.address });
+  const waits = numbersTo(50).map(() => pool.call(peer.address, { ...hold[0], mayWait: true }, {}));
+  await peer.holding(20);
+  assertEquals(await pool.call(peer.address, ...echo("release")), "release");
+  assertEquals(peer.held.length, 20);
+  for (const i of numbersTo(50)) {
+    await peer.holding(i + 1);
+    peer.held[i]?.resolve(null);
+  }
+  await Promise.all(waits);
+});
+
+Deno.test("ConnectionPool ends requests that have no link yet: by their signal, and by remove", async () => {
+  await using peer = await Peer.start();
+  await using pool = poolWithLooks().pool;
+  const controller = new AbortController();
+  const calls = numbersTo(12).map((i) =>
+    pool.call(peer.address, ...hold, i === 8 ? controller.signal : undefined).catch(String)
+  );
+  await peer.holding(8);
+  controller.abort(new Error("enough"));
+  assertEquals(await calls[8], "Error: enough");
+  peer.held[0]?.resolve(null);
+  await peer.holding(9);
+  pool.remove(peer.address);
+  const ends = await Promise.all(calls);
+  assertEquals(ends.filter((end) => String(end).includes("it is gone")).length, 10);
+  assertEquals([pool.open, peer.held.length], [0, 9]);
+});
+
+Deno.test("ConnectionPool waits only a while for dials, and fails all requests with the first of them", async () => {
+  const dials: PromiseWithResolvers<Comm>[] = [];
+  const connect = () => {
+    const dial = Promise.withResolvers<Comm>();
+    dials.push(dial);
+    return dial.promise;
+  };
+  const { pool, look } = poolWithLooks({ ...systemPlatform.network, connect });
+  await using _ = pool;
+  const address = "tcp://127.0.0.1:1" as Address;
+  const calls = numbersTo(100).map((x) => pool.call(address, ...echo(x)).catch(String));
+  const afterLooks = async (count: number) => {
+    for (let i = 0; i < count; i++) look();
+    await nextTurn(); // a request that is let in begins its dial by promises alone
+    return dials.length;
+  };
+  assertEquals([await afterLooks(DIAL_LOOKS), await afterLooks(1)], [8, 24]);
+  for (const dial of dials) dial.reject(new CommTimeoutError(address, "no answer"));
+  assertEquals([new Set(await Promise.all(calls)), dials.length], [
+    new Set(["CommTimeoutError: no answer"]),
+    24,
+  ]);
+});
+
+Deno.test("ConnectionPool does not hold up requests to one peer for dials that hang at another", async () => {
+  await using peer = await Peer.start();
+  const { network } = systemPlatform;
+  const connect: typeof network.connect = (address, options) =>
+    address === peer.address
+      ? network.connect(address, options)
+      : orAborted(new Promise<Comm>(() => {}), options?.signal);
+  const { pool, look } = poolWithLooks({ ...network, connect });
+  await using _ = pool;
+  const toDead = numbersTo(DIALS_MAX).map((x) => pool.call(`tcp://10.0.0.${x % 3}:1` as Address, ...echo(x)));
+  look(HANGS_MS);
+  const replies = Promise.allSettled([
+    ...toDead,
+    ...numbersTo(30).map(() => pool.call(peer.address, ...hold)),
+  ]);
+  assertEquals(pool.open, DIALS_MAX + 8);
+  await peer.holding(8);
+  look();
+  await peer.holding(24);
+  await pool.close();
+  await replies;
+});
+
+Deno.test("ConnectionPool wakes one request for each link that is free, and the next if that gives up", async () => {
+  await using peer = await Peer.start("inproc");
+  await using stack = new AsyncDisposableStack();
+  const others: Address[] = []; // one for each request, so that no throttle holds it back
+  while (others.length < 40) others.push(stack.use(await Peer.start("inproc")).address);
+  await using pool = new ConnectionPool({ limit: 1 });
+  const held = pool.call(peer.address, ...hold);
+  await peer.holding(1);
+  let looks = 0;
+  const order: unknown[] = [];
+  const controllers = others.map(() => new AbortController());
+  const ends = controllers.map(({ signal }, i) => {
+    const look = signal.throwIfAborted.bind(signal);
+    signal.throwIfAborted = () => (looks++, look());
+    return pool.call(others[i] as Address, ...echo(i), signal).then((x) => order.push(x), () => {});
+  });
+  peer.held[0]?.resolve(null);
+  await held;
+  controllers[0]?.abort();
+  await Promise.all(ends);
+  assertEquals(order, numbersTo(40).slice(1));
+  assert(looks < 12 * ends.length, `${looks} looks`);
+});

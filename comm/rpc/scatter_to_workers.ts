@@ -1,0 +1,127 @@
+/**
+ * Stores values on workers. Source: `scatter_to_workers` in `distributed/utils_comm.py`.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../internal/async/clock.ts";
+import { Deadline } from "../../internal/async/deadline.ts";
+import { TimeoutError } from "../../internal/errors.ts";
+import { sum } from "../../internal/sum.ts";
+import { TextMap } from "../../internal/collections/text_map.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
+import type { ConnectionPool, DialLimits } from "./pool.ts";
+
+/** Values by key. */
+export type Values = Readonly<Record<string, Serialized>>;
+
+/** Limits for dialling a worker, if another can take its place. */
+export const SCATTER_DIAL: DialLimits = { timeout: 2000 };
+
+/** Milliseconds that such a worker may take to store values, plus more for each MB. */
+const TAKE_MS = 10_000;
+const TAKE_MS_PER_MB = 1000;
+/** Last milliseconds of that time. If bytes leave for the worker in them, it gets more. */
+const LAST_MS = 8000;
+/** How much more, each time. The last bytes wait unseen in the buffers of the system. */
+const MORE_MS = 20_000;
+/** How much more in all. The bytes may be those of other requests, while it never answers this one. */
+const MORE_MS_PER_MB = 100_000;
+
+/**
+ * Begins the time that such a worker has to take `values`. It goes on while the worker takes bytes from
+ * `pool`: many values may share a slow network, and would be no quicker on their way to another worker.
+ *
+ * `Pace` would not do: it lets a peer save up time, so one that took 100 MB and hangs would get half an hour.
+ */
+export function timeToTake(
+  worker: Address,
+  values: Values,
+  signal: AbortSignal | undefined,
+  pool: Pick<ConnectionPool, "openComms">,
+  clock: Clock,
+): Deadline {
+  const nbytes = sum(Object.values(values), (value) => value.nbytes);
+  const [key] = Object.keys(values);
+  const began = clock.now();
+  const late = () =>
+    new TimeoutError(`"${worker}" did not take "${key}" within ${Math.round(clock.now() - began)} ms`);
+  const sentBytes = () =>
+    sum(pool.openComms, (comm) => comm.peerAddress === worker ? comm.sentBytes ?? 0 : 0);
+  const timer = (milliseconds: number, end: () => void) => {
+    let before: number | undefined;
+    let left = MORE_MS_PER_MB * nbytes / 1e6;
+    const look = () => {
+      const sent = sentBytes();
+      if (sent === before || left <= 0) return end();
+      before = sent;
+      left -= MORE_MS;
+      cancel = clock.timer(MORE_MS, look);
+    };
+    let cancel = clock.timer(milliseconds - LAST_MS, () => {
+      before = sentBytes();
+      cancel = clock.timer(LAST_MS, look);
+    });
+    return () => cancel();
+  };
+  return new Deadline({ signal, timeout: TAKE_MS + TAKE_MS_PER_MB * nbytes / 1e6 }, late, { timer });
+}
+
+/** Returns the number of workers that get each value: all, or the requested number, at least one. */
+export function copiesOf(broadcast: boolean | number, workers: number): number {
+  if (broadcast === true) return workers;
+  return Math.min(Math.max(Math.floor(Number(broadcast)) || 1, 1), workers);
+}
+
+/** Whether workers fetch most copies of so many bytes from each other (decision 0128). */
+export function isPassedOn(copies: number, nbytes: number): boolean {
+  return copies > 8 && nbytes > 2 ** 20;
+}
+
+/** Number of copies that are sent at first then. */
+export const COPIES_SENT = 4;
+
+/**
+ * Stores each value on `copies` of `workers`. The first key begins with the worker at `turn`, the next key
+ * with the next worker. If a worker does not take a value, the next one is tried.
+ *
+ * @param give Sends values to a worker; resolves to whether it took them. If it throws, scattering ends.
+ * @returns The workers that took each value.
+ */
+export async function scatterToWorkers(
+  values: Values,
+  workers: readonly Address[],
+  copies: number,
+  turn: number,
+  give: (worker: Address, values: Values) => Promise<boolean>,
+): Promise<Map<Key, Address[]>> {
+  const whoHas = new Map(Object.keys(values).map((key): [Key, Address[]] => [key as Key, []]));
+  /** Number of workers that were tried for each key. */
+  const tried = new TextMap<Key, number>();
+  for (;;) {
+    const byWorker = new Map<Address, Key[]>();
+    let first = turn;
+    for (const [key, holders] of whoHas) {
+      const from = tried.get(key) ?? 0;
+      const to = Math.min(from + copies - holders.length, workers.length);
+      tried.set(key, to);
+      for (let i = from; i < to; i++) {
+        const worker = workers[(first + i) % workers.length] as Address;
+        const keys = byWorker.get(worker);
+        if (keys === undefined) byWorker.set(worker, [key]);
+        else keys.push(key);
+      }
+      first++;
+    }
+    if (byWorker.size === 0) return whoHas;
+    await Promise.all(Array.from(byWorker, async ([worker, keys]) => {
+      const taken = await give(worker, pick(values, keys));
+      if (taken) { for (const key of keys) whoHas.get(key)?.push(worker); }
+    }));
+  }
+}
+
+function pick(values: Values, keys: readonly Key[]): Values {
+  return Object.fromEntries(keys.map((key) => [key, values[key] as Serialized]));
+}

@@ -1,0 +1,161 @@
+/**
+ * The reading half of a stream: lists of maps with an `op`, no replies. Source: `handle_stream` in
+ * `distributed/core.py`.
+ *
+ * @module
+ */
+
+import { isRecord, MessageError, type RawMessage } from "../../protocol/messages/types/common.ts";
+import { STREAM_END } from "../../protocol/messages/types/operations.ts";
+import type { Comm } from "../core/comm.ts";
+
+/** How a stream ended. */
+export interface StreamEnd {
+  /** Whether the peer sent `close-stream`. */
+  readonly orderly: boolean;
+  /** Any other reason: the link ended (usually `CommClosed`), or a message could not be decoded. */
+  readonly error: unknown;
+}
+
+/** Cuts a large message into parts; returns undefined for others. */
+export type PartsOf = (message: RawMessage) => Iterable<RawMessage | undefined> | undefined;
+
+/** Handles messages, in order. The next ones come when it is done. */
+export type OnMessages = (messages: readonly RawMessage[]) => Promise<void> | void;
+
+/** Maximum number of messages that are handled in one go; see {@linkcode weightOf}. */
+const MESSAGES_AT_ONCE = 500;
+
+/**
+ * Reads until the stream ends, then closes the comm.
+ *
+ * @param onMessages Gets a large batch bit by bit, so that others have their turn in between.
+ * @param partsOf Cuts large messages, which are handled part by part. Default: none are cut.
+ * @param first The first batch, if it is being read already.
+ * @throws The error that `onMessages` throws, after the comm was aborted: a message that can't be handled
+ * ends the stream.
+ * @throws {MessageError} If a message is not a map with an `op`; the comm is aborted, too.
+ */
+export async function handleStream(
+  comm: Comm,
+  onMessages: OnMessages,
+  partsOf: PartsOf = () => undefined,
+  first?: Promise<unknown>,
+): Promise<StreamEnd> {
+  let next = first;
+  try {
+    for (;;) {
+      let batch: unknown;
+      try {
+        batch = await (next ?? comm.read());
+        next = undefined;
+      } catch (error) {
+        // One that this side is closing still has to deliver its last words.
+        if (!comm.closed) comm.abort();
+        return { orderly: false, error };
+      }
+      const messages = Array.isArray(batch) ? batch as readonly unknown[] : [batch];
+      const end = endOf(messages);
+      const isWhole = end === messages.length;
+      const heard = (isWhole ? messages : messages.slice(0, end)) as readonly RawMessage[];
+      if (!isSmall(heard, partsOf)) await handleInTurns(comm, heard, onMessages, partsOf);
+      else if (isWhole || end > 0) {
+        const handled = onMessages(heard); // hot: per batch
+        if (handled !== undefined) await handled;
+      }
+      if (isWhole || messages[end] === "OK") continue;
+      await comm.close();
+      return { orderly: true, error: undefined };
+    }
+  } catch (error) {
+    comm.abort();
+    throw error;
+  }
+}
+
+/** Returns for how many messages one counts. Two keys of a list take about as long as a message. */
+function weightOf({ keys }: RawMessage): number { // hot: per message
+  return Array.isArray(keys) && keys.length > 2 ? keys.length >> 1 : 1;
+}
+
+function isSmall(messages: readonly RawMessage[], partsOf: PartsOf): boolean {
+  let weight = 0;
+  for (let i = 0; i < messages.length; i++) {
+    const message = messages[i] as RawMessage;
+    weight += weightOf(message);
+    if (weight > MESSAGES_AT_ONCE || partsOf(message) !== undefined) return false;
+  }
+  return messages[0]?.["more"] !== true; // else it is a part of something that its sender has cut
+}
+
+async function handleInTurns(
+  comm: Comm,
+  messages: readonly RawMessage[],
+  onMessages: OnMessages,
+  partsOf: PartsOf,
+): Promise<void> {
+  let next: RawMessage[] = [];
+  let weight = 0;
+  const handle = async (): Promise<void> => {
+    const messages = next;
+    next = [];
+    weight = 0;
+    if (messages.length > 0) await onMessages(messages);
+    await comm.pause();
+  };
+  for (const message of messages) {
+    const parts = partsOf(message);
+    if (parts === undefined) {
+      next.push(message);
+      weight += weightOf(message);
+      if (weight >= MESSAGES_AT_ONCE) await handle();
+      continue;
+    }
+    for (const part of parts) {
+      await handle();
+      if (part !== undefined) next.push(part);
+    }
+  }
+  await handle();
+}
+
+/**
+ * Parses the messages of a batch. Those with an operation that this role lacks are passed over: they would
+ * otherwise end the stream, and with it all that the peer holds.
+ *
+ * @param parse Returns undefined for an unknown operation.
+ * @param onInvalid Called with a message that can't be parsed; it may throw. Default: throws the error.
+ */
+export function parseBatch<Message>(
+  batch: readonly RawMessage[],
+  parse: (message: RawMessage) => Message | undefined,
+  onSkipped: (op: string) => void,
+  onInvalid?: (message: RawMessage, error: MessageError) => void,
+): Message[] {
+  const messages: Message[] = [];
+  for (let i = 0; i < batch.length; i++) { // hot: per message
+    const raw = batch[i] as RawMessage;
+    try {
+      const message = parse(raw);
+      if (message === undefined) onSkipped(String(raw["op"]));
+      else messages.push(message);
+    } catch (error) {
+      if (!(error instanceof MessageError) || onInvalid === undefined) throw error;
+      onInvalid(raw, error);
+    }
+  }
+  return messages;
+}
+
+/** Returns the index of the message that ends the batch: `"OK"` ends the batch, `close-stream` the stream. */
+function endOf(messages: readonly unknown[]): number { // hot: per message
+  for (let i = 0; i < messages.length; i++) {
+    const message = messages[i];
+    if (message === "OK") return i;
+    if (!isRecord(message) || typeof message["op"] !== "string") {
+      throw new MessageError(`Cannot handle a stream's message: it must be a map with "op"`);
+    }
+    if (message["op"] === STREAM_END) return i;
+  }
+  return messages.length;
+}

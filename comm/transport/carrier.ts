@@ -1,0 +1,220 @@
+/**
+ * Many byte streams over one link. To open such a channel takes no handshake and no round trip
+ * (`docs/decisions/0121-channels.md`).
+ *
+ * @module
+ */
+
+import { pauseIfBusy } from "../../internal/async/turns.ts";
+import { FrameError } from "../../protocol/framing/frames.ts";
+import type { ByteStream } from "./byte_stream.ts";
+import { Channel, type ChannelHost, Kind } from "./channel.ts";
+import { SLICE_BYTES } from "./slices.ts";
+
+/** A record begins with the number of its channel (four bytes), a count (three) and its kind (one). */
+const HEAD_BYTES = 8;
+const COUNT_MASK = 2 ** 24 - 1;
+const ID_MAX = 2 ** 32 - 1;
+
+/** A write takes no further channel when it has so many bytes. */
+const WRITE_BYTES = 4 * SLICE_BYTES;
+
+/** Channels that may wait to be sent. A peer that opens them and reads nothing would make ever more. */
+const READY_MAX = 2 ** 18;
+
+/** Records after which the reader looks whether others wait. */
+const RECORDS_IN_A_ROW = 64;
+
+const NO_BYTES = new Uint8Array(0);
+
+/** A link that carries channels. Only the side that dialled it opens them. */
+export class Carrier {
+  /** Resolves when the link has ended: to the reason, unless that was an orderly end. */
+  readonly ended: Promise<Error | undefined>;
+  /** Bytes that were written to the link. */
+  writtenBytes = 0;
+  /** Bytes that were read from it. */
+  readBytes = 0;
+  readonly #link: ByteStream;
+  readonly #accept: ((channel: ByteStream) => void) | undefined;
+  readonly #host: ChannelHost;
+  readonly #channels = new Map<number, Channel>();
+  /** Those that have something to send, in their order. */
+  readonly #ready = new Set<Channel>();
+  #lastId = 0;
+  #isWriting = false;
+  /** Memory of the last write. New memory for each would cost more than the copy. */
+  #memory = NO_BYTES;
+  #isRetired = false;
+  #isOver = false;
+  #failure: Error | undefined = undefined;
+  readonly #head = new DataView(new ArrayBuffer(HEAD_BYTES));
+  #headLength = 0;
+  /** Bytes of the present record of data that are yet to come. */
+  #left = 0;
+
+  /**
+   * Takes over a link, on which nothing is being read.
+   *
+   * @param accept Gets the channels that the peer opens. Absent on the side that opens them.
+   */
+  constructor(link: ByteStream, accept?: (channel: ByteStream) => void) {
+    this.#link = link;
+    this.#accept = accept;
+    this.#host = {
+      link,
+      onReady: (channel) => this.#sendSoon(channel),
+      onEnd: (channel) => this.#forget(channel),
+    };
+    this.ended = this.#read();
+  }
+
+  /** Returns a new channel; undefined if the link has ended, or is to. */
+  open(): ByteStream | undefined {
+    if (this.#isOver || this.#isRetired || this.#lastId === ID_MAX) return undefined;
+    const channel = new Channel(++this.#lastId, this.#host, true);
+    this.#channels.set(channel.id, channel);
+    this.#sendSoon(channel);
+    return channel;
+  }
+
+  /** Whether somebody still has a channel. */
+  isInUse(): boolean {
+    return this.#channels.values().some(({ isAborted }) => !isAborted);
+  }
+
+  /** Opens no more channels, and closes the link when the last one has ended. */
+  retire(): void {
+    this.#isRetired = true;
+    this.#closeIfDone();
+  }
+
+  #closeIfDone(): void {
+    if (!this.#isRetired || this.#isOver || this.#isWriting || this.#channels.size > 0) return;
+    this.#isOver = true;
+    this.#link.close().catch(() => {}); // no channel is left to be told
+  }
+
+  #forget(channel: Channel): void {
+    this.#channels.delete(channel.id);
+    this.#ready.delete(channel);
+    this.#closeIfDone();
+  }
+
+  #sendSoon(channel: Channel): void { // hot: per batch
+    this.#ready.add(channel);
+    if (this.#isWriting) return;
+    this.#isWriting = true;
+    queueMicrotask(() => void this.#write());
+  }
+
+  /** What becomes ready during one write goes out together in the next. */
+  async #write(): Promise<void> {
+    const whenSent: (() => void)[] = [];
+    try {
+      while (this.#ready.size > 0) {
+        const bytes = this.#takeRecords(whenSent);
+        this.writtenBytes += bytes.length;
+        if (bytes.length > 0) await this.#link.write([bytes]);
+        for (const tell of whenSent.splice(0)) tell();
+      }
+    } catch (error) {
+      this.#fail(error);
+    } finally {
+      for (const tell of whenSent) tell();
+      this.#isWriting = false;
+      this.#closeIfDone();
+    }
+  }
+
+  #takeRecords(whenSent: (() => void)[]): Uint8Array { // hot: per batch
+    const records: [id: number, kind: number, value: Uint8Array | number][] = [];
+    let length = 0;
+    for (const channel of this.#ready) {
+      if (length >= WRITE_BYTES) break;
+      this.#ready.delete(channel);
+      const tell = channel.take((kind, value) => {
+        records.push([channel.id, kind, value]);
+        length += HEAD_BYTES + (typeof value === "number" ? 0 : value.length);
+      });
+      if (tell !== undefined) whenSent.push(tell);
+    }
+    if (length > this.#memory.length) this.#memory = new Uint8Array(2 * length);
+    const bytes = this.#memory.subarray(0, length);
+    const view = new DataView(bytes.buffer);
+    let at = 0;
+    for (const [id, kind, value] of records) {
+      view.setUint32(at, id, true);
+      view.setUint32(at + 4, (kind << 24) | (typeof value === "number" ? value : value.length), true);
+      at += HEAD_BYTES;
+      if (typeof value === "number") continue;
+      bytes.set(value, at);
+      at += value.length;
+    }
+    return bytes;
+  }
+
+  #fail(error: unknown): void {
+    if (!this.#isOver) this.#failure ??= error instanceof Error ? error : new Error(String(error));
+    this.#link.abort();
+  }
+
+  async #read(): Promise<Error | undefined> {
+    try {
+      let records = 0;
+      for (let chunk = await this.#link.read(); chunk !== null; chunk = await this.#link.read()) {
+        const began = performance.now();
+        this.readBytes += chunk.length;
+        for (let at = 0; at < chunk.length;) { // hot: per batch
+          at = this.#left > 0 ? this.#readData(chunk, at) : this.#readHead(chunk, at);
+          const pause = ++records % RECORDS_IN_A_ROW === 0 ? pauseIfBusy("go on", began) : undefined;
+          if (pause !== undefined) await pause;
+        }
+      }
+    } catch (error) {
+      this.#fail(error);
+    }
+    this.#isOver = true;
+    for (const channel of this.#channels.values()) channel.end(this.#failure);
+    this.#link.abort();
+    return this.#failure;
+  }
+
+  /** Returns where the rest of the chunk begins. Data of a channel that has ended here is dropped. */
+  #readData(chunk: Uint8Array, at: number): number {
+    const bytes = chunk.subarray(at, at + this.#left);
+    this.#left -= bytes.length;
+    this.#channels.get(this.#head.getUint32(0, true))?.receive(bytes);
+    return at + bytes.length;
+  }
+
+  #readHead(chunk: Uint8Array, from: number): number {
+    const head = this.#head;
+    let at = from;
+    while (this.#headLength < HEAD_BYTES && at < chunk.length) {
+      head.setUint8(this.#headLength++, chunk[at++] ?? 0);
+    }
+    if (this.#headLength < HEAD_BYTES) return at;
+    this.#headLength = 0;
+    this.#handle(head.getUint32(0, true), head.getUint8(7), head.getUint32(4, true) & COUNT_MASK);
+    return at;
+  }
+
+  #handle(id: number, kind: number, count: number): void {
+    if (kind === Kind.open) return this.#admit(id);
+    if (id === 0 || id > this.#lastId) throw new FrameError(`Channel ${id} was never opened`);
+    if (kind === Kind.data) this.#left = count;
+    else if (kind === Kind.credit) this.#channels.get(id)?.addCredit(count);
+    else if (kind === Kind.end) this.#channels.get(id)?.end();
+    else throw new FrameError(`A record of a channel is of the unknown kind ${kind}`);
+  }
+
+  #admit(id: number): void {
+    if (this.#accept === undefined) throw new FrameError("Only the side that dialled opens channels");
+    if (id !== this.#lastId + 1) throw new FrameError(`Channel ${id} was opened after ${this.#lastId}`);
+    if (this.#ready.size >= READY_MAX) throw new FrameError("The peer opens channels, and reads nothing");
+    const channel = new Channel(++this.#lastId, this.#host, false);
+    this.#channels.set(id, channel);
+    this.#accept(channel);
+  }
+}

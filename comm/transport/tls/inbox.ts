@@ -1,0 +1,143 @@
+/**
+ * Buffers chunks of a socket for a reader.
+ *
+ * A dialled socket writes into buffers of the inbox (the option `onread`), which are reused once the reader
+ * is done with them. An accepted socket has no such option and allocates its own chunks (`data` events).
+ * Either way the socket is told to stop when the reader is behind.
+ *
+ * A socket never gets the reader's memory. That memory may be a `SharedArrayBuffer`, and with one of those
+ * the `onread` of Deno 2.9.10 reports bytes that it has not written.
+ *
+ * @module
+ */
+
+/** A socket's buffers. Larger ones gain nothing: a TLS record has at most 16 KiB. */
+const BUFFER_BYTES = 64 * 1024;
+
+/** Number of waiting chunks from which on the socket has to stop. */
+const QUEUE_LIMIT = 2;
+
+/** The option `onread` of a socket of `node:net`. */
+export interface OnRead {
+  /** Returns memory for the socket to fill from its beginning. */
+  readonly buffer: () => Uint8Array;
+  /** Is told how many bytes were written there. */
+  readonly callback: (length: number, buffer: Uint8Array) => boolean;
+}
+
+/** Chunks between a socket and its one reader. */
+export class Inbox {
+  readonly #free: ArrayBufferLike[] = [];
+  /** Our buffers that are not free. */
+  readonly #used = new Set<ArrayBufferLike>();
+  #chunks: Uint8Array[] = [];
+  #waiting: PromiseWithResolvers<Uint8Array | null> | undefined;
+  /** The chunk that the reader uses until its next call. */
+  #lent: Uint8Array | undefined;
+  #paused = false;
+  #ended = false;
+  #discarding = false;
+  #error: Error | undefined;
+  #flow: (on: boolean) => void = () => {};
+
+  /** Returns memory for the socket to fill from its beginning. */
+  readonly buffer = (): Uint8Array => {
+    const own = this.#free.pop() ?? new ArrayBuffer(BUFFER_BYTES);
+    this.#used.add(own);
+    return new Uint8Array(own);
+  };
+
+  /** What has a socket write into this inbox. */
+  readonly onRead: OnRead = {
+    buffer: this.buffer,
+    callback: (length, buffer) => {
+      this.push(buffer.subarray(0, length));
+      return true;
+    },
+  };
+
+  /** Sets the function that stops and resumes the socket. */
+  onFlow(flow: (on: boolean) => void): void {
+    this.#flow = flow;
+  }
+
+  /** Takes a chunk from the socket. Those that were under way when it was told to stop are taken as well. */
+  push(chunk: Uint8Array): void {
+    if (this.#discarding) return this.#reuse(chunk);
+    const waiting = this.#waiting;
+    if (waiting !== undefined) {
+      this.#waiting = undefined;
+      this.#lent = chunk;
+      waiting.resolve(chunk);
+      return;
+    }
+    this.#chunks.push(chunk);
+    if (this.#paused || this.#chunks.length < QUEUE_LIMIT) return;
+    this.#paused = true;
+    this.#flow(false);
+  }
+
+  /** Next chunk, valid until the next call; `null` at the end. */
+  read(): Promise<Uint8Array | null> {
+    if (this.#waiting !== undefined) {
+      return Promise.reject(new TypeError("Two reads of a link at the same time"));
+    }
+    this.#release();
+    const chunk = this.#chunks.shift();
+    if (chunk !== undefined) {
+      this.#lent = chunk;
+      if (this.#chunks.length < QUEUE_LIMIT) this.#wake();
+      return Promise.resolve(chunk);
+    }
+    if (this.#ended) return Promise.resolve(null);
+    if (this.#error !== undefined) return Promise.reject(this.#error);
+    this.#waiting = Promise.withResolvers();
+    this.#wake();
+    return this.#waiting.promise;
+  }
+
+  /** The peer ended its side. */
+  end(): void {
+    if (this.#error === undefined) this.#ended = true;
+    this.#settle((waiting) => waiting.resolve(null));
+  }
+
+  /** The link broke: what came before can still be read. The first reason stays. */
+  fail(error: Error): void {
+    if (this.#ended || this.#error !== undefined) return;
+    this.#error = error;
+    this.#settle((waiting) => waiting.reject(error));
+  }
+
+  /** Drops all chunks, present and future. */
+  discard(error: Error): void {
+    this.#discarding = true;
+    this.#chunks = [];
+    this.#ended = false;
+    this.fail(error);
+    this.#wake();
+  }
+
+  #release(): void {
+    const lent = this.#lent;
+    if (lent === undefined) return;
+    this.#lent = undefined;
+    this.#reuse(lent);
+  }
+
+  #reuse({ buffer }: Uint8Array): void {
+    if (this.#used.delete(buffer) && this.#free.length < QUEUE_LIMIT) this.#free.push(buffer);
+  }
+
+  #wake(): void {
+    if (!this.#paused) return;
+    this.#paused = false;
+    this.#flow(true);
+  }
+
+  #settle(settle: (waiting: PromiseWithResolvers<Uint8Array | null>) => void): void {
+    const waiting = this.#waiting;
+    this.#waiting = undefined;
+    if (waiting !== undefined) settle(waiting);
+  }
+}

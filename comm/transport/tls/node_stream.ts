@@ -1,0 +1,144 @@
+/**
+ * A {@linkcode ByteStream} over a `node:tls` socket whose peer passed the policy, or is a stranger.
+ *
+ * @module
+ */
+
+import type { TLSSocket } from "node:tls";
+import type { ByteStream, SocketAddress } from "../byte_stream.ts";
+import type { TlsInfo } from "../../../security/peer.ts";
+import type { Inbox } from "./inbox.ts";
+import { Slices } from "../slices.ts";
+import { asRefusal, type TlsPeer } from "../../../security/verdict.ts";
+
+/**
+ * How long a peer has to end its side after we ended ours. Dropping the socket at once could make the kernel
+ * discard what the peer has not read yet; waiting for ever would let a hung peer hold `close`.
+ */
+const LINGER_MS = 1000;
+
+/** A byte stream over a `node:tls` socket. */
+export class NodeStream implements ByteStream {
+  readonly localAddr: SocketAddress;
+  readonly remoteAddr: SocketAddress;
+  readonly tls?: TlsInfo;
+  sentBytes = 0;
+  readonly #socket: TLSSocket;
+  readonly #inbox: Inbox;
+  readonly #closed: Promise<void>;
+  readonly #slices = new Slices<PromiseWithResolvers<void>>();
+  /** The slice that the socket has. One at a time: for a second one, Deno would drop the rest of it. */
+  #sending: Uint8Array | undefined = undefined;
+  #endsWhenSent = false;
+  #error: Error | undefined;
+  /** Whether {@linkcode NodeStream.askMachine} may have the system send a probe. */
+  readonly #keepsAlive: boolean;
+  /** Seconds of idleness before a keep-alive probe. */
+  #idleSeconds = 10;
+  #linger: ReturnType<typeof setTimeout> | undefined;
+
+  /** @param tls Facts about a peer that passed the policy; undefined for a stranger. */
+  constructor(
+    socket: TLSSocket,
+    inbox: Inbox,
+    tls: TlsInfo | undefined,
+    peer: TlsPeer,
+    keepsAlive: boolean,
+  ) {
+    this.#socket = socket;
+    socket.allowHalfOpen = true; // else writes fail once the peer ends its side, and its last words are lost
+    this.#keepsAlive = keepsAlive;
+    this.#inbox = inbox;
+    if (tls !== undefined) this.tls = tls;
+    this.localAddr = { hostname: socket.localAddress ?? "", port: socket.localPort ?? 0 };
+    this.remoteAddr = { hostname: socket.remoteAddress ?? "", port: socket.remotePort ?? 0 };
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#closed = promise;
+    socket.on("end", () => inbox.end());
+    // TLS 1.3: a peer that refuses our certificate says so only now.
+    socket.on("error", (error: Error) => {
+      this.#fail(asRefusal(error, peer, "link"));
+      socket.destroy(); // a link that may be half open does not end by itself
+    });
+    socket.on("close", () => {
+      clearTimeout(this.#linger);
+      inbox.end();
+      this.#fail(new Error(`Link with "${peer.address}" is closed`));
+      resolve();
+    });
+  }
+
+  read(): Promise<Uint8Array | null> {
+    return this.#inbox.read();
+  }
+
+  // hot: per batch
+  write(chunks: readonly Uint8Array[]): Promise<void> {
+    if (this.#error !== undefined) return Promise.reject(this.#error);
+    const waiter = Promise.withResolvers<void>();
+    if (!this.#slices.push(chunks, waiter)) waiter.resolve();
+    else if (this.#sending === undefined) this.#sendNext();
+    return waiter.promise;
+  }
+
+  /** Linux sends a probe each time that the idle time is set to another one that is over. */
+  askMachine(): void {
+    if (!this.#keepsAlive) return;
+    this.#idleSeconds = this.#idleSeconds === 1 ? 2 : 1;
+    this.#socket.setKeepAlive(true, this.#idleSeconds * 1000);
+  }
+
+  #sendNext(): void { // hot: per batch
+    try {
+      this.#sending = this.#slices.take();
+    } catch (error) {
+      return this.abort(error as TypeError); // the peer can't find the next message
+    }
+    if (this.#sending !== undefined) this.#socket.write(this.#sending, this.#written);
+    else if (this.#endsWhenSent) this.#end();
+  }
+
+  readonly #written = (error: Error | null | undefined): void => { // hot: per batch
+    // `#sending` stays set, so nothing more is sent. The socket's error follows, and ends the link.
+    if (error !== undefined && error !== null) return this.#failWrites(error);
+    this.sentBytes += this.#sending?.length ?? 0;
+    for (const { resolve } of this.#slices.sent()) resolve();
+    this.#sendNext();
+  };
+
+  #end(): void {
+    this.#endsWhenSent = false;
+    this.#socket.end(() => this.#startLinger());
+  }
+
+  close(): Promise<void> {
+    if (this.#error === undefined) {
+      this.#error = new Error("Link was closed by this side");
+      // Discarding what still comes in lets the peer's end be seen.
+      this.#inbox.discard(this.#error);
+      if (this.#sending === undefined) this.#end();
+      else this.#endsWhenSent = true;
+    }
+    return this.#closed;
+  }
+
+  abort(reason: Error = new Error("Link was aborted by this side")): void {
+    this.#fail(reason);
+    this.#socket.destroy();
+  }
+
+  /** Called when everything was sent; then it waits only for the peer to end its side. */
+  #startLinger(): void {
+    if (!this.#socket.destroyed) this.#linger = setTimeout(() => this.#socket.destroy(), LINGER_MS);
+  }
+
+  #fail(error: Error): void {
+    this.#error ??= error;
+    this.#inbox.fail(this.#error);
+    this.#failWrites(error);
+  }
+
+  #failWrites(error: Error): void {
+    for (const { reject } of this.#slices.clear()) reject(this.#error ?? error);
+  }
+}

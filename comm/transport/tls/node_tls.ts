@@ -1,0 +1,161 @@
+/**
+ * Mutually authenticated links on `node:tls`, the one TLS of Deno that verifies client certificates and
+ * trusts a single CA (docs/decisions/0001-tls-on-node-tls.md). Dialling is here, listening in `listener.ts`.
+ *
+ * @module
+ */
+
+import { connect, type ConnectionOptions } from "node:tls";
+import { lookup } from "node:dns/promises";
+import { isIP } from "node:net";
+import type { ByteStream } from "../byte_stream.ts";
+import { orAborted } from "../../../internal/async/deadline.ts";
+import { runtime } from "../../../internal/runtime.ts";
+import { codeOf } from "../../../internal/errors.ts";
+import { asRefusal, hungUp, TlsRefusedError, wrongKey } from "../../../security/verdict.ts";
+import type { TlsPeer } from "../../../security/verdict.ts";
+import type { ShownCertificates } from "../../../security/x509/peer_chain.ts";
+import { dialAny } from "./dial_any.ts";
+import { found, handOut, hostPort, own, shownBy, tlsOptions } from "./hand_out.ts";
+import { Inbox, type OnRead } from "./inbox.ts";
+import { isLinkLocal, NO_LINK_LOCAL } from "./link_local.ts";
+import { listenTls, listenToStrangers } from "./listener.ts";
+import {
+  bytesFrom,
+  cancelHandshake,
+  freeIfNeverConnected,
+  guardCertificates,
+  lacksKey,
+} from "./node_internals.ts";
+import type { TlsDialOptions, TlsTransport } from "./tls_transport.ts";
+
+/** The transport of every `tls://` link. */
+export const nodeTls: TlsTransport = { dial, listen: listenTls, listenToStrangers };
+
+async function dial(options: TlsDialOptions): Promise<ByteStream> {
+  const { hostname, port, context, signal } = options;
+  signal?.throwIfAborted();
+  const peer: TlsPeer = { way: "dial", address: hostPort(hostname, port), own: own(context) };
+  const dialOne = async (address: string, signal?: AbortSignal, onConnect?: () => void) => {
+    try {
+      return await dialAddress(address, { ...options, signal }, peer, onConnect);
+    } catch (error) {
+      if (error instanceof TlsRefusedError && error.side === "here") context.refusals[error.kind]++;
+      throw error;
+    }
+  };
+  if (isIP(hostname) !== 0) return await dialOne(hostname, signal, options.onConnect);
+  return await dialAny(await addressesOf(hostname, peer, signal), dialOne, signal);
+}
+
+/** IP addresses of a name. Dialling by address is what keeps the name out of the handshake (SNI). */
+async function addressesOf(
+  hostname: string,
+  peer: TlsPeer,
+  signal: AbortSignal | undefined,
+): Promise<string[]> {
+  try {
+    const found = await orAborted(lookup(hostname, { all: true }), signal);
+    return found.map(({ address }) => address);
+  } catch (cause) {
+    if (signal?.aborted === true) throw cause;
+    throw connectError(peer, cause);
+  }
+}
+
+async function dialAddress(
+  host: string,
+  options: TlsDialOptions,
+  peer: TlsPeer,
+  onConnect?: () => void,
+): Promise<ByteStream> {
+  const { context, signal } = options;
+  const inbox = new Inbox();
+  const { promise, resolve, reject } = Promise.withResolvers<ByteStream>();
+  const socket = connect(dialOptions(host, options, inbox));
+  guardCertificates(socket);
+  freeIfNeverConnected(socket);
+  const isKeyWrong = lacksKey(socket);
+  let shown: ShownCertificates | undefined;
+  // Elsewhere than in Deno the peer's certificates are known before the verdict on them.
+  if (runtime.name !== "Deno") {
+    socket.prependOnceListener("secure", () => shown = shownBy(socket, context));
+  }
+  let received: (() => unknown) | undefined;
+  // A peer that ends the link before it sent anything has seen no certificate: it is busy, or speaks no TLS.
+  const isUnheard = () => received?.() === 0;
+  const abort = () => {
+    reject(signal?.reason);
+    if (isUnheard()) cancelHandshake(socket); // a busy peer reads that later
+    socket.destroy();
+  };
+  const failed = (error: Error) => {
+    const isOfTls = error.message.includes("SSL routines"); // Bun refuses own certificates so
+    if (received === undefined && !isOfTls) reject(connectError(peer, error));
+    else if (isUnheard() && codeOf(error) === "ECONNRESET") reject(connectError(peer, unheard(error)));
+    else if (isKeyWrong(error)) reject(wrongKey(peer, error));
+    else reject(found(shown, error, context, peer) ?? asRefusal(error, peer, "handshake"));
+  };
+  const closed = () => reject(isUnheard() ? connectError(peer, unheard()) : hungUp(peer));
+  socket.once("connect", () => {
+    received = bytesFrom(socket);
+    onConnect?.();
+  });
+  socket.on("error", failed);
+  socket.on("close", closed);
+  socket.once("secureConnect", () => {
+    try {
+      const stream = handOut(socket, inbox, context, peer, options.expect);
+      socket.off("error", failed);
+      socket.off("close", closed);
+      resolve(stream);
+    } catch (error) {
+      reject(error);
+      socket.destroy();
+    }
+  });
+  signal?.addEventListener("abort", abort, { once: true });
+  try {
+    return await promise;
+  } finally {
+    signal?.removeEventListener("abort", abort);
+  }
+}
+
+function dialOptions(host: string, { port, context, sni }: TlsDialOptions, inbox: Inbox): ConnectionOptions {
+  const options: ConnectionOptions & { onread: OnRead } = {
+    ...tlsOptions(context),
+    host,
+    port,
+    ...sni !== undefined && { servername: sni },
+    onread: inbox.onRead,
+    // Dask's rule: the dedicated CA is the trust. Names and addresses are not compared.
+    checkServerIdentity: () => undefined,
+  };
+  return options;
+}
+
+function unheard(cause?: Error): Error {
+  const told = new Error(
+    "it closed the link before it said anything: it lets nobody in for now, is going down, or is no peer",
+    { cause },
+  );
+  return Object.assign(told, { code: "ECONNRESET" });
+}
+
+/**
+ * Returns the error for a failed connection; `code` is that of the operating system. For want of a permission
+ * it is Deno's own, so that nobody tries again.
+ */
+function connectError(peer: TlsPeer, cause: unknown): Error {
+  const error = cause instanceof Error ? cause : new Error(String(cause));
+  const code = codeOf(error);
+  const why = code === "ECONNREFUSED"
+    ? "connection refused; most likely no program listens there"
+    : code === "EINVAL" && isLinkLocal(peer.address)
+    ? NO_LINK_LOCAL
+    : error.message;
+  const text = `Cannot connect to "${peer.address}": ${why}`;
+  if (runtime.faultOf(cause) === "unpermitted") return Object.assign(runtime.notAllowed(text), { cause });
+  return Object.assign(new Error(text, { cause }), { code });
+}

@@ -1,0 +1,144 @@
+/**
+ * What options and arguments of the public API must be, for `options.ts`.
+ *
+ * @module
+ */
+
+import { timeoutMs } from "../async/deadline.ts";
+
+/** What a value must be. */
+export interface Kind {
+  /** Completes "must be", such as `"true or false"`. */
+  readonly wanted: string;
+  /** Whether a value is one. */
+  accepts(value: unknown): boolean;
+  /** Whether numbers are meant: one that is refused is out of range. Default: false. */
+  readonly isNumber?: boolean;
+  /** All texts that are accepted, if they are few. */
+  readonly texts?: readonly string[];
+  /** What the items of a list, or the values of an object, must be: so errors can show the wrong one. */
+  readonly parts?: Kind;
+  /** Says what is wrong with a value, if neither its parts nor its class tell; undefined if they do. */
+  fault?(value: unknown): string | undefined;
+}
+
+/** `true` or `false`. */
+export const BOOLEAN: Kind = { wanted: "true or false", accepts: (value) => typeof value === "boolean" };
+
+/** Any number but NaN and the infinite ones. */
+export const FINITE: Kind = { wanted: "a finite number", accepts: Number.isFinite, isNumber: true };
+
+/** A time-out as `Deadline` takes it. */
+export const TIMEOUT: Kind = {
+  wanted: 'milliseconds from 0 up, a text such as "30s", or Infinity',
+  accepts: isTimeout,
+  isNumber: true,
+};
+
+/** Cancels something. */
+export const SIGNAL: Kind = { wanted: "an AbortSignal", accepts: (value) => value instanceof AbortSignal };
+
+/** A function. */
+export const FUNCTION: Kind = { wanted: "a function", accepts: (value) => typeof value === "function" };
+
+/** `null`, where it means something else than leaving an option out. */
+export const NOTHING: Kind = { wanted: "null", accepts: (value) => value === null };
+
+/** Path of a file. */
+export const PATH: Kind = {
+  wanted: "a path",
+  accepts: (value) => typeof value === "string" && value !== "" && !value.includes("\0"),
+};
+
+/** A record that is checked by its own rules later. */
+export const RECORD: Kind = {
+  wanted: "an object",
+  accepts: (value) => typeof value === "object" && value !== null && !Array.isArray(value),
+};
+
+/** A text of `least` to `most` characters that can be sent. */
+export function text(least: number, most: number): Kind {
+  return {
+    wanted: `a text of ${least} to ${most} characters`,
+    accepts: (value) =>
+      typeof value === "string" && value.length >= least && value.length <= most && value.isWellFormed(),
+  };
+}
+
+/** A list of up to `most` items; `what` names them in the plural. */
+export function listOf(what: string, item: Kind, least: number, most: number): Kind {
+  return {
+    wanted: `a list of ${least} to ${most} ${what}, each ${item.wanted}`,
+    accepts: (value) =>
+      Array.isArray(value) && value.length >= least && value.length <= most &&
+      Array.from(value).every((one) => item.accepts(one)),
+    parts: item,
+  };
+}
+
+/** A whole number between `least` and `most`. */
+export function whole(least: number, most: number = Number.MAX_SAFE_INTEGER): Kind {
+  return {
+    wanted: most === Number.MAX_SAFE_INTEGER
+      ? `a whole number of at least ${least}`
+      : `a whole number from ${least} to ${most}`,
+    accepts: (value) =>
+      Number.isSafeInteger(value) && (value as number) >= least && (value as number) <= most,
+    isNumber: true,
+  };
+}
+
+/** A port; 0 means any. */
+export const PORT: Kind = whole(0, 65_535);
+
+/** A port, or a range to choose from. */
+export const PORTS: Kind = either(PORT, listOf("ports", PORT, 2, 2));
+
+/** Any text. */
+export const TEXT: Kind = { wanted: "a text", accepts: (value) => typeof value === "string" };
+
+/** A record whose values are texts; `wanted` says what they are. */
+export function textsByName(wanted: string): Kind {
+  return {
+    wanted,
+    accepts: (value) =>
+      RECORD.accepts(value) && Object.values(value as object).every((one) => TEXT.accepts(one)),
+    parts: TEXT,
+  };
+}
+
+/** One of a few texts. */
+export function oneOf(...texts: readonly string[]): Kind {
+  return {
+    wanted: texts.map((one) => JSON.stringify(one)).join(" or "),
+    accepts: (value) => typeof value === "string" && texts.includes(value),
+    texts,
+  };
+}
+
+/** An instance of a class; `wanted` tells where to get one. */
+export function instanceOf(Class: new (...args: never[]) => unknown, wanted: string): Kind {
+  return { wanted, accepts: (value) => value instanceof Class };
+}
+
+/** One of several kinds. */
+export function either(...kinds: readonly Kind[]): Kind {
+  const parts = kinds.find((kind) => kind.parts !== undefined)?.parts;
+  return {
+    ...parts !== undefined && { parts },
+    wanted: kinds.map((kind) => kind.wanted).join(", or "),
+    accepts: (value) => kinds.some((kind) => kind.accepts(value)),
+    isNumber: kinds.some((kind) => kind.isNumber === true),
+    texts: kinds.flatMap((kind) => kind.texts ?? []),
+  };
+}
+
+function isTimeout(value: unknown): boolean {
+  if (typeof value !== "number" && typeof value !== "string") return false;
+  try {
+    timeoutMs(value);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * Options and arguments of the public API: an unknown name or a wrong value is an error of the call that it
+ * was given to, never ignored.
+ *
+ * @module
+ */
+
+import { outOfRange, wrongArgument } from "../errors.ts";
+import { classNameOf } from "../short_names.ts";
+import type { Kind } from "./kinds.ts";
+import { nearest } from "./nearest.ts";
+
+/** What each option of `T` must be. The compiler demands one for every option, also of a union. */
+export type Kinds<T> = { readonly [Name in NamesOf<T>]: Kind };
+
+type NamesOf<T> = T extends unknown ? keyof T & string : never;
+
+/**
+ * Checks options from a program. Options that are `undefined` count as not given.
+ *
+ * @param what The called function, such as `"Client.gather"`.
+ * @throws {TypeError} If one is unknown or has a wrong value; the message names it.
+ * @throws {RangeError} If a value has the right type and is out of range.
+ */
+export function checkOptions<T extends object>(
+  what: string,
+  options: T | undefined,
+  kinds: Kinds<T>,
+): void { // hot: per call
+  if (options === undefined) return;
+  if (!isPlain(options)) throw notOptions(what, options, Object.keys(kinds));
+  for (const name of Object.keys(options)) {
+    const kind = Object.hasOwn(kinds, name) ? kinds[name as NamesOf<T>] : undefined;
+    if (kind === undefined) throw unknownOption(what, name, Object.keys(kinds));
+    const value: unknown = options[name as keyof T];
+    if (value !== undefined && !kind.accepts(value)) throw wrongValue(what, name, value, kind);
+  }
+}
+
+/**
+ * Checks an argument that is not an option.
+ *
+ * @throws {TypeError} If its type is wrong; the message names it.
+ * @throws {RangeError} If it has the right type and is out of range.
+ */
+export function checkArgument(what: string, name: string, value: unknown, kind: Kind): void {
+  if (!kind.accepts(value)) throw wrongValue(what, name, value, kind);
+}
+
+/** Returns an array with the items of `value`, which must be iterable. */
+export function listFrom<T>(what: string, wanted: string, value: Iterable<T>): T[] {
+  if (isIterable(value)) return [...value];
+  throw wrongArgument(`${what} takes ${wanted}, not ${described(value)}`);
+}
+
+/** Whether `value` can be iterated; texts don't count, as nobody means their characters. */
+function isIterable(value: unknown): value is Iterable<unknown> {
+  return typeof value === "object" && value !== null &&
+    typeof (value as Partial<Iterable<unknown>>)[Symbol.iterator] === "function";
+}
+
+/** Describes a wrong value for an error: short values as they are, others by their kind and size. */
+export function described(value: unknown): string {
+  switch (typeof value) {
+    case "string":
+      if (!value.isWellFormed()) return "a text with half of a surrogate pair";
+      return value.length > SHOWN_MAX ? `a text of ${value.length} characters` : JSON.stringify(value);
+    case "object":
+      if (value === null) return "null";
+      if (Array.isArray(value)) return `a list of ${value.length}`;
+      if (value instanceof Promise) return "a promise, which has to be awaited first";
+      return isPlain(value) ? "a plain object" : `an instance of ${classNameOf(value)}`;
+    case "function":
+      return "a function";
+    case "symbol":
+      return "a symbol";
+    case "bigint":
+      return `${value}n`;
+    default:
+      return Object.is(value, -0) ? "-0" : String(value);
+  }
+}
+
+/** Longer texts are not shown in errors. */
+const SHOWN_MAX = 80;
+
+function isPlain(value: unknown): value is object {
+  if (typeof value !== "object" || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+function notOptions(what: string, options: unknown, known: readonly string[]): TypeError {
+  const usual = known.includes("timeout") ? `{ timeout: "10s" }` : `{ ${known[0]}: … }`;
+  const example = options instanceof AbortSignal && known.includes("signal") ? "{ signal }" : usual;
+  return wrongArgument(`${what} takes options as an object such as ${example}, not ${described(options)}`);
+}
+
+function unknownOption(what: string, name: string, known: readonly string[]): TypeError {
+  const close = nearest(name, known);
+  const hint = close === undefined ? ` (known: ${known.join(", ")})` : `; did you mean "${close}"?`;
+  return wrongArgument(`${what} has no option "${name}"${hint}`);
+}
+
+/** Describes a list or a plain object by what is wrong in it; undefined if that is the whole. */
+function wrongPart(value: unknown, { parts }: Kind): string | undefined {
+  if (parts === undefined || !(Array.isArray(value) || isPlain(value))) return undefined;
+  const entries = Array.isArray(value) ? Array.from(value.entries()) : Object.entries(value);
+  const wrong = entries.find(([, part]) => !parts.accepts(part));
+  if (wrong === undefined) return undefined;
+  const [name, part] = wrong;
+  const where = typeof name === "number"
+    ? `a list whose item ${name}`
+    : `an object whose ${JSON.stringify(name)}`;
+  return `${where} is ${described(part)}`;
+}
+
+function wrongValue(what: string, name: string, value: unknown, kind: Kind): Error {
+  const close = typeof value === "string" ? nearest(value, kind.texts ?? []) : undefined;
+  const hint = close === undefined ? "" : `; did you mean "${close}"?`;
+  const given = kind.fault?.(value) ?? wrongPart(value, kind) ?? described(value);
+  const text = `"${name}" of ${what} must be ${kind.wanted}, not ${given}${hint}`;
+  const isOutOfRange = kind.isNumber === true && typeof value === "number" && !Number.isNaN(value);
+  return isOutOfRange ? outOfRange(text) : wrongArgument(text);
+}

@@ -1,0 +1,26 @@
+import { assertEquals } from "@std/assert";
+import { programCommand, runToEnd } from "../../tests/support/processes.ts";
+import { restAfter } from "./garbage.ts";
+
+Deno.test("collectGarbage begins a look at its first call, also in a heap of 400 MiB", async () => {
+  const program = `
+    import { collectGarbage, onCollected } from "${import.meta.resolve("./garbage.ts")}";
+
+    globalThis.heap = Array.from({ length: 400 }, () => new Array(2 ** 17).fill(0.5));
+    setTimeout(() => { throw new Error("No look has begun"); }, 100_000);
+    for (let looks = 0; looks < 4; looks++) { // after some of them V8 lets the heap grow most
+      const begun = performance.now();
+      await new Promise((resolve) => {
+        onCollected(resolve);
+        collectGarbage(Infinity);
+      });
+      await new Promise((resolve) => setTimeout(resolve, performance.now() - begun + 10)); // its rest
+    }
+    Deno.exit();
+  `;
+  assertEquals(await runToEnd({ command: programCommand(program) }), { code: 0, stdout: "", stderr: "" });
+});
+
+Deno.test("restAfter gets shorter in haste, but not than the look was", () => {
+  assertEquals([1, 4, 100].map((haste) => restAfter(200, 20, haste)), [4000, 1000, 200]);
+});

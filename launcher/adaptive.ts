@@ -1,0 +1,215 @@
+/**
+ * Looks at a cluster again and again, and has workers started and closed. `launcher/state/` decides. Source:
+ * `distributed/deploy/adaptive.py`.
+ *
+ * @module
+ */
+
+import type { Config } from "../runtime/config/config.ts";
+import { getLogger } from "../runtime/config/logging.ts";
+import type { Clock } from "../internal/async/clock.ts";
+import { orAborted, timeoutMs } from "../internal/async/deadline.ts";
+import { messageOf, outOfRange } from "../internal/errors.ts";
+import { either, type Kind, TIMEOUT, whole } from "../internal/options/kinds.ts";
+import type { Kinds } from "../internal/options/options.ts";
+import { type AdaptiveLimits, AdaptiveState } from "./state/adaptive_state.ts";
+import type { Member } from "./member.ts";
+import type { SchedulerControl } from "./scheduler_control.ts";
+
+const logger = getLogger("distributed.deploy.adaptive");
+
+/** Shortest time between two looks, in milliseconds: each costs the scheduler two answers. */
+const INTERVAL_MIN_MS = 10;
+
+/** Options of {@linkcode Cluster.adapt}. Those that are not set are taken from `distributed.adaptive`. */
+export interface AdaptOptions {
+  /** Lowest number of workers. Default: 0. */
+  minimum?: number;
+  /**
+   * Highest number of workers; can be `Infinity`. Default: no limit; for a {@linkcode LocalCluster} as many
+   * as the machine has cores for.
+   */
+  maximum?: number;
+  /** Time between two looks at the cluster: milliseconds, or a text such as `"1s"`, the default. */
+  interval?: number | string;
+  /**
+   * Number of looks in a row that must find a worker unnecessary before it is closed. If closed workers are
+   * needed again soon afterwards, the cluster waits for more looks the next time. Default: 3.
+   */
+  waitCount?: number;
+  /**
+   * Time after which all tasks should be done: milliseconds, or a text such as `"5s"`, the default. The
+   * shorter it is, the more workers are started.
+   */
+  targetDuration?: number | string;
+}
+
+const MAXIMUM: Kind = either(whole(0), { wanted: "Infinity", accepts: (value) => value === Infinity });
+
+/** What {@linkcode AdaptOptions} must be. */
+export const ADAPT_OPTIONS: Kinds<AdaptOptions> = {
+  minimum: whole(0),
+  maximum: MAXIMUM,
+  interval: TIMEOUT,
+  waitCount: whole(1),
+  targetDuration: TIMEOUT,
+};
+
+/** {@linkcode AdaptOptions} with all defaults filled in. */
+export interface AdaptiveSettings extends AdaptiveLimits {
+  /** Milliseconds between two looks. */
+  readonly intervalMs: number;
+  /** Seconds after which all tasks should be done. */
+  readonly targetDuration: number;
+}
+
+const ADAPTIVE = "distributed.adaptive";
+
+/**
+ * Fills in defaults from `config`.
+ *
+ * @param maximum Highest number of workers if neither the options nor the configuration set one.
+ * @throws {RangeError} If the minimum is above the maximum, or a time is too short.
+ * @throws {ConfigError} If a setting can't be used.
+ */
+export function adaptiveSettings(options: AdaptOptions, config: Config, maximum: number): AdaptiveSettings {
+  const configured = config.isGiven(`${ADAPTIVE}.maximum`)
+    ? config.number(`${ADAPTIVE}.maximum`, 0)
+    : undefined;
+  const milliseconds = (given: number | string | undefined, name: string): number =>
+    given === undefined ? config.milliseconds(`${ADAPTIVE}.${name}`) ?? Infinity : timeoutMs(given);
+  const settings = {
+    minimum: options.minimum ?? config.wholeNumber(`${ADAPTIVE}.minimum`) ?? 0,
+    maximum: options.maximum ?? configured ?? maximum,
+    waitCount: options.waitCount ?? config.wholeNumber(`${ADAPTIVE}.wait-count`, 1) ?? 3,
+    intervalMs: milliseconds(options.interval, "interval"),
+    targetDuration: milliseconds(options.targetDuration, "target-duration") / 1000,
+  };
+  if (!(settings.intervalMs >= INTERVAL_MIN_MS && settings.intervalMs < Infinity)) {
+    throw outOfRange(
+      `Cannot adapt a cluster every ${settings.intervalMs} ms: give an interval of at least ${INTERVAL_MIN_MS} ms`,
+    );
+  }
+  if (!(settings.targetDuration > 0)) {
+    throw outOfRange("Cannot adapt a cluster so that tasks take no time: give a target duration above 0");
+  }
+  if (settings.minimum > settings.maximum) {
+    throw outOfRange(
+      `Cannot adapt a cluster to at least ${settings.minimum} and at most ${settings.maximum} workers` +
+        (options.maximum === undefined ? ', which is its default: give "maximum", too' : ""),
+    );
+  }
+  return settings;
+}
+
+/** The cluster that is looked at. */
+export interface AdaptiveCluster {
+  /** Measures time between looks. */
+  readonly clock: Clock;
+  /** Answers questions about the load. */
+  readonly control: Pick<SchedulerControl, "adaptiveTarget" | "load" | "statuses" | "workersToClose">;
+  /** Returns the workers that were not told to leave. */
+  readonly staying: () => readonly Member[];
+  /** Begins to start workers. */
+  readonly start: (count: number) => readonly Member[];
+  /** Closes workers as soon as their results are elsewhere. */
+  readonly close: (members: readonly Member[]) => Promise<void>;
+}
+
+/** Ends {@linkcode Cluster.adapt}. */
+export interface Adaptive extends Disposable {
+  /** Keeps the number of workers as it is from now on. Idempotent. */
+  stop(): void;
+}
+
+/** The loop of an adaptive cluster. */
+export class AdaptiveLoop implements Adaptive {
+  readonly #settings: AdaptiveSettings;
+  readonly #cluster: AdaptiveCluster;
+  readonly #state: AdaptiveState;
+  readonly #stopped = new AbortController();
+
+  /** Does nothing before {@linkcode AdaptiveLoop.run}. */
+  constructor(settings: AdaptiveSettings, cluster: AdaptiveCluster) {
+    this.#settings = settings;
+    this.#cluster = cluster;
+    this.#state = new AdaptiveState(settings);
+  }
+
+  /** Ends the loop. */
+  stop(): void {
+    this.#stopped.abort();
+  }
+
+  /** Same as {@linkcode AdaptiveLoop.stop}. */
+  [Symbol.dispose](): void {
+    this.stop();
+  }
+
+  /** Looks at the cluster until it is stopped. Never rejects. */
+  async run(): Promise<void> {
+    const { signal } = this.#stopped;
+    const { minimum, maximum, intervalMs } = this.#settings;
+    if (!signal.aborted) logger.info(`Adaptive scaling started: minimum=${minimum} maximum=${maximum}`);
+    while (!signal.aborted) {
+      try {
+        await this.#adapt(signal);
+      } catch (error) {
+        if (!signal.aborted) logger.warning(`Cannot adapt the cluster, will try again: ${messageOf(error)}`);
+      }
+      await this.#cluster.clock.sleep(intervalMs, signal).catch(() => {}); // it was stopped
+    }
+  }
+
+  async #adapt(signal: AbortSignal): Promise<void> {
+    const { control } = this.#cluster;
+    const asked = await control.adaptiveTarget(this.#settings.targetDuration, signal);
+    const { workers, graphs } = await control.load(signal);
+    const staying = this.#cluster.staying();
+    const starting = new Set(staying.flatMap((member) => member.isStarting ? [member.name] : []));
+    // A worker can be at work long before its start has ended. As in Dask, the scheduler's word counts.
+    // Its list is long, so it is only asked for if the number shows an arrival, or if workers may be closed:
+    // the number stays the same if one is lost while another registers.
+    const mayClose = graphs > 0 || staying.length > this.#state.within(asked);
+    if (starting.size > 0 && (mayClose || workers > staying.length - starting.size)) {
+      for (const name of (await control.statuses(signal)).keys()) starting.delete(name);
+    }
+    const running = staying.length - starting.size;
+    // A graph that only Python can turn into tasks asks for one more worker, again and again. If one of this
+    // cluster's can't do it, none can.
+    const target = graphs > 0 && running > 0 && asked === workers + 1 ? workers : asked;
+    // Workers that were started by hand do a part of the work.
+    const others = Math.max(workers - running, 0);
+    const wanted = this.#state.within(target - others);
+    const spare = running > wanted
+      ? await control.workersToClose(Math.min(target, wanted + others), signal)
+      : [];
+    const { start, close } = this.#state.handle({
+      wanted,
+      planned: staying.map(({ name }) => name),
+      starting,
+      spare,
+    });
+    if (start > 0) this.#start(start, staying.length);
+    if (close.length === 0) return;
+    logger.info(`Retiring workers ${close.join(", ")}`);
+    // One that has not registered holds nothing, and is closed at once. The others are emptied first.
+    const present: Member[] = [];
+    for (const member of staying.filter(({ name }) => close.includes(name))) {
+      if (member.isStarting && starting.has(member.name)) void member.close();
+      else present.push(member);
+    }
+    if (present.length > 0) await orAborted(this.#cluster.close(present), signal);
+  }
+
+  #start(count: number, running: number): void {
+    logger.info(`Starting ${count} workers beside ${running}`);
+    for (const member of this.#cluster.start(count)) {
+      member.started.then(() => this.#state.onStarted(), (error) => {
+        if (member.isLeaving || this.#stopped.signal.aborted) return;
+        logger.warning(`Worker "${member.name}" did not start: ${messageOf(error)}`);
+        this.#state.onStartFailed();
+      });
+    }
+  }
+}

@@ -1,0 +1,87 @@
+import { assertEquals } from "@std/assert";
+import { systemClock } from "../internal/async/clock.ts";
+import type { Address } from "../protocol/messages/types/common.ts";
+import { AdaptiveLoop } from "./adaptive.ts";
+import { Member } from "./member.ts";
+import type { StartWorker } from "./spec.ts";
+
+const ROLE = { address: "tcp://w:1", finished: new Promise<void>(() => {}), close: () => Promise.resolve() };
+
+function memberOf(name: string, start: StartWorker): Member {
+  const { signal } = new AbortController();
+  return new Member({ name, start, scheduler: "tcp://s:1" as Address, signal, onEnd: () => {} });
+}
+
+/** What a scheduler answers to one look. */
+interface Answers {
+  readonly target: number;
+  readonly workers: number;
+  readonly graphs?: number;
+}
+
+/** Returns the number of workers after each look at a cluster whose scheduler answers by their number. */
+async function sizes(looks: number, answer: (running: number) => Answers): Promise<number[]> {
+  const members: Member[] = [];
+  const found: number[] = [];
+  const settings = { minimum: 0, maximum: Infinity, waitCount: 3, intervalMs: 10, targetDuration: 5 };
+  const loop = new AdaptiveLoop(settings, {
+    clock: {
+      ...systemClock,
+      sleep: async () => {
+        await Promise.all(members.map(({ started }) => started));
+        if (found.push(members.length) === looks) loop.stop();
+      },
+    },
+    control: {
+      adaptiveTarget: () => Promise.resolve(answer(members.length).target),
+      load: () => Promise.resolve({ graphs: 0, ...answer(members.length) }),
+      statuses: () => Promise.resolve(new Map()),
+      workersToClose: () => Promise.resolve([]),
+    },
+    staying: () => members,
+    start: (count) =>
+      Array.from({ length: count }, () => {
+        const member = memberOf(String(members.length), () => Promise.resolve(ROLE));
+        members.push(member);
+        return member;
+      }),
+    close: () => Promise.resolve(),
+  });
+  await loop.run();
+  return found;
+}
+
+Deno.test("AdaptiveLoop counts workers that were started by hand, so that a busy cluster does not grow for ever", async () => {
+  // Two others: all are busy, and none is spare.
+  assertEquals(await sizes(4, (own) => ({ target: Math.max(own + 2, 3), workers: own + 2 })), [1, 1, 1, 1]);
+});
+
+Deno.test("AdaptiveLoop does not grow for graphs that its workers can't turn into tasks", async () => {
+  const answer = (own: number) => ({ target: own + 1, workers: own, graphs: 1 });
+  assertEquals(await sizes(4, answer), [1, 1, 1, 1]);
+  assertEquals(await sizes(3, (own) => ({ ...answer(own), target: 4 })), [4, 4, 4]);
+});
+
+Deno.test("AdaptiveLoop does not take a worker for absent that registers while another one is lost", async () => {
+  const settings = { minimum: 0, maximum: Infinity, waitCount: 1, intervalMs: 10, targetDuration: 5 };
+  // One worker is needed, or a graph asks for another in vain.
+  for (const [target, graphs] of [[1, 0], [2, 1]] as const) {
+    const lost = memberOf("lost", () => Promise.resolve(ROLE));
+    const busy = memberOf("busy", () => new Promise(() => {}));
+    await lost.started;
+    const loop: AdaptiveLoop = new AdaptiveLoop(settings, {
+      clock: { ...systemClock, sleep: () => Promise.resolve(loop.stop()) },
+      control: {
+        adaptiveTarget: () => Promise.resolve(target),
+        load: () => Promise.resolve({ workers: 1, graphs }),
+        statuses: () => Promise.resolve(new Map([["busy", "running"]])),
+        workersToClose: () => Promise.resolve([]),
+      },
+      staying: () => [lost, busy],
+      start: () => [],
+      close: () => Promise.resolve(),
+    });
+    await loop.run();
+    assertEquals(busy.isLeaving, false);
+  }
+});

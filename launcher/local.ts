@@ -1,0 +1,151 @@
+/**
+ * A cluster on this machine: for a LocalCluster, and for a client without an address. Source:
+ * `distributed/deploy/local.py`.
+ *
+ * @module
+ */
+
+import type { Config } from "../runtime/config/config.ts";
+import { type LogLevel, silenceLogs } from "../runtime/config/logging.ts";
+import { launchOf, mayStartAhead, WaitingProcess } from "../worker/nanny/launch.ts";
+import { startNanny } from "../worker/nanny/nanny.ts";
+import { Scheduler } from "../scheduler/scheduler.ts";
+import { Security } from "../security/security.ts";
+import type { RemoteWorkerOptions } from "./remote_task.ts";
+import { processLimitsOf } from "../worker/driver/executors.ts";
+import { Worker } from "../worker/worker.ts";
+import { ClusterRoles } from "./cluster_roles.ts";
+import { type LocalClusterOptions, type LocalPlan, planOf } from "./options.ts";
+import { isLogged, quietConfig } from "./quiet.ts";
+import type { StartWorker } from "./spec.ts";
+
+/** Host that all roles listen on: only this machine can reach it. */
+const LOOPBACK = "127.0.0.1";
+
+/** Whether the scheduler checks the addresses of workers. */
+const VERIFY = "distributed.scheduler.verify-contact-address";
+
+/** By what the scheduler compares the memory of workers. */
+const MEASURES = [
+  "distributed.scheduler.active-memory-manager.measure",
+  "distributed.worker.memory.rebalance.measure",
+];
+
+/** Starts a scheduler in this program, and workers in threads or processes. */
+export async function startLocal(options: LocalClusterOptions): Promise<ClusterRoles> {
+  const cores = navigator.hardwareConcurrency;
+  const { nWorkers = cores } = options;
+  const wished = planOf(options);
+  const { protocol, config, nthreads, processes } = wished;
+  const { silenceLogs: silence = "warning" } = options;
+  const quiet = quietConfig(config, silence);
+  options.signal?.throwIfAborted();
+  processLimitsOf(wished.executor, config); // refuses now, and not only when `adapt` starts a worker
+  await using unused = new AsyncDisposableStack();
+  const waiting = processes ? await startAhead(wished, quiet, nWorkers, unused) : undefined;
+  const [security] = await Promise.all([
+    wished.security ?? (protocol === "tls" ? Security.temporary() : undefined),
+    import("../scheduler/shell.ts"), // while another thread makes the first key, which takes 40 ms
+  ]);
+  const plan = { ...wished, security };
+  return await ClusterRoles.start({
+    name: "LocalCluster",
+    scheduler: ({ signal }) =>
+      Scheduler.start({
+        ...protocol !== "inproc" && { host: LOOPBACK, port: 0 },
+        protocol,
+        ...plan.dashboard && { dashboardAddress: `${LOOPBACK}:0` },
+        config: schedulerConfig(config, processes),
+        ...security !== undefined && { security },
+        signal,
+      }),
+    worker: waiting === undefined ? inThreads(plan) : inProcesses(plan, quiet, waiting),
+    workers: {},
+    nWorkers,
+    maximum: Math.max(Math.floor(cores / nthreads), 1),
+    security,
+    config,
+    owned: quietness(silence, config),
+  }, options);
+}
+
+/** Returns the configuration, with other defaults where Dask's do not fit. */
+function schedulerConfig(config: Config, processes: boolean): Config {
+  const defaults = [
+    [VERIFY, false], // workers of this program are reached at the address that they listen on
+    // Workers in one process all report the memory of that process.
+    ...processes ? [] : MEASURES.map((name) => [name, "managed"]),
+  ] as const;
+  const missing = defaults.filter(([name = ""]) => !config.isGiven(String(name)));
+  // A contact address in this machine's files is that of another cluster.
+  const own = config.without("distributed.scheduler.contact-address");
+  return own.with(Object.fromEntries(missing), "LocalCluster");
+}
+
+/** Workers of this program, each with its own threads. */
+function inThreads(plan: LocalPlan): StartWorker {
+  const { security, config } = plan;
+  return (scheduler, { name, signal }) =>
+    Worker.start(scheduler, {
+      ...workerOptions(plan, name),
+      ...security !== undefined && { security },
+      config,
+      signal,
+    });
+}
+
+/**
+ * Starts the processes of the first workers, which load while certificates are made and the scheduler starts.
+ * Returns them by the names that the cluster will give. `unused` ends those that get no task.
+ */
+async function startAhead(
+  plan: LocalPlan,
+  config: Config,
+  count: number,
+  unused: AsyncDisposableStack,
+): Promise<Map<string, WaitingProcess>> {
+  const waiting = new Map<string, WaitingProcess>();
+  if (count === 0 || !mayStartAhead({}, config)) return waiting;
+  const found = await launchOf(workerOptions(plan, ""), config);
+  const launch = { ...found, preparation: { ...found.preparation, speaksTls: plan.protocol === "tls" } };
+  for (let i = 0; i < count; i++) {
+    waiting.set(String(i), unused.use(new WaitingProcess(launch, undefined, String(i))));
+  }
+  return waiting;
+}
+
+/** Workers in processes of their own, each with a nanny in this program. */
+function inProcesses(plan: LocalPlan, config: Config, waiting: Map<string, WaitingProcess>): StartWorker {
+  const { security } = plan;
+  return async (scheduler, { name, signal }) => {
+    const secured = security !== undefined && { security };
+    const options = { ...workerOptions(plan, name), ...secured, config, signal };
+    const nanny = await startNanny(scheduler, options, waiting.get(name));
+    return {
+      get address() {
+        return nanny.workerAddress ?? "";
+      },
+      finished: nanny.finished,
+      close: () => nanny.close(),
+    };
+  };
+}
+
+function workerOptions(
+  { protocol, nthreads, memoryLimit, resources, executor }: LocalPlan,
+  name: string,
+): RemoteWorkerOptions {
+  return {
+    name,
+    nthreads,
+    memoryLimit,
+    ...resources !== undefined && { resources },
+    ...executor,
+    ...protocol !== "inproc" && { host: LOOPBACK },
+  };
+}
+
+/** Silences the logs, unless levels are configured. */
+function quietness(level: LogLevel | false, config: Config): Disposable | undefined {
+  return level === false || isLogged(config) ? undefined : silenceLogs(level);
+}

@@ -1,0 +1,54 @@
+import { assertEquals } from "@std/assert";
+import { Config } from "../runtime/config/config.ts";
+import { systemClock } from "../internal/async/clock.ts";
+import type { Address, WorkerStatus } from "../protocol/messages/types/common.ts";
+import { endLostWorkers, lostWorkerTimeout } from "./lost_workers.ts";
+
+Deno.test("endLostWorkers ends workers that the scheduler has not known for a while", async () => {
+  const ended: string[] = [];
+  const memberOf = (name: string, fields = {}) => ({
+    name,
+    isStarting: false,
+    isLeaving: false,
+    address: "tcp://10.0.0.1:1" as Address,
+    close: () => Promise.resolve(void ended.push(`${name} at ${now}`)),
+    ...fields,
+  });
+  const members = [
+    memberOf("known"),
+    memberOf("back"),
+    memberOf("lost"),
+    memberOf("starting", { isStarting: true }),
+    memberOf("leaving", { isLeaving: true }),
+    memberOf("replaced", { address: undefined }),
+  ];
+  const end = new AbortController();
+  let now = 0;
+  const clock = {
+    ...systemClock,
+    now: () => now,
+    sleep: (milliseconds: number) => {
+      now += milliseconds;
+      if (now > 40_000) end.abort();
+      return end.signal.aborted ? Promise.reject(end.signal.reason) : Promise.resolve();
+    },
+  };
+  const statuses = () => {
+    if (now === 10_000) return Promise.reject(new Error("busy"));
+    if (ended.length > 0) members.splice(2, 1);
+    const names = now < 15_000 ? ["known"] : ["known", "back"];
+    return Promise.resolve(new Map(names.map((name) => [name, "running" as WorkerStatus])));
+  };
+  await endLostWorkers(
+    { clock, control: { statuses }, members: () => members },
+    lostWorkerTimeout(new Config()),
+    end.signal,
+  );
+  assertEquals(ended, ["lost at 20000"]);
+  const never = new Config().with({ "distributed.deploy.lost-worker-timeout": null });
+  await endLostWorkers(
+    { clock, control: { statuses }, members: () => members },
+    lostWorkerTimeout(never),
+    new AbortController().signal,
+  );
+});

@@ -1,0 +1,72 @@
+/**
+ * The program of a scheduler or worker that belongs to the cluster of a program on another machine. It ends
+ * with that program. If it may start processes, the worker has one of its own, and a nanny.
+ *
+ * @module
+ */
+
+import { announceConfig } from "../runtime/config/load.ts";
+import { silenceLogs } from "../runtime/config/logging.ts";
+import { DistributedError, messageOf } from "../internal/errors.ts";
+import { mayHaveNanny } from "../worker/nanny/may_have_nanny.ts";
+import { startNanny } from "../worker/nanny/nanny.ts";
+import { Parent } from "../runtime/processes/parent.ts";
+import { Scheduler } from "../scheduler/scheduler.ts";
+import { Worker } from "../worker/worker.ts";
+import { configOf, type RemoteAnswer, type RemoteTask } from "./remote_task.ts";
+import { quietConfig } from "./quiet.ts";
+import type { ClusterRole } from "./spec.ts";
+
+async function startRole(
+  task: RemoteTask,
+  signal: AbortSignal,
+  onWorker: (address: string) => void,
+): Promise<ClusterRole> {
+  const { role, security, silenceLogs } = task;
+  const config = configOf(task);
+  if (role.role === "scheduler") return await Scheduler.start({ ...role.options, security, config });
+  const options = { ...role.options, security, signal };
+  if (!await mayHaveNanny()) return await Worker.start(role.scheduler, { ...options, config });
+  announceConfig(config, "worker");
+  const nanny = await startNanny(role.scheduler, {
+    ...options,
+    config: quietConfig(config, silenceLogs),
+  });
+  nanny.onWorker = onWorker;
+  return {
+    address: nanny.workerAddress ?? "",
+    finished: nanny.finished,
+    close: () => nanny.close(),
+  };
+}
+
+async function main(): Promise<number> {
+  // `ssh` may pass on a key press: that is for the program of the cluster, which decides what it means.
+  Deno.addSignalListener("SIGINT", () => {});
+  const parent = await Parent.meet();
+  const answer = (message: RemoteAnswer) => parent.send(message);
+  const task = parent.task as RemoteTask;
+  if (task.silenceLogs !== false) silenceLogs(task.silenceLogs);
+  const unwanted = new AbortController();
+  const end = parent.next().then(() => unwanted.abort()); // any message, or none for ever
+  let role: ClusterRole;
+  try {
+    role = await startRole(task, unwanted.signal, (address) => answer({ op: "started", address }));
+  } catch (error) {
+    const code = error instanceof DistributedError ? error.code : "PROCESS";
+    answer({ op: "failed", code, message: messageOf(error) });
+    return 1;
+  }
+  answer({ op: "started", address: role.address });
+  const close = () => void role.close().catch(() => {}); // `finished` tells
+  end.then(close);
+  if (Deno.build.os !== "windows") Deno.addSignalListener("SIGTERM", close);
+  try {
+    await role.finished;
+    return 0;
+  } catch {
+    return 1; // it logged the reason
+  }
+}
+
+if (import.meta.main) Deno.exit(await main()); // a thread in an endless loop would keep the process alive

@@ -1,0 +1,78 @@
+/**
+ * Compression of frames: negotiates it for a link, compresses frames that shrink enough, and decompresses.
+ *
+ * @module
+ */
+
+import { lz4CompressToScratch, lz4Decompress } from "./lz4.ts";
+import { SerializationError } from "../msgpack/serialized.ts";
+
+/** Name of a compression; null for none. */
+export type Compression = "lz4" | null;
+
+/** Smaller frames are not compressed (`distributed/protocol/compression.py`, `maybe_compress`). */
+export const COMPRESS_MIN_BYTES = 10_000;
+const COMPRESS_MAX_BYTES = 2 ** 31 - 1;
+const SAMPLE_BYTES = 10_000;
+const SAMPLES = 5;
+/** A frame that does not shrink to this ratio is sent uncompressed. */
+const RATIO_MAX = 0.7;
+
+/**
+ * Returns the compression to announce in the handshake, from the setting `distributed.comm.compression`.
+ * `"auto"` is `"lz4"`: Dask's first choice, and the only one that this package has.
+ *
+ * @throws {TypeError} If the setting is not the name of a compression that this package has.
+ */
+export function compressionSetting(setting: unknown): Compression {
+  if (setting === null || setting === undefined || setting === false) return null;
+  if (setting === "auto" || setting === "lz4") return "lz4";
+  throw new TypeError(
+    `Invalid compression setting "${String(setting)}": valid are null, false, "auto" and "lz4"`,
+  );
+}
+
+/** Returns the compressed frame; undefined if it does not shrink enough. */
+export function maybeCompress(frame: Uint8Array, compression: Compression): Uint8Array | undefined {
+  if (compression === null) return undefined;
+  const size = frame.byteLength;
+  if (size < COMPRESS_MIN_BYTES || size > COMPRESS_MAX_BYTES) return undefined;
+  if (size > SAMPLES * SAMPLE_BYTES && shrunk(sampleOf(frame)) === undefined) return undefined;
+  return shrunk(frame)?.slice();
+}
+
+/** Returns the compressed bytes if they are few enough. The next call may overwrite them. */
+function shrunk(bytes: Uint8Array): Uint8Array | undefined {
+  const compressed = lz4CompressToScratch(bytes);
+  return compressed.byteLength <= RATIO_MAX * bytes.byteLength ? compressed : undefined;
+}
+
+/** Reused for every sample: allocating it costs more than compressing it. */
+let sample: Uint8Array | undefined;
+
+/** Returns evenly spaced parts of a frame, to estimate the ratio. Dask takes random parts. */
+function sampleOf(frame: Uint8Array): Uint8Array {
+  sample ??= new Uint8Array(SAMPLES * SAMPLE_BYTES);
+  const step = (frame.byteLength - SAMPLE_BYTES) / (SAMPLES - 1);
+  for (let i = 0; i < SAMPLES; i++) {
+    const start = Math.floor(i * step);
+    sample.set(frame.subarray(start, start + SAMPLE_BYTES), i * SAMPLE_BYTES);
+  }
+  return sample;
+}
+
+/**
+ * Decompresses one frame.
+ *
+ * @param most Maximum bytes of the result.
+ * @throws {SerializationError} If the frame is damaged or too large, or this package does not have its
+ * compression.
+ */
+export function decompress(frame: Uint8Array, compression: unknown, most = Infinity): Uint8Array {
+  if (compression === null || compression === undefined) return frame;
+  if (compression === "lz4") return lz4Decompress(frame, most);
+  throw new SerializationError(
+    `Cannot read a payload compressed with "${String(compression)}": only "lz4" can be undone here; ` +
+      `set distributed.comm.compression to "lz4" or null where it was sent`,
+  );
+}

@@ -1,0 +1,196 @@
+/**
+ * LZ4 blocks as `lz4.block` of Python writes them: the size as 32 bit little-endian, then one block.
+ *
+ * @module
+ */
+
+import { SerializationError } from "../msgpack/serialized.ts";
+
+const MIN_MATCH = 4;
+/**
+ * A match must not begin within the last 12 bytes, and the last 5 bytes are literals (LZ4 block format, end
+ * of block).
+ */
+const LAST_MATCH = 12;
+const LAST_LITERALS = 5;
+const OFFSET_MAX = 0xffff;
+const HASH_BITS = 14;
+/** Maximum ratio of an LZ4 block: a length byte of 255 stands for at most 255 bytes. */
+const RATIO_MAX = 255;
+
+/** Below this many bytes, a loop is faster than `set` or `copyWithin`. */
+const FEW_BYTES = 32;
+/** Largest buffer that is kept for the next block. */
+const SCRATCH_MAX = 2 ** 21;
+
+const table = new Int32Array(1 << HASH_BITS);
+let scratch = new Uint8Array(0);
+
+/** Compresses `plain`, which must be shorter than 2 GiB. The next call may overwrite the result. */
+export function lz4CompressToScratch(plain: Uint8Array): Uint8Array<ArrayBuffer> {
+  const size = plain.length;
+  const most = 4 + size + Math.ceil(size / RATIO_MAX) + 16;
+  const out = most <= scratch.length ? scratch : new Uint8Array(most);
+  if (most <= SCRATCH_MAX) scratch = out;
+  const words = new DataView(plain.buffer, plain.byteOffset, size);
+  new DataView(out.buffer).setUint32(0, size, true);
+  table.fill(-1);
+  let at = 4;
+  let anchor = 0;
+  const searchEnd = size - LAST_MATCH;
+  const matchEnd = size - LAST_LITERALS;
+  let misses = 0;
+  for (let i = 0; i < searchEnd;) {
+    const word = words.getInt32(i, true);
+    const slot = Math.imul(word, 0x9e3779b1) >>> (32 - HASH_BITS);
+    const candidate = table[slot] as number;
+    table[slot] = i;
+    if (candidate < 0 || i - candidate > OFFSET_MAX || words.getInt32(candidate, true) !== word) {
+      i += 1 + (misses++ >> 6); // larger steps through incompressible data
+      continue;
+    }
+    misses = 0;
+    let length = MIN_MATCH;
+    while (
+      i + length + 4 <= matchEnd &&
+      words.getInt32(candidate + length, true) === words.getInt32(i + length, true)
+    ) length += 4;
+    while (i + length < matchEnd && plain[candidate + length] === plain[i + length]) length++;
+    at = writeSequence(out, at, plain, anchor, i, i - candidate, length);
+    i += length;
+    anchor = i;
+  }
+  at = writeSequence(out, at, plain, anchor, size, 0, 0);
+  return out.subarray(0, at);
+}
+
+/** Returns the number of sequences (literals and a match) that {@linkcode lz4CompressToScratch} wrote. */
+export function lz4Sequences(packed: Uint8Array): number {
+  let at = 4;
+  /** Reads the rest of a length that begins with this half of a token. */
+  const lengthFrom = (half: number): number => {
+    let length = half;
+    for (let byte = half === 15 ? 255 : 0; byte === 255; length += byte) byte = packed[at++] ?? 0;
+    return length;
+  };
+  let count = 0;
+  for (; at < packed.length; count++) {
+    const token = packed[at++] as number;
+    const literals = lengthFrom(token >> 4);
+    at += literals + 2; // with the offset
+    lengthFrom(token & 15);
+  }
+  return count;
+}
+
+function copy(source: Uint8Array, from: number, target: Uint8Array, to: number, count: number): void {
+  if (count >= FEW_BYTES) target.set(source.subarray(from, from + count), to);
+  else for (let i = 0; i < count; i++) target[to + i] = source[from + i] as number;
+}
+
+/** Repeats the `offset` bytes before `to`, until there are `length` more. */
+function repeat(bytes: Uint8Array, to: number, offset: number, length: number): void {
+  const from = to - offset;
+  if (length < FEW_BYTES) return copy(bytes, from, bytes, to, length);
+  for (let done = 0; done < length;) { // what is repeated doubles
+    const count = Math.min(offset + done, length - done);
+    bytes.copyWithin(to + done, from, from + count);
+    done += count;
+  }
+}
+
+/** Writes the literals of `plain` from `anchor` to `end`, then a match; no match if `length` is 0. */
+function writeSequence(
+  out: Uint8Array,
+  start: number,
+  plain: Uint8Array,
+  anchor: number,
+  end: number,
+  offset: number,
+  length: number,
+): number {
+  const literals = end - anchor;
+  const extra = length === 0 ? 0 : length - MIN_MATCH;
+  let at = start;
+  out[at++] = (Math.min(literals, 15) << 4) | Math.min(extra, 15);
+  if (literals >= 15) at = writeLength(out, at, literals - 15);
+  copy(plain, anchor, out, at, literals);
+  at += literals;
+  if (length === 0) return at;
+  out[at++] = offset & 0xff;
+  out[at++] = offset >> 8;
+  return extra >= 15 ? writeLength(out, at, extra - 15) : at;
+}
+
+function writeLength(out: Uint8Array, start: number, value: number): number {
+  let at = start;
+  let rest = value;
+  for (; rest >= 255; rest -= 255) out[at++] = 255;
+  out[at++] = rest;
+  return at;
+}
+
+/**
+ * Decompresses the output of {@linkcode lz4CompressToScratch}, or of Python's `lz4.block.compress`.
+ *
+ * @param most Maximum bytes of the result.
+ * @throws {SerializationError} If `packed` is damaged, or the result is too large.
+ */
+export function lz4Decompress(packed: Uint8Array, most = Infinity): Uint8Array<ArrayBuffer> {
+  const size = sizeOf(packed);
+  if (size > packed.length * RATIO_MAX) throw damaged(`${packed.length} bytes can't hold ${size}`);
+  if (size > most) throw damaged(`it holds ${size} bytes, and at most ${most} are read here`);
+  const out = new Uint8Array(size);
+  lz4DecompressInto(packed, out);
+  return out;
+}
+
+function sizeOf(packed: Uint8Array): number {
+  if (packed.length < 5) throw damaged("too short");
+  return new DataView(packed.buffer, packed.byteOffset, 4).getUint32(0, true);
+}
+
+/**
+ * As {@linkcode lz4Decompress}, into memory of the result's size.
+ *
+ * @throws {SerializationError} If `packed` is damaged, or holds another number of bytes.
+ */
+export function lz4DecompressInto(packed: Uint8Array, out: Uint8Array): void {
+  const size = sizeOf(packed);
+  if (size !== out.length) throw damaged(`it holds ${size} bytes, not ${out.length}`);
+  let from = 4;
+  let to = 0;
+  while (from < packed.length) {
+    const token = packed[from++] as number;
+    let literals = token >> 4;
+    if (literals === 15) {
+      for (let byte = 255; byte === 255; literals += byte) {
+        if (from >= packed.length) throw damaged("ends in a length");
+        byte = packed[from++] as number;
+      }
+    }
+    if (to + literals > size || from + literals > packed.length) throw damaged("literals beyond the end");
+    copy(packed, from, out, to, literals);
+    from += literals;
+    to += literals;
+    if (from >= packed.length) break;
+    const offset = (packed[from] as number) | ((packed[from + 1] ?? 0) << 8);
+    from += 2;
+    if (offset === 0 || offset > to) throw damaged("a match before the begin");
+    let length = (token & 15) + MIN_MATCH;
+    if ((token & 15) === 15) {
+      for (let byte = 255; byte === 255; length += byte) {
+        if (from >= packed.length) throw damaged("ends in a length");
+        byte = packed[from++] as number;
+      }
+    }
+    if (to + length > size) throw damaged("a match beyond the end");
+    repeat(out, to, offset, length);
+    to += length;
+  }
+  if (to !== size) throw damaged(`holds ${to} bytes and announces ${size}`);
+}
+
+function damaged(reason: string): SerializationError {
+  return new SerializationError(`Cannot decompress an LZ4 block: ${reason}`);
+}

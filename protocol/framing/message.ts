@@ -1,0 +1,221 @@
+/**
+ * Encodes messages as frames: the body in MessagePack, and separate payloads, which are not decoded here
+ * (`distributed/protocol/core.py`, `dumps` and `loads` with `deserialize=False`).
+ *
+ * @module
+ */
+
+import { Slab } from "../../internal/v8/slab.ts";
+import type { Compression } from "./compression.ts";
+import type { DecodeLimits } from "../msgpack/decode_limits.ts";
+import { KnownStrings } from "../msgpack/known_strings.ts";
+import { Decoder, type PayloadSource } from "../msgpack/msgpack_decode.ts";
+import { checkMessageSize, type MessageLimits } from "./message_limits.ts";
+import { DEPTH_MAX, Encoder } from "../msgpack/msgpack_encode.ts";
+import { MsgpackError } from "../msgpack/msgpack_error.ts";
+import { needsSplit, SHARD_BYTES, splitPayload } from "./payload.ts";
+import { type Payload, Pickled, Serialized, type SerializedHeader, Written } from "../msgpack/serialized.ts";
+import type { ShortForms } from "../msgpack/short_forms.ts";
+
+export { MsgpackError };
+
+/** Options for messages to one peer. */
+export interface EncodeOptions {
+  /** Compression that the link negotiated. Default: none. */
+  readonly compression?: string | null;
+  /** Larger frames of payloads are cut. Default: 64 MiB (`distributed.comm.shard`). */
+  readonly shardBytes?: number;
+  /** Limits of the peer. Default: none. */
+  readonly limits?: MessageLimits;
+  /** Short forms that the peer knows, for messages in a list. Default: none. */
+  readonly forms?: ShortForms | undefined;
+}
+
+const bodies = new Encoder(false, true);
+const headers = new Encoder(false);
+/** Memory for small bodies, which are dropped when they are written. */
+const slab = new Slab(16 * 1024);
+
+/**
+ * Returns the frames of a message. Frames of payloads are not copied, so they must not change until the
+ * message is written.
+ *
+ * @throws {MsgpackError} If a value in the message can't be written as MessagePack.
+ * @throws {MessageTooLarge} If the message exceeds the limits of the peer.
+ */
+export function encodeMessage(message: unknown, options?: EncodeOptions): Uint8Array[] { // hot: per message
+  const compression: Compression = options?.compression === "lz4" ? "lz4" : null;
+  const shardBytes = options?.shardBytes ?? SHARD_BYTES;
+  bodies.begin((payload) =>
+    payload instanceof Serialized && needsSplit(payload, compression, shardBytes)
+      ? splitPayload(payload, compression, shardBytes)
+      : payload
+  );
+  let repeatedBytes = 0;
+  if (options?.forms !== undefined && Array.isArray(message)) {
+    repeatedBytes = bodies.messages(message, options.forms);
+  } else bodies.value(message);
+  const payloads = bodies.takePayloads();
+  let { values } = bodies;
+  const frames: Uint8Array[] = [bodies.end(slab)];
+  for (let i = 0; i < payloads.length; i++) {
+    const payload = payloads[i] as Payload;
+    const header = encodeHeader(payload.header, payload.frames.length);
+    values += header.values;
+    frames.push(header.bytes);
+    for (let j = 0; j < payload.frames.length; j++) frames.push(payload.frames[j] as Uint8Array);
+  }
+  if (options?.limits !== undefined) checkMessageSize(frames, values, options.limits, repeatedBytes);
+  return frames;
+}
+
+/**
+ * Writes a value for a message that is written in parts.
+ *
+ * @throws {MsgpackError} If it can't be written as MessagePack, or has payloads in it.
+ */
+export function encodePart(value: unknown): Written {
+  bodies.begin();
+  bodies.value(value);
+  if (bodies.takePayloads().length > 0) {
+    throw new MsgpackError("Cannot encode a part of a message: it has a payload in it");
+  }
+  const { values } = bodies;
+  return new Written(bodies.end(), values);
+}
+
+/** The header of a payload as a frame. */
+interface EncodedHeader {
+  readonly bytes: Uint8Array;
+  /** Number of values in it. */
+  readonly values: number;
+}
+
+/** Frozen headers, which are those of values that were made here. */
+const encodedHeaders = new WeakMap<SerializedHeader, EncodedHeader>();
+
+function encodeHeader(header: SerializedHeader, count: number): EncodedHeader {
+  const known = encodedHeaders.get(header);
+  if (known !== undefined) return known;
+  const isWhole = header["num-sub-frames"] === count;
+  headers.begin();
+  headers.value(isWhole ? header : { ...header, "num-sub-frames": count });
+  if (headers.takePayloads().length > 0) {
+    throw new MsgpackError("Cannot encode a message: the header of a payload has a payload in it");
+  }
+  const encoded = { values: headers.values, bytes: headers.end() };
+  if (isWhole && Object.isFrozen(header)) encodedHeaders.set(header, encoded);
+  return encoded;
+}
+
+/** Maximum bytes of a text. Longer ones have no place in messages: values are payloads. */
+export const TEXT_BYTES: number = 16 * 2 ** 20;
+/** Messages of Dask have no numbers as keys. */
+const NUMERIC_KEYS = 1000;
+/** Nor long texts, but data of programs can. */
+const LONG_KEYS = 32;
+
+/** Limits on what a message of a peer decodes to; what is not said has no limit. */
+export function decodeLimits(limits: Partial<DecodeLimits> = {}): DecodeLimits {
+  const { values = Infinity, depth = DEPTH_MAX, mapEntries = Infinity, repeatedBytes = Infinity, forms } =
+    limits;
+  return {
+    values,
+    depth,
+    mapEntries,
+    repeatedBytes,
+    textBytes: TEXT_BYTES,
+    numericKeys: NUMERIC_KEYS,
+    longKeys: LONG_KEYS,
+    forms,
+  };
+}
+
+const DEFAULT_LIMITS = decodeLimits();
+
+/**
+ * Decodes the message in `frames`. Binary values and payloads share memory with `frames`.
+ *
+ * @throws {MsgpackError} If `frames` is not a message, or exceeds `limits`.
+ */
+// hot: per message
+export function decodeMessage(frames: readonly Uint8Array[], limits: DecodeLimits = DEFAULT_LIMITS): unknown {
+  return decoder.decode(bodyOf(frames), new FramePayloads(frames), limits);
+}
+
+/** Large messages have the same names of fields as small ones. */
+const strings = new KnownStrings();
+const decoder = new Decoder(strings);
+
+/** Decodes large messages; `undefined` while it does. */
+let spare: Decoder | undefined = new Decoder(strings);
+
+/**
+ * As {@linkcode decodeMessage}, for large messages: yields after each few milliseconds of work. Other
+ * messages can be decoded meanwhile.
+ */
+export function* decodeMessageInSlices(
+  frames: readonly Uint8Array[],
+  limits: DecodeLimits = DEFAULT_LIMITS,
+): Generator<undefined, unknown> {
+  const own = spare ?? new Decoder(strings);
+  spare = undefined;
+  try {
+    return yield* own.decodeInSlices(bodyOf(frames), new FramePayloads(frames), limits);
+  } finally {
+    spare = own;
+  }
+}
+
+function bodyOf(frames: readonly Uint8Array[]): Uint8Array {
+  const [body] = frames;
+  if (body === undefined) throw new MsgpackError("Cannot decode a message: it has no frames");
+  return body;
+}
+
+/**
+ * The payloads behind the body. They stand in the order of their placeholders, as in messages of Dask, and
+ * none of them share a frame; so there are never more payloads, or frames in them, than frames came.
+ */
+class FramePayloads implements PayloadSource {
+  readonly #frames: readonly Uint8Array[];
+  /** The first frame that belongs to no payload yet. */
+  #next = 1;
+
+  constructor(frames: readonly Uint8Array[]) {
+    this.#frames = frames;
+  }
+
+  header(index: number): Uint8Array {
+    const encoded = this.#frames[index];
+    if (encoded === undefined) {
+      throw new MsgpackError(
+        `Cannot decode a message: a payload stands in frame ${index} of ${this.#frames.length}`,
+      );
+    }
+    if (index < this.#next) {
+      throw new MsgpackError(`Cannot decode a message: frame ${index} belongs to two payloads`);
+    }
+    return encoded;
+  }
+
+  payload(index: number, header: unknown, pickled: boolean): Payload {
+    if (typeof header !== "object" || header === null || Object.getPrototypeOf(header) !== Object.prototype) {
+      throw new MsgpackError("Cannot decode a message: the header of a payload is not a map");
+    }
+    const fields = header as SerializedHeader;
+    const count = fields["num-sub-frames"];
+    const start = index + 1;
+    if (
+      typeof count !== "number" || !Number.isSafeInteger(count) || count < 0 ||
+      start + count > this.#frames.length
+    ) {
+      throw new MsgpackError(
+        `Cannot decode a message: a payload of ${String(count)} frames begins at ${start}`,
+      );
+    }
+    this.#next = start + count;
+    const frames = this.#frames.slice(start, start + count);
+    return pickled ? new Pickled(fields, frames) : new Serialized(fields, frames);
+  }
+}

@@ -1,0 +1,116 @@
+/**
+ * Writes long answers in slices, so that others have their turn in between. An answer can be about all tasks.
+ *
+ * @module
+ */
+
+import { encodePart } from "./message.ts";
+import { Written } from "../msgpack/serialized.ts";
+
+/** Number of items that are written in one go. A container with more is long. */
+const SLICE = 500;
+
+/** A map whose entries are made while it is written. */
+export class Entries {
+  /** Names with their values. */
+  readonly entries: Iterable<readonly [name: string, value: unknown]>;
+
+  /** `entries` can be read once. */
+  constructor(entries: Iterable<readonly [name: string, value: unknown]>) {
+    this.entries = entries;
+  }
+
+  /** Returns the map itself, for links that carry no bytes. */
+  whole(): Record<string, unknown> {
+    return Object.fromEntries(this.entries);
+  }
+}
+
+/** Whether an answer takes so long to write that others should have their turn in between. */
+export function isLong(answer: unknown): boolean {
+  if (answer instanceof Entries || isLongList(answer)) return true;
+  if (!isRecord(answer)) return false;
+  let count = 0;
+  for (const name in answer) if (++count > SLICE || isLongList(answer[name])) return true;
+  return false;
+}
+
+/**
+ * Writes an answer for which {@linkcode isLong} is true; yields after each slice.
+ *
+ * @throws {MsgpackError} If a value in it can't be written as MessagePack, or needs a frame of its own.
+ */
+export function* writeInSlices(answer: unknown): Generator<undefined, Written> {
+  const pieces: Uint8Array[] = [];
+  const values = yield* write(answer, pieces);
+  let size = 0;
+  for (const piece of pieces) size += piece.byteLength;
+  const bytes = new Uint8Array(size);
+  let at = 0;
+  for (const piece of pieces) {
+    bytes.set(piece, at);
+    at += piece.byteLength;
+  }
+  return new Written(bytes, values);
+}
+
+/** Adds the pieces of a long value. Returns the number of values in it. */
+function* write(value: unknown, pieces: Uint8Array[]): Generator<undefined, number> {
+  const place = pieces.push(NOTHING) - 1; // for the head: the number of items is not known before
+  let count = 0;
+  let values = 0;
+  if (Array.isArray(value)) {
+    for (; count < value.length; count += SLICE) {
+      values += add(value.slice(count, count + SLICE), pieces);
+      yield;
+    }
+    pieces[place] = headOf(value.length, 0xdd);
+    return values;
+  }
+  // Not an object: V8 would make a hidden class for each name.
+  const slice = new Map<string, unknown>();
+  for (const entry of value instanceof Entries ? value.entries : Object.entries(value as object)) {
+    const [name, item] = entry;
+    if (item === undefined) continue; // as in all messages
+    count++;
+    if (isLongList(item)) {
+      values += add({ [name]: null }, pieces);
+      pieces[pieces.length - 1] = pieces.at(-1)?.subarray(0, -1) ?? NOTHING; // without the null
+      values += yield* write(item, pieces);
+    } else if (slice.set(name, item).size === SLICE) {
+      values += add(slice, pieces);
+      slice.clear();
+      yield;
+    }
+  }
+  values += add(slice, pieces);
+  pieces[place] = headOf(count, 0xdf);
+  return values;
+}
+
+const NOTHING = new Uint8Array(0);
+
+/** Adds the items of a short container without its head. Returns the number of values in it. */
+function add(container: object, pieces: Uint8Array[]): number {
+  const { bytes, values } = encodePart(container);
+  const [first = 0] = bytes;
+  pieces.push(bytes.subarray(first < 0xa0 ? 1 : 3)); // a slice has less than 65,536 items
+  return values;
+}
+
+function headOf(count: number, code: number): Uint8Array {
+  const head = new Uint8Array(5);
+  head[0] = code;
+  new DataView(head.buffer).setUint32(1, count);
+  return head;
+}
+
+function isLongList(value: unknown): value is readonly unknown[] {
+  return Array.isArray(value) && value.length > SLICE;
+}
+
+function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+  if (typeof value !== "object" || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === Object.prototype || prototype === null;
+}

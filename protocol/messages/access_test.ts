@@ -1,0 +1,204 @@
+// Who may use what, written out a second time for what matters most; that nothing is left out is checked
+// below.
+import { assertEquals } from "@std/assert";
+import { CLIENT_STREAM } from "./streams/client_scheduler.ts";
+import { CLIENT_REPORTS } from "./streams/scheduler_client.ts";
+import type { Grant } from "./types/grant.ts";
+import { COORDINATION } from "./requests/coordination.ts";
+import { ADMINISTER, isLacking, mayUse, type OperationTable, type StreamTable } from "./types/operations.ts";
+import { SCHEDULER_OPERATIONS } from "./requests/scheduler_operations.ts";
+import { WORKER_OPERATIONS } from "./requests/worker_operations.ts";
+import { NANNY_OPERATIONS } from "./requests/nanny_operations.ts";
+import { WORKER_COMMANDS } from "./streams/scheduler_worker.ts";
+import { WORKER_STREAM } from "./streams/worker_scheduler.ts";
+
+/** Everybody who may, shortest first: `O`bserve, `S`ubmit, `A`dminister, `w`orker, `s`cheduler. */
+const PEERS: readonly (readonly [letter: string, grant: Grant])[] = [
+  ["O", { role: "client", access: "observe" }],
+  ["S", { role: "client", access: "submit" }],
+  ["A", { role: "client", access: "administer" }],
+  ["w", { role: "worker", access: "submit" }],
+  ["s", { role: "scheduler", access: "submit" }],
+];
+
+/** Who may use what a role has. */
+function lettersOf(table: OperationTable | StreamTable): Record<string, string> {
+  const rows = Object.values(table).filter((row) => !isLacking(row));
+  return Object.fromEntries(rows.map(({ op, access }) => {
+    const may = PEERS.filter(([, grant]) => mayUse(access, grant));
+    return [op, may.map(([letter]) => letter).join("")];
+  }));
+}
+
+/**
+ * What clients coordinate with is for those who may submit tasks. Tasks of Python's workers ask for
+ * semaphores by their worker, and for all else by a client of their own. Nannies log an event.
+ */
+const COORDINATION_FOR = {
+  SAw: Object.keys(COORDINATION).filter((op) => op.startsWith("semaphore_") || op === "log_event"),
+  SA: Object.keys(COORDINATION).filter((op) =>
+    !/^(?:semaphore_|log_|events|amm_|ncores|nbytes|get_task|get_story|explain|similar_keys|performance|check_idle|workers_|adaptive|set_resources|shuffle_)/
+      .test(op)
+  ),
+  OSA: [
+    "events",
+    "ncores_running",
+    "nbytes",
+    "get_task_status",
+    "get_story",
+    "performance",
+    "explain",
+    "similar_keys",
+    "check_idle",
+    "workers_to_close",
+    "adaptive_target",
+    "get_task_stream",
+    "get_task_stream_index",
+  ],
+  A: ["amm_handler"],
+  w: ["set_resources", "shuffle_get", "shuffle_get_or_create", "shuffle_restrict_task", "shuffle_barrier"],
+};
+
+Deno.test("SCHEDULER_OPERATIONS gives operations of a scheduler to whom they are for", () => {
+  const coordinate = Object.keys(COORDINATION);
+  const letters = lettersOf(SCHEDULER_OPERATIONS);
+  const others = Object.entries(letters).filter(([op]) => !coordinate.includes(op));
+  assertEquals<unknown>(Object.groupBy(coordinate, (op) => letters[op] ?? ""), COORDINATION_FOR);
+  assertEquals<unknown>(Object.fromEntries(others), {
+    "client_pulse": "OSA",
+    "add_keys": "w",
+    "connection_stream": "A",
+    "dump_state": "A",
+    "echo": "OSAws",
+    "feed": "OSA",
+    "performance_report": "A",
+    "run_function": "A",
+    "subscribe_worker_status": "OSA",
+    "benchmark_hardware": "A",
+    "broadcast": "A",
+    "call_stack": "OSA",
+    "dump_cluster_state_to_url": "A",
+    "get_cluster_state": "A",
+    "get_logs": "A",
+    "logs": "A",
+    "profile": "OSA",
+    "proxy": "A",
+    "register_nanny_plugin": "A",
+    "register_scheduler_plugin": "A",
+    "register_worker_plugin": "A",
+    "restart_workers": "A",
+    "unregister_nanny_plugin": "A",
+    "unregister_scheduler_plugin": "A",
+    "unregister_worker_plugin": "A",
+    "versions": "OSA",
+    "worker_logs": "A",
+    "close": "OSAws",
+    "actor_execute": "SA",
+    "gather": "SA",
+    "get_task_prefix_states": "OSA",
+    "has_what": "OSA",
+    "heartbeat_worker": "w",
+    "identity": "OSAw",
+    "links": "OSA",
+    "ncores": "OSA",
+    "processing": "OSA",
+    "register-client": "OSA",
+    "register-worker": "w",
+    "retire_workers": "Aw",
+    "retry": "SA",
+    "scatter": "SA",
+    "terminate": "A",
+    "register_nanny": "w",
+    "restart": "A",
+    "unregister": "w",
+    "update_data": "SA",
+    "wait_for_workers": "OSA",
+    "who_has": "OSAw",
+  });
+});
+
+Deno.test("WORKER_OPERATIONS gives operations of a worker to whom they are for", () => {
+  assertEquals(lettersOf(WORKER_OPERATIONS), {
+    "benchmark_disk": "As",
+    "benchmark_memory": "As",
+    "benchmark_network": "As",
+    "call_stack": "OSAs",
+    "close": "OSAws",
+    "echo": "OSAws",
+    "free_keys": "s",
+    "gather": "s",
+    "get_data": "SAws",
+    "get_logs": "As",
+    "get_monitor_info": "OSAs",
+    "identity": "OSAws",
+    "keys": "OSA",
+    "links": "OSA",
+    "ping": "OSAws",
+    "plugin-add": "As",
+    "plugin-remove": "As",
+    "profile": "OSAs",
+    "run": "As",
+    "actor_execute": "SAs",
+    "terminate": "As",
+    "update_data": "SAs",
+    "versions": "OSAs",
+  });
+});
+
+Deno.test("NANNY_OPERATIONS lets administrators and the scheduler replace a worker", () => {
+  assertEquals(lettersOf(NANNY_OPERATIONS), {
+    "close": "OSAws",
+    "close_gracefully": "As",
+    "echo": "OSAws",
+    "get_logs": "As",
+    "identity": "OSAws",
+    "instantiate": "As",
+    "kill": "As",
+    "links": "OSA",
+    "plugin_add": "As",
+    "plugin_remove": "As",
+    "restart": "As",
+    "terminate": "As",
+  });
+});
+
+Deno.test("CLIENT_STREAM lets observers listen only", () => {
+  assertEquals(lettersOf(CLIENT_STREAM), {
+    "cancel-keys": "SA",
+    "client-desires-keys": "SA",
+    "client-releases-functions": "SA",
+    "client-releases-keys": "SA",
+    "close-client": "OSA",
+    "close-stream": "OSA",
+    "heartbeat-client": "OSA",
+    "report-key": "SA",
+    "publish_flush_batched_send": "SA",
+    "queue-future-release": "SA",
+    "queue-get-ended": "SA",
+    "queue_release": "SA",
+    "subscribe-topic": "OSA",
+    "unsubscribe-topic": "OSA",
+    "update-data": "SA",
+    "update-graph": "SA",
+    "variable-future-received-confirm": "SA",
+    "variable-get-ended": "SA",
+    "variable_delete": "SA",
+  });
+});
+
+Deno.test("WORKER_STREAM is for workers alone, and what streams bring back for the scheduler", () => {
+  assertEquals(new Set(Object.values(lettersOf(WORKER_STREAM))), new Set(["w"]));
+  for (const table of [CLIENT_REPORTS, WORKER_COMMANDS]) {
+    assertEquals(new Set(Object.values(lettersOf(table))), new Set(["s"]));
+  }
+});
+
+Deno.test("mayUse leaves operations that a role lacks to administrators", () => {
+  for (const table of [SCHEDULER_OPERATIONS, WORKER_OPERATIONS, CLIENT_STREAM, WORKER_STREAM]) {
+    for (const row of Object.values<OperationTable[string] | StreamTable[string]>(table)) {
+      if (isLacking(row)) assertEquals(row.access, ADMINISTER, row.op);
+    }
+  }
+  const may = PEERS.filter(([, grant]) => mayUse(ADMINISTER, grant));
+  assertEquals(may.map(([letter]) => letter).join(""), "A");
+});

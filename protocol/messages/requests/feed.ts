@@ -1,0 +1,169 @@
+/**
+ * The request `feed`. In Dask it has the scheduler run pickled functions, again and again, and send what they
+ * return. This scheduler runs none. It knows those of Dask itself by their names: progress bars, and streams
+ * of events.
+ *
+ * @module
+ */
+
+import { isLongNumber } from "../../../internal/collections/text_map.ts";
+import { DEPTH_MAX } from "../../msgpack/keys.ts";
+import { isHashedText } from "../../msgpack/msgpack_containers.ts";
+import { decodePickle, PyGlobal, PyObject, PyTuple } from "../../pickle/pickle.ts";
+import {
+  checkKeys,
+  isName,
+  isRecord,
+  type Key,
+  MessageError,
+  optionalSeconds,
+  type RawMessage,
+} from "../types/common.ts";
+import { keysFromWire } from "../types/keys.ts";
+
+/**
+ * How a progress bar sorts its tasks: by the first part of their keys, or by the spans in which they were
+ * made.
+ */
+export type Grouping = "prefix" | "spans";
+
+/** What a feed tells of. */
+export type FeedSource =
+  /** How many of some tasks, and of those that they need, are done. `by`: null for one number for all. */
+  | {
+    readonly kind: "progress";
+    readonly keys: readonly Key[];
+    /** Whether tasks count that were done before. */
+    readonly complete: boolean;
+    readonly by: Grouping | null;
+  }
+  /** Runs of tasks that ended since the last message. */
+  | { readonly kind: "events" }
+  /** Number of all tasks by name and state. */
+  | { readonly kind: "counts" }
+  /** What this scheduler can't tell of. */
+  | { readonly kind: "refused"; readonly reason: string };
+
+/** Any client → scheduler: tells the client of something from time to time, until the link ends. */
+export interface Feed {
+  /** Operation. */
+  readonly op: "feed";
+  /** What the client is told of. */
+  readonly setup: FeedSource;
+  /** Seconds between two messages. */
+  readonly interval: number;
+}
+
+const PROGRESS = "distributed.diagnostics.progressbar";
+/** Keys of dicts and members of sets that can be chosen to collide: numbers, and very long texts. */
+const COLLIDING_MAX = 1000;
+/** Characters that keys can have for each byte of their pickle, in which they share their names. */
+const ROOM_PER_BYTE = 128;
+/** Characters for which a tuple or a byte counts: it takes as long. */
+const PART_ROOM = 32;
+
+/** A key such as `"20260101"` in a set. Its hash as text can be chosen; that of an object can't. */
+class Digits {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
+/** Reads a request. Throws {@linkcode MessageError}. */
+export function parseFeed(message: RawMessage): Feed {
+  const { setup } = message as { readonly setup?: unknown };
+  return {
+    op: "feed",
+    setup: isRecord(setup)
+      ? ownProgress(setup)
+      : setup instanceof Uint8Array
+      ? pickledSource(setup)
+      : sourceOf(undefined, 0),
+    interval: optionalSeconds(message, "interval") ?? 1,
+  };
+}
+
+/** Clients of this package say in plain words what they want to know (`docs/wire.md`). */
+function ownProgress(setup: RawMessage): FeedSource {
+  const keys = checkKeys({ op: "feed", ...setup }, "progress");
+  return { kind: "progress", keys, complete: true, by: "prefix" };
+}
+
+function pickledSource(pickle: Uint8Array): FeedSource {
+  let colliding = 0;
+  const setup = decodePickle(pickle, [], (key) => {
+    if (typeof key === "string" && isLongNumber(key)) return new Digits(key);
+    if (typeof key === "object" || isHashedText(key) || ++colliding <= COLLIDING_MAX) return key;
+    throw new MessageError(`Cannot handle "feed": more than ${COLLIDING_MAX} keys are numbers, or very long`);
+  });
+  return sourceOf(setup, ROOM_PER_BYTE * pickle.length);
+}
+
+/** @param room Characters that all keys may have together. */
+function sourceOf(setup: unknown, room: number): FeedSource {
+  if (setup instanceof PyGlobal) {
+    if (setup.path === "distributed.diagnostics.eventstream.EventStream") return { kind: "events" };
+    if (setup.path === "distributed.diagnostics.progress.AllProgress") return { kind: "counts" };
+  }
+  const { name, variables } = closureOf(setup);
+  if (name === `${PROGRESS}.ProgressBar.listen.<locals>.setup`) return progressOf(variables, null, room);
+  if (name === `${PROGRESS}.MultiProgressBar.listen.<locals>.setup`) {
+    const by = groupingOf(variables.get("group_by"));
+    return by === undefined
+      ? refused(`can group a progress bar by "prefix" and "spans", not by a function`)
+      : progressOf(variables, by, room);
+  }
+  return refused(`can feed Dask's own progress bars and event streams, and not ${name ?? "this function"}`);
+}
+
+function refused(what: string): FeedSource {
+  return { kind: "refused", reason: `This scheduler runs no Python: it ${what}` };
+}
+
+/** Returns the name of a pickled function, and the variables that it took from around it. */
+function closureOf(pickled: unknown): { name?: string; variables: ReadonlyMap<unknown, unknown> } {
+  const none = { variables: new Map() };
+  if (!(pickled instanceof PyObject && pickled.state instanceof PyTuple)) return none;
+  const [code] = pickled.args;
+  const [, slots] = pickled.state.items;
+  if (!(code instanceof PyObject && slots instanceof Map)) return none;
+  const [names, cells] = [code.args.at(-2), slots.get("__closure__")].map((tuple) =>
+    tuple instanceof PyTuple ? tuple.items : []
+  );
+  const values = (cells ?? []).map((cell) => cell instanceof PyObject ? cell.args[0] : undefined);
+  const [module, name]: unknown[] = [slots.get("__module__"), slots.get("__qualname__")];
+  if (typeof module !== "string" || typeof name !== "string") return none;
+  return {
+    name: `${module}.${name}`,
+    variables: new Map((names ?? []).flatMap((name, i) => isName(name) ? [[name, values[i]] as const] : [])),
+  };
+}
+
+function progressOf(variables: ReadonlyMap<unknown, unknown>, by: Grouping | null, room: number): FeedSource {
+  const given = variables.get("keys");
+  const keys = given instanceof Set ? keysFromWire(plainKeys(given, room)) : undefined;
+  if (keys === undefined) throw new MessageError(`Cannot handle "feed": a progress bar needs keys of tasks`);
+  return { kind: "progress", keys, complete: variables.get("complete") === true, by };
+}
+
+/** Makes arrays of tuples. In a pickle they can share their parts: a few bytes can stand for billions. */
+function plainKeys(keys: ReadonlySet<unknown>, room: number): unknown[] {
+  let left = room;
+  const plain = (key: unknown, depth: number): unknown => {
+    const bytes = key instanceof Uint8Array ? key.length : 0;
+    left -= typeof key === "object" ? PART_ROOM * (1 + bytes) : PART_ROOM + String(key).length;
+    if (left < 0 || depth > DEPTH_MAX) {
+      throw new MessageError(`Cannot handle "feed": the keys of a progress bar are too long, or too deep`);
+    }
+    if (Array.isArray(key)) return undefined; // a list is no key
+    return key instanceof PyTuple ? key.items.map((item) => plain(item, depth + 1)) : key;
+  };
+  return Array.from(keys, (key) => plain(key instanceof Digits ? key.text : key, 0));
+}
+
+function groupingOf(given: unknown): Grouping | undefined {
+  if (given === "spans" || given === "prefix") return given;
+  return given instanceof PyGlobal && given.path === "dask.utils.key_split" ? "prefix" : undefined;
+}

@@ -1,0 +1,485 @@
+/**
+ * How clients and workers join a scheduler, and how workers stay and leave.
+ *
+ * @module
+ */
+
+import { canonicalForm } from "../../msgpack/keys.ts";
+import {
+  type Address,
+  checkAddress,
+  checkKeyed,
+  checkName,
+  checkNumber,
+  checkRecord,
+  checkStatus,
+  type ClientId,
+  isInteger,
+  isName,
+  isNumber,
+  isRecord,
+  isText,
+  type Key,
+  listOf,
+  MessageError,
+  NAME_MAX,
+  optional,
+  optionalKey,
+  optionalNumber,
+  type RawMessage,
+  refuse,
+  type WorkerStatus,
+} from "../types/common.ts";
+import type { Versions, WorkerMetrics } from "../types/facts.ts";
+import { metricsOf, numbersOf, textsOf } from "../types/metrics.ts";
+import { type Digests, digestsOf } from "../types/performance.ts";
+
+/** Maximum number of threads of a worker. */
+export const NTHREADS_MAX = 65_536;
+/** Characters of the name of a cause: stories outlive what they tell of. A longer one is left out. */
+const CAUSE_MAX = 256;
+
+/**
+ * Client → scheduler: registers the client, and turns the comm into its stream. The stream begins with a list
+ * of one {@linkcode StreamStart}.
+ */
+export interface RegisterClient {
+  /** Operation. */
+  readonly op: "register-client";
+  /** Name of the client. */
+  readonly client: ClientId;
+  /** Versions of its host and packages. */
+  readonly versions: Versions;
+  /** Always false: the answer is a stream message. */
+  readonly reply: false;
+  /**
+   * Not in Dask: seconds for which the client looks for the scheduler if this link breaks. What it wants is
+   * kept for so long at most. Absent: it does not come back.
+   */
+  readonly reconnect?: number;
+  /**
+   * Not in Dask: the secret of {@linkcode StreamStart.session}, with which a client whose link broke takes
+   * its registration up again.
+   */
+  readonly session?: string;
+  /** Not in Dask: key of the task whose client this is. Dask's clients name it in each graph. */
+  readonly task?: Key;
+}
+
+/** First message on a client's stream. */
+export interface StreamStart {
+  /** Operation. */
+  readonly op: "stream-start";
+  /** Text to show to the user. */
+  readonly warning?: string;
+  /** If not empty, the client must give up. */
+  readonly error?: string;
+  /** Not in Dask: the secret for {@linkcode ClientPulse}. */
+  readonly pulse?: string;
+  /**
+   * Not in Dask: the scheduler tells which of the client's messages it has handled (`docs/wire.md`): so far
+   * none, or all up to this one if the client is back.
+   */
+  readonly heard?: number;
+  /** Not in Dask: `Scheduler-<uuid>`. A scheduler that was started again has another one. */
+  readonly id?: string;
+  /** Not in Dask: the secret for {@linkcode RegisterClient.session}. Absent: the client can't come back. */
+  readonly session?: string;
+  /** Not in Dask: the scheduler checks that it reaches workers, so clients may choose to go through it. */
+  readonly relays?: boolean;
+}
+
+/**
+ * Not in Dask, client → scheduler: a sign of life that a thread gives while the program is busy. The first
+ * one, which the program sends when it starts the thread, is a promise of more.
+ */
+export interface ClientPulse {
+  /** Operation. */
+  readonly op: "client_pulse";
+  /** Name of the client. */
+  readonly client: ClientId;
+  /** From {@linkcode StreamStart}, so that nobody else can keep a client registered that is gone. */
+  readonly secret: string;
+  /** Takes the promise back: the thread can't run. */
+  readonly ends: boolean;
+}
+
+/**
+ * Worker → scheduler: registers the worker, and turns the comm into its stream, after a reply that is a
+ * single map.
+ */
+export interface RegisterWorker {
+  /** Operation. */
+  readonly op: "register-worker";
+  /** Always false: the handler itself sends the {@linkcode RegisterWorkerReply}. */
+  readonly reply: false;
+  /** Address that peers dial. */
+  readonly address: Address;
+  /** `"init"`; `"running"` follows on the stream. */
+  readonly status: WorkerStatus;
+  /** Number of tasks that it runs at once. */
+  readonly nthreads: number;
+  /** Unique in the cluster. */
+  readonly name: string;
+  /** Whether the name is a number, which is another one than its text in Python. Default: false. */
+  readonly isNumbered?: boolean;
+  /** Seconds since the epoch. */
+  readonly now: number;
+  /** Abstract resources. */
+  readonly resources: Readonly<Record<string, number>>;
+  /** Memory limit in bytes; null for no limit. */
+  readonly memory_limit: number | null;
+  /** Folder that it spills to. */
+  readonly local_directory: string;
+  /** Ports of HTTP services. */
+  readonly services: Readonly<Record<string, number>>;
+  /** Its nanny, if any. */
+  readonly nanny: Address | null;
+  /** Process id. */
+  readonly pid: number;
+  /** Versions of its host and packages. */
+  readonly versions: Versions;
+  /** First metrics. */
+  readonly metrics: WorkerMetrics;
+  /** Any data; workers of this package send `{ runtime: "deno" }`. */
+  readonly extra: Readonly<Record<string, unknown>>;
+  /** What caused it. */
+  readonly stimulus_id: string;
+  /** `Worker-<uuid>`: id of this instance. */
+  readonly server_id: string;
+}
+
+/** Answer to {@linkcode RegisterWorker}. */
+export interface RegisterWorkerReply {
+  /** `"OK"`, or `"error"` with `message`. */
+  readonly status: "OK" | "error";
+  /** Reason of the refusal. */
+  readonly message?: string;
+  /** Seconds since the epoch. */
+  readonly time: number;
+  /** Seconds until the next heartbeat. */
+  readonly "heartbeat-interval"?: number;
+  /** Plugins by name; those of a Python scheduler are pickles. */
+  readonly "worker-plugins"?: Readonly<Record<string, Uint8Array>>;
+  /** Text for the log. */
+  readonly warning?: string;
+}
+
+/** Worker → scheduler: a heartbeat. */
+export interface HeartbeatWorker {
+  /** Operation. */
+  readonly op: "heartbeat_worker";
+  /** Address of the worker. */
+  readonly address: Address;
+  /** Seconds since the epoch. */
+  readonly now: number;
+  /** Metrics of the worker. */
+  readonly metrics: WorkerMetrics;
+  /** What of the metrics has labels. Not sent: it is read from `metrics`. */
+  readonly digests?: Digests | undefined;
+  /** Seconds that each running task has run, by key. */
+  readonly executing: Readonly<Record<string, number>>;
+  /** Any data, by extension. */
+  readonly extensions: Readonly<Record<string, unknown>>;
+}
+
+/**
+ * Answer to {@linkcode HeartbeatWorker}. `"missing"`: the scheduler does not know the worker, which must end.
+ */
+export interface HeartbeatWorkerReply {
+  /** Whether the worker is known. */
+  readonly status: "OK" | "missing";
+  /**
+   * Not in Dask: the worker is missing because it could not be reached for a while. It may register again.
+   * False: it was removed on purpose. Absent: the scheduler knows nothing of it.
+   */
+  readonly lost?: boolean;
+  /** Seconds since the epoch. */
+  readonly time?: number;
+  /** Seconds until the next heartbeat. */
+  readonly "heartbeat-interval"?: number;
+}
+
+/** Worker → scheduler: the sender leaves on purpose. */
+export interface Unregister {
+  /** Operation. */
+  readonly op: "unregister";
+  /** Address of the worker. */
+  readonly address: Address;
+  /** What caused it. */
+  readonly stimulus_id?: string;
+}
+
+/**
+ * How the `stimulus_id` of a retirement begins if the workers close whatever comes of it, as in Dask's
+ * `Worker.close_gracefully`. A field for that would be refused by Dask's own scheduler.
+ */
+export const CLOSES_ANYWAY = "worker-close-gracefully";
+
+/** Client or worker → scheduler: copies these workers' results to others, then removes the workers. */
+export interface RetireWorkers {
+  /** Operation. */
+  readonly op: "retire_workers";
+  /** Addresses. */
+  readonly workers?: readonly string[] | undefined;
+  /** Names, instead of addresses. */
+  readonly names?: readonly string[] | undefined;
+  /** Number of workers to retire, the cheapest first, if no workers are named. */
+  readonly n?: number | undefined;
+  /** Number of workers to keep, if no workers are named. */
+  readonly target?: number | undefined;
+  /** Minimum number of workers to keep, if no workers are named. */
+  readonly minimum?: number | undefined;
+  /** Memory of the workers that stay, as a multiple of the bytes in use, if no workers are named. */
+  readonly memory_ratio?: number | undefined;
+  /** Whether the workers are told to shut down. Default false. */
+  readonly close_workers?: boolean | undefined;
+  /** Whether the scheduler forgets them at once. Default true. */
+  readonly remove?: boolean | undefined;
+  /** What caused it. */
+  readonly stimulus_id?: string | undefined;
+}
+
+/** Names under which the scheduler itself wants tasks (`scheduler/extensions/coordination/`). */
+const HOLDER = /^(?:fire-and-forget$|(?:published|queue|variable)-)/;
+
+/** Checks a `register-client`. Throws {@linkcode MessageError}. */
+export function parseRegisterClient(message: RawMessage): RegisterClient {
+  // Whoever had such a name, and left, would have all these tasks cancelled.
+  if (HOLDER.test(checkName(message, "client"))) {
+    refuse(message, "client", "no name of what keeps tasks without a client");
+  }
+  const reconnect = optional(message, "reconnect", isSeconds);
+  const session = optional(message, "session", isName);
+  const task = optionalKey(message, "task");
+  return {
+    op: "register-client",
+    client: checkName(message, "client") as ClientId,
+    versions: versionsOf(message),
+    reply: false,
+    ...reconnect !== undefined && { reconnect },
+    ...session !== undefined && { session },
+    ...task !== null && { task },
+  };
+}
+
+const TEXTS = ["warning", "error", "pulse", "id", "session"] as const;
+
+/** Whether `value` is the first batch of a client's stream. Messages can follow in it. */
+export function isStreamStart(value: unknown): value is readonly [StreamStart, ...RawMessage[]] {
+  const start: unknown = Array.isArray(value) ? value[0] : undefined;
+  if (!isRecord(start) || start["op"] !== "stream-start") return false;
+  const { heard = 0 } = start;
+  return TEXTS.every((field) => isTextOrAbsent(start[field])) && isInteger(heard);
+}
+
+/** Checks a `client_pulse`. Throws {@linkcode MessageError}. */
+export function parseClientPulse(message: RawMessage): ClientPulse {
+  return {
+    op: "client_pulse",
+    client: checkName(message, "client") as ClientId,
+    secret: checkName(message, "secret"),
+    ends: message["ends"] === true,
+  };
+}
+
+/** A number as Python writes it. */
+const NUMBER = /^(?:0|-?[1-9]\d{0,14})$/;
+
+/** Checks a `register-worker`. Throws {@linkcode MessageError}. */
+export function parseRegisterWorker(message: RawMessage): RegisterWorker {
+  const { name, nanny } = message as { readonly name?: unknown; readonly nanny?: unknown };
+  if (!isWorkerName(name)) refuse(message, "name", `a number, or a name of at most ${NAME_MAX} characters`);
+  const extra = textsOf(message["extra"]);
+  const isOurs = extra["runtime"] !== undefined; // `--name 7` is a number in Dask
+  return {
+    op: "register-worker",
+    reply: false,
+    address: checkAddress(message, "address"),
+    status: checkStatus(message),
+    nthreads: threadsOf(message),
+    name: String(name),
+    ...(typeof name !== "string" || (isOurs && NUMBER.test(name))) && { isNumbered: true },
+    now: checkNumber(message, "now"),
+    resources: numbersOf(checkRecord(message, "resources")),
+    memory_limit: optionalNumber(message, "memory_limit"),
+    local_directory: textOf(message, "local_directory"),
+    services: numbersOf(message["services"]),
+    nanny: isName(nanny) ? nanny as Address : null,
+    pid: isNumber(message["pid"]) ? message["pid"] : 0,
+    versions: versionsOf(message),
+    metrics: metricsOf(message),
+    extra,
+    stimulus_id: textOf(message, "stimulus_id"),
+    server_id: textOf(message, "server_id"),
+  };
+}
+
+/** Whether `value` is an answer to {@linkcode RegisterWorker}. */
+export function isRegisterWorkerReply(value: unknown): value is RegisterWorkerReply {
+  return isRecord(value) && (value["status"] === "OK" || value["status"] === "error") &&
+    isTextOrAbsent(value["message"]) && hasInterval(value) && isPlugins(value["worker-plugins"] ?? {});
+}
+
+function isPlugins(value: unknown): value is Readonly<Record<string, Uint8Array>> {
+  return isRecord(value) && Object.values(value).every((plugin) => plugin instanceof Uint8Array);
+}
+
+/** Nanny → scheduler: the supervisor of a worker's process joins. The link stays open while it lives. */
+export interface RegisterNanny {
+  /** Operation. */
+  readonly op: "register_nanny";
+  /** Address that is dialled. */
+  readonly address: Address;
+}
+
+/** Answer to {@linkcode RegisterNanny}. */
+export interface RegisterNannyReply {
+  /** `"error"` if it is refused. */
+  readonly status: "OK" | "error";
+  /** Why. */
+  readonly message?: string;
+  /** Plugins by name; those of a Python scheduler are pickles. */
+  readonly "nanny-plugins": Readonly<Record<string, Uint8Array>>;
+}
+
+/** Client → scheduler: cancels all tasks of all clients, and restarts all workers. */
+export interface Restart {
+  /** Operation. */
+  readonly op: "restart";
+  /** Seconds to wait for the workers; null: without end. */
+  readonly timeout: number | null;
+  /** Whether the answer waits until the workers are back. */
+  readonly wait_for_workers: boolean;
+  /** What caused it; only Dask's own scheduler needs it. */
+  readonly stimulus_id?: string;
+}
+
+/** Default seconds that a restart waits for workers. */
+const RESTART_SECONDS = 30;
+
+/**
+ * Returns the seconds after which a restart is given up; null: never. As in Dask, null differs from a field
+ * that is absent.
+ */
+export function restartSeconds(message: RawMessage): number | null {
+  const { timeout = RESTART_SECONDS } = message as { readonly timeout?: unknown };
+  const seconds = timeout === Infinity ? null : optionalNumber({ ...message, timeout }, "timeout");
+  return seconds === null ? null : Math.max(seconds, 0);
+}
+
+/** Checks a `restart`. Throws {@linkcode MessageError}. */
+export function parseRestart(message: RawMessage): Restart {
+  return {
+    op: "restart",
+    timeout: restartSeconds(message),
+    wait_for_workers: message["wait_for_workers"] !== false,
+  };
+}
+
+/** Checks a `register_nanny`. Throws {@linkcode MessageError}. */
+export function parseRegisterNanny(message: RawMessage): RegisterNanny {
+  return { op: "register_nanny", address: checkAddress(message, "address") };
+}
+
+/** Whether `value` is an answer to {@linkcode RegisterNanny}. */
+export function isRegisterNannyReply(value: unknown): value is RegisterNannyReply {
+  return isRecord(value) && isPlugins(value["nanny-plugins"]);
+}
+
+/** Checks a `heartbeat_worker`. Throws {@linkcode MessageError}. */
+export function parseHeartbeatWorker(message: RawMessage): HeartbeatWorker {
+  return {
+    op: "heartbeat_worker",
+    address: checkAddress(message, "address"),
+    now: isNumber(message["now"]) ? message["now"] : 0,
+    metrics: metricsOf(message),
+    digests: digestsOf(message),
+    executing: secondsByKey(message),
+    extensions: {}, // none is known here
+  };
+}
+
+function secondsByKey(message: RawMessage): Readonly<Record<Key, number>> {
+  const executing = checkKeyed(message, "executing");
+  return Object.values(executing).every(isNumber)
+    ? executing as Readonly<Record<Key, number>>
+    : refuse(message, "executing", "a map of numbers");
+}
+
+/** Whether `value` is an answer to {@linkcode HeartbeatWorker}. */
+export function isHeartbeatWorkerReply(value: unknown): value is HeartbeatWorkerReply {
+  return isRecord(value) && (value["status"] === "OK" || value["status"] === "missing") && hasInterval(value);
+}
+
+/** Checks an `unregister`. Throws {@linkcode MessageError}. */
+export function parseUnregister(message: RawMessage): Unregister {
+  const { stimulus_id } = message as { stimulus_id?: unknown };
+  return {
+    op: "unregister",
+    address: checkAddress(message, "address"),
+    ...isText(stimulus_id) && stimulus_id.length <= CAUSE_MAX && { stimulus_id },
+  };
+}
+
+/** Checks a `retire_workers`. Throws {@linkcode MessageError}. */
+export function parseRetireWorkers(message: RawMessage): RetireWorkers {
+  for (const field of ["key", "attribute"]) {
+    if (message[field] !== undefined && message[field] !== null) {
+      throw new MessageError(`Cannot handle "retire_workers": field "${field}" is not supported`);
+    }
+  }
+  const cause = optional(message, "stimulus_id", isText);
+  return {
+    op: "retire_workers",
+    // Python's `SpecCluster` sends its own names, such as numbers. Dask passes over what is no address.
+    workers: optional<unknown[]>(message, "workers", Array.isArray)?.filter(isName),
+    names: optional(message, "names", listOf(isWorkerName))?.map((name) => canonicalForm(name) ?? ""),
+    n: optional(message, "n", isInteger),
+    target: optional(message, "target", isInteger),
+    minimum: optional(message, "minimum", isInteger),
+    memory_ratio: optional(message, "memory_ratio", isNumber),
+    close_workers: optional(message, "close_workers", isBoolean),
+    remove: optional(message, "remove", isBoolean),
+    stimulus_id: cause !== undefined && cause.length <= CAUSE_MAX ? cause : undefined,
+  };
+}
+
+function threadsOf(message: RawMessage): number {
+  const nthreads = checkNumber(message, "nthreads");
+  const isValid = Number.isInteger(nthreads) && nthreads >= 1 && nthreads <= NTHREADS_MAX;
+  return isValid ? nthreads : refuse(message, "nthreads", `a number of threads from 1 to ${NTHREADS_MAX}`);
+}
+
+/** Missing versions become empty maps. */
+function versionsOf({ versions }: RawMessage): Versions {
+  const { host, packages } = isRecord(versions) ? versions : {};
+  return { host: textsOf(host), packages: textsOf(packages) };
+}
+
+/** Returns a text that roles may keep; an empty one if it is missing or too long. */
+function textOf(message: RawMessage, field: string): string {
+  const value = message[field];
+  return isName(value) ? value : "";
+}
+
+function hasInterval(reply: RawMessage): boolean {
+  const interval = reply["heartbeat-interval"];
+  return interval === undefined || isNumber(interval);
+}
+
+function isTextOrAbsent(value: unknown): boolean {
+  return value === undefined || isText(value);
+}
+
+function isSeconds(value: unknown): value is number {
+  return isNumber(value) && value >= 0;
+}
+
+function isWorkerName(value: unknown): value is string | number {
+  return isName(value) || isNumber(value);
+}
+
+function isBoolean(value: unknown): value is boolean {
+  return typeof value === "boolean";
+}

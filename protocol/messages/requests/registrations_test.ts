@@ -1,0 +1,40 @@
+import { assert, assertEquals, assertThrows } from "@std/assert";
+import { MessageError } from "../types/common.ts";
+import { SCHEDULER_OPERATIONS as S } from "./scheduler_operations.ts";
+import { WORKER_OPERATIONS as W } from "./worker_operations.ts";
+
+Deno.test("Refusals of registrations read as the first message that was waited for", () => {
+  const client = S["register-client"];
+  assertEquals(client.reply(client.refusal("no")), [{ op: "stream-start", error: "no" }]);
+  const worker = S["register-worker"];
+  assertEquals(worker.reply(worker.refusal("no", 5)), { status: "error", message: "no", time: 5 });
+  assert(W["register-worker"].refusal === worker.refusal);
+  const nanny = S.register_nanny;
+  assertEquals(nanny.reply(nanny.refusal("no")), { status: "error", message: "no", "nanny-plugins": {} });
+});
+
+Deno.test("register-worker tells names that are numbers from their texts, as Python does", () => {
+  const message = {
+    op: "register-worker",
+    address: "a",
+    status: "init",
+    nthreads: 1,
+    now: 1,
+    resources: {},
+    metrics: { bandwidth: { total: 1, workers: {}, types: {} } },
+  };
+  const read = (name: unknown) => S["register-worker"].request({ ...message, memory_limit: null, name });
+  assertEquals([7, "7"].map(read).map(({ name, isNumbered }) => [name, isNumbered]), [["7", true], [
+    "7",
+    undefined,
+  ]]);
+});
+
+Deno.test("No client registers under a name that stands for what keeps tasks without a client", () => {
+  const register = (client: string) =>
+    S["register-client"].request({ op: "register-client", client, versions: {} });
+  for (const name of ["fire-and-forget", "published-x", "queue-x", "variable-x"]) {
+    assertThrows(() => register(name), MessageError, "what keeps tasks", name);
+  }
+  assertEquals(register("Client-queue-x").client as string, "Client-queue-x");
+});

@@ -1,0 +1,251 @@
+/**
+ * Requests to a worker.
+ *
+ * @module
+ */
+
+import { type ActorReplies, isActorReplies, parseActorExecute } from "./actors.ts";
+import {
+  checkAddress,
+  isRecord,
+  isText,
+  type Key,
+  optionalKeys,
+  optionalNumber,
+  optionalSeconds,
+  type RawMessage,
+  refuse,
+} from "../types/common.ts";
+import type { Versions, WorkerSelf } from "../types/facts.ts";
+import {
+  ADMINISTER,
+  converted,
+  EVERYBODY,
+  expecting,
+  lacking,
+  named,
+  OBSERVE,
+  plain,
+} from "../types/operations.ts";
+import {
+  type GetDataReply,
+  getDataReply,
+  parseGetData,
+  parseUpdateWorkerData,
+  updateWorkerDataReply,
+} from "./results.ts";
+import { keyList } from "../types/keys.ts";
+import { pluginAdd, pluginRemove } from "./plugins.ts";
+import { type Profile, profiled } from "../types/profile.ts";
+import { isTaskArguments, type TaskArguments } from "../types/run_spec.ts";
+import { SCHEDULER_OPERATIONS } from "./scheduler_operations.ts";
+import type { Serialized } from "../../msgpack/serialized.ts";
+import { CLOSE, ECHO, LINKS } from "./server_operations.ts";
+import { DASK_REQUESTS } from "./dask_requests.ts";
+
+/** Any administrator → worker: asks for lines of the worker's log, the latest first. */
+export interface GetLogs {
+  /** Operation. */
+  readonly op: "get_logs";
+  /** Number of lines; null for as many as are kept. */
+  readonly n: number | null;
+}
+
+/** Any administrator → worker: calls a function outside of all tasks. */
+export interface Run {
+  /** Operation. */
+  readonly op: "run";
+  /** Not in Dask, which sends a pickle: the function's body (`docs/wire.md`). */
+  readonly body: Uint8Array;
+  /** Its arguments. */
+  readonly args: TaskArguments;
+}
+
+/** What came of a {@linkcode Run}: the serialized result or error. */
+export type RunReply =
+  | { readonly status: "OK"; readonly result: Serialized }
+  | { readonly status: "error"; readonly exception: Serialized };
+
+function parseRun(message: RawMessage): Run {
+  const { body, args } = message as Partial<Record<"body" | "args", unknown>>;
+  if (!(body instanceof Uint8Array)) {
+    const ofPython = "for client.run of Python, name workers of Python";
+    return refuse(message, "body", `the body of a function of TypeScript (${ofPython})`);
+  }
+  return isTaskArguments(args) ? { op: "run", body, args } : refuse(message, "args", "serialized arguments");
+}
+
+/** What a worker runs now: lines of text by the key of the task. */
+export type CallStacks = Readonly<Record<Key, readonly string[]>>;
+
+/** What a worker's process and machine did lately (`distributed/system_monitor.py`). */
+export interface MonitorInfo {
+  /** Samples by name, the oldest first; or only the last one of each. */
+  readonly range_query: Readonly<Record<string, number | readonly number[]>>;
+  /** Number of samples that were taken so far. */
+  readonly count: number;
+  /** Time of the last one in seconds, by a clock of its own. */
+  readonly last_time: number;
+}
+
+/** Bytes per second by size, such as `"10 MiB"`. */
+export type Speeds = Readonly<Record<string, number>>;
+
+/** Seconds for which each size is measured, two at most; 0 measures nothing. */
+function lasting(message: RawMessage): { readonly duration: number } {
+  return { duration: Math.min(optionalSeconds(message, "duration") ?? 0.1, 2) };
+}
+
+const speeds = (value: unknown): Speeds => value as Speeds;
+
+const NO_PICKLES =
+  "This worker can't read pickles of Python: name workers of Python, or use a client of TypeScript";
+
+/** Requests to a worker. */
+export const WORKER_OPERATIONS = named({
+  "close": CLOSE,
+  "identity": {
+    access: EVERYBODY,
+    answer: "question",
+    request: plain("identity"),
+    reply: expecting("what a worker is", isWorkerSelf),
+  },
+  "echo": ECHO,
+  "links": LINKS,
+  "ping": {
+    access: EVERYBODY,
+    answer: "small",
+    request: plain("ping"),
+    reply: expecting("bytes", (value): value is Uint8Array => value instanceof Uint8Array),
+  },
+  "keys": {
+    access: OBSERVE,
+    answer: "question",
+    request: plain("keys"),
+    reply: converted("a list of keys", keyList),
+  },
+  "get_logs": {
+    access: { client: "administer", roles: ["scheduler"] },
+    answer: "small",
+    request: (message: RawMessage): GetLogs => ({ op: "get_logs", n: optionalNumber(message, "n") }),
+    reply: (value: unknown): readonly (readonly [level: string, line: string])[] =>
+      value as [string, string][],
+  },
+  "get_data": {
+    access: { client: "submit", roles: ["scheduler", "worker"] },
+    answer: "counted",
+    request: parseGetData,
+    reply: converted("results", getDataReply),
+    isConfirmed: ({ status }: GetDataReply): boolean => status === "OK",
+    isPaced: true,
+    isRetried: true,
+  },
+  "update_data": {
+    access: { client: "submit", roles: ["scheduler"] },
+    answer: "small",
+    request: parseUpdateWorkerData,
+    reply: converted("sizes of the values", updateWorkerDataReply),
+    isPaced: true,
+  },
+  "terminate": {
+    access: { client: "administer", roles: ["scheduler"] },
+    answer: "small",
+    request: plain("terminate"),
+    reply: expecting("a text", isText),
+  },
+  "plugin-add": pluginAdd("plugin-add"),
+  "plugin-remove": pluginRemove("plugin-remove"),
+  "run": {
+    access: { client: "administer", roles: ["scheduler"] },
+    answer: "small",
+    request: parseRun,
+    reply: (value: unknown): RunReply => value as RunReply,
+    mayWait: true,
+  },
+  "actor_execute": {
+    access: { client: "submit", roles: ["scheduler"] }, // workers call no actors: clients in their tasks do
+    answer: "parts",
+    request: parseActorExecute,
+    reply: expecting("what came of calls", isActorReplies),
+    isPart: ({ hasMore }: ActorReplies) => hasMore,
+    mayWait: true,
+  },
+  "call_stack": {
+    access: { client: "observe", roles: ["scheduler"] },
+    answer: "question",
+    request: (message: RawMessage) => ({ op: "call_stack" as const, keys: optionalKeys(message, "keys") }),
+    reply: (value: unknown): CallStacks => value as CallStacks,
+  },
+  "profile": {
+    access: { client: "observe", roles: ["scheduler"] },
+    answer: "question",
+    request: (message: RawMessage) => ({ op: "profile" as const, ...profiled(message) }),
+    reply: (value: unknown): Profile => value as Profile,
+  },
+  "get_monitor_info": {
+    access: { client: "observe", roles: ["scheduler"] },
+    answer: "question",
+    request: (message: RawMessage) => ({
+      op: "get_monitor_info" as const,
+      recent: message["recent"] === true,
+      start: optionalNumber(message, "start") ?? 0,
+    }),
+    reply: (value: unknown): MonitorInfo => value as MonitorInfo,
+  },
+  "versions": {
+    access: { client: "observe", roles: ["scheduler"] },
+    answer: "small",
+    request: plain("versions"),
+    reply: (value: unknown): Versions => value as Versions,
+  },
+  "benchmark_disk": {
+    access: { client: "administer", roles: ["scheduler"] },
+    answer: "small",
+    request: (message: RawMessage) => ({ op: "benchmark_disk" as const, ...lasting(message) }),
+    reply: speeds,
+    mayWait: true,
+  },
+  "benchmark_memory": {
+    access: { client: "administer", roles: ["scheduler"] },
+    answer: "small",
+    request: (message: RawMessage) => ({ op: "benchmark_memory" as const, ...lasting(message) }),
+    reply: speeds,
+    mayWait: true,
+  },
+  "benchmark_network": {
+    access: { client: "administer", roles: ["scheduler"] },
+    answer: "small",
+    request: (message: RawMessage) => {
+      const address = checkAddress(message, "address");
+      return { op: "benchmark_network" as const, address, ...lasting(message) };
+    },
+    reply: speeds,
+    mayWait: true,
+  },
+  ...DASK_REQUESTS,
+  // The caller took this role for a scheduler, and waits for a scheduler's answer.
+  "register-client": misplaced(SCHEDULER_OPERATIONS["register-client"]),
+  "register-worker": misplaced(SCHEDULER_OPERATIONS["register-worker"]),
+  ...lacking([
+    "actor_attribute",
+    "connection_stream",
+    "dump_state",
+    "get_story",
+    "profile_metadata",
+    "run_coroutine",
+    "shuffle_inputs_done",
+    "shuffle_receive",
+    "upload_file",
+  ], {
+    "run_coroutine": NO_PICKLES,
+    "upload_file": "Functions of TypeScript import their modules: see remoteModule",
+  }),
+});
+
+function misplaced({ refusal }: { refusal(text: string, time: number): unknown }) {
+  return { access: ADMINISTER, isLacking: true, refusal } as const;
+}
+
+function isWorkerSelf(value: unknown): value is WorkerSelf {
+  return isRecord(value) && value["type"] === "Worker";
+}

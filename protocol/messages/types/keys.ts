@@ -1,0 +1,78 @@
+/**
+ * Keys of tasks in messages: raw on the wire, canonical inside (`protocol/msgpack/keys.ts`). All keys in
+ * messages are parsed here. The encoder of messages turns them back.
+ *
+ * @module
+ */
+
+import { keyWithin, MARK_CODE } from "../../msgpack/keys.ts";
+import type { Key } from "./common.ts";
+
+/** Maximum length of a key in characters: stories and logs keep keys after their tasks are forgotten. */
+export const KEY_MAX = 10_000;
+
+/** Returns the canonical form of a key that was sent as `value`; `undefined` if it is not a valid key. */
+export function keyFromWire(value: unknown): Key | undefined { // hot: per key
+  return keyWithin(value, KEY_MAX) as Key | undefined;
+}
+
+/**
+ * Returns the canonical forms of keys; `undefined` if one is not valid. A list of strings is returned itself.
+ */
+export function keysFromWire(values: readonly unknown[]): readonly Key[] | undefined { // hot: per key
+  let copy: Key[] | undefined;
+  for (let i = 0; i < values.length; i++) {
+    const key = keyFromWire(values[i]);
+    if (key === undefined) return undefined;
+    if (copy === undefined && key !== values[i]) copy = values.slice(0, i) as Key[];
+    copy?.push(key);
+  }
+  return copy ?? values as readonly Key[];
+}
+
+/**
+ * Returns the fields of a map whose keys are keys of tasks, under their canonical forms; `undefined` if one
+ * is not valid. A map of strings is returned itself.
+ */
+export function keyedFromWire(value: object): Readonly<Record<Key, unknown>> | undefined { // hot: per task
+  if (!(value instanceof Map)) {
+    let isCanonical = true;
+    for (const key in value) {
+      if (key.length > KEY_MAX) return undefined;
+      if (key.charCodeAt(0) === MARK_CODE) isCanonical = false;
+    }
+    if (isCanonical) return value as Readonly<Record<Key, unknown>>;
+  }
+  const entries = value instanceof Map ? value : Object.entries(value);
+  const record: Record<Key, unknown> = Object.create(null); // a key can have any name
+  for (const [raw, field] of entries) {
+    const key = keyFromWire(raw);
+    if (key === undefined) return undefined;
+    record[key] = field;
+  }
+  return record;
+}
+
+/** Returns a reply that is a list of keys; `undefined` if it is none. */
+export function keyList(value: unknown): Key[] | undefined {
+  return Array.isArray(value) ? keysFromWire(value) as Key[] | undefined : undefined;
+}
+
+/**
+ * Returns a reply that is a list of facts about tasks, whose keys are in the field `name`; `undefined` if it
+ * is none. Facts about tasks whose keys are strings are returned themselves.
+ */
+export function factsByTask<Facts extends object>(
+  value: unknown,
+  name: keyof Facts & (string | number),
+): readonly Facts[] | undefined {
+  if (!Array.isArray(value)) return undefined;
+  const all: Facts[] = [];
+  for (const facts of value as readonly (Facts | null)[]) {
+    const key = typeof facts === "object" && facts !== null ? keyFromWire(facts[name]) : undefined;
+    if (key === undefined) return undefined;
+    if (key === facts?.[name]) all.push(facts);
+    else all.push(Object.assign(Array.isArray(facts) ? [...facts] : { ...facts }, { [name]: key }) as Facts);
+  }
+  return all;
+}

@@ -1,0 +1,144 @@
+/**
+ * Names and texts that programs choose and that travel in messages. They are checked where they are given, so
+ * that no peer has to refuse them.
+ *
+ * @module
+ */
+
+import { type Kind, listOf, text, whole } from "../../../internal/options/kinds.ts";
+import { MARK } from "../../msgpack/keys.ts";
+import { isMarker } from "../../msgpack/plain_data.ts";
+import { KEY_MAX } from "./keys.ts";
+
+/** Maximum length of the name of a client or worker, which is part of ids and of log lines. */
+const NAME_MAX = 200;
+/** Maximum length of the address, name or host of a worker; a worker without a name has its address. */
+const PLACE_MAX = 1000;
+/** Maximum number of workers that one option can name. */
+const PLACES_MAX = 10_000;
+
+/** Key of a task. Those that begin with a control character stand for keys of Python that are no strings. */
+export const KEY: Kind = keyKind(KEY_MAX);
+
+/** Key of a task that somebody asks about; the keys of Python that are no strings count, too. */
+export const ANY_KEY: Kind = text(1, KEY_MAX);
+
+/** Returns a kind of keys of at most `most` characters. */
+export function keyKind(most: number): Kind {
+  const { wanted, accepts } = text(1, most);
+  return {
+    wanted: `${wanted} that begins with no control character`,
+    accepts: (value) => accepts(value) && !/^\p{Cc}/u.test(value as string),
+  };
+}
+
+/** Name of a client or worker. */
+export const NAME: Kind = text(1, NAME_MAX);
+
+/** Why something is done, for people. */
+export const REASON: Kind = text(0, KEY_MAX);
+
+/** Address, name or host of a worker. */
+export const PLACE: Kind = text(1, PLACE_MAX);
+
+/** Address of a scheduler. */
+export const SCHEDULER: Kind = {
+  ...PLACE,
+  wanted: `the scheduler's address, such as "tls://10.0.0.5:8786"`,
+};
+
+/** Workers to choose from; at least one. */
+export const PLACES: Kind = listOf("addresses, names or hosts", PLACE, 1, PLACES_MAX);
+
+/** Workers that something is done to; there may be none. */
+export const ANY_PLACES: Kind = listOf("addresses or names", PLACE, 0, PLACES_MAX);
+
+/** Most kinds of abstract resources of a worker or a task. */
+const RESOURCES_MAX = 100;
+
+const AMOUNT: Kind = {
+  wanted: "a number from 0 up",
+  accepts: (value) => Number.isFinite(value) && value as number >= 0,
+};
+
+/** Amounts of abstract resources by name, such as `{ GPU: 2 }`. */
+export const RESOURCES: Kind = {
+  wanted: `an object of at most ${RESOURCES_MAX} names with numbers from 0 up, such as { GPU: 2 }`,
+  accepts: isResources,
+  parts: AMOUNT,
+  fault: (value) => {
+    const names = isPlainRecord(value) ? Object.keys(value) : [];
+    if (names.length > RESOURCES_MAX) return `one of ${names.length} names`;
+    const odd = names.find((name) => !NAME.accepts(name));
+    return odd === undefined
+      ? undefined
+      : `one with a name of ${odd.length} characters: each is ${NAME.wanted}`;
+  },
+};
+
+/** Whether `value` has amounts of abstract resources by name. */
+export function isResources(value: unknown): value is Readonly<Record<string, number>> {
+  if (!isPlainRecord(value)) return false;
+  const amounts = Object.entries(value);
+  return amounts.length <= RESOURCES_MAX &&
+    amounts.every(([name, amount]) => NAME.accepts(name) && AMOUNT.accepts(amount));
+}
+
+/** Share of a resource that may be missing by errors of rounding. Ten tasks that need 0.1 fit into 1. */
+export const RESOURCE_ROUNDING = 1e-9;
+
+/** Names of annotations that mean something to schedulers and workers. */
+const MEANT: readonly string[] = [
+  "priority",
+  "workers",
+  "allow_other_workers",
+  "retries",
+  "retry_policy",
+  "resources",
+  "actor",
+  "timeout",
+  "permissions",
+];
+/** Maximum length of a program's own annotations as JSON: they are sent with each task. */
+const ANNOTATIONS_MAX = 10_000;
+
+/** Notes of a program about its tasks. */
+export const OWN_ANNOTATIONS: Kind = {
+  wanted: `an object that JSON can hold, of at most ${ANNOTATIONS_MAX} characters, without the names ${
+    MEANT.join(", ")
+  }, which are no mere notes`,
+  accepts: (value) =>
+    isPlainRecord(value) && !MEANT.some((name) => Object.hasOwn(value, name)) && isJson(value, 0) &&
+    JSON.stringify(value).length <= ANNOTATIONS_MAX,
+  fault: (value) => {
+    if (!isPlainRecord(value)) return undefined;
+    const meant = MEANT.find((name) => Object.hasOwn(value, name));
+    if (meant !== undefined) return `one with ${JSON.stringify(meant)}`;
+    return isJson(value, 0)
+      ? `one of ${JSON.stringify(value).length} characters`
+      : "one that is too deep, that JSON would change, or with U+0001 first in a text or a name like __Set__";
+  },
+};
+
+/** Deeper data is refused. */
+const DEPTH_MAX = 20;
+
+function isJson(value: unknown, depth: number): boolean {
+  if (value === null || typeof value === "boolean" || Number.isFinite(value)) return true;
+  if (typeof value === "string") return value.isWellFormed() && !value.startsWith(MARK);
+  if (depth === DEPTH_MAX) return false;
+  if (Array.isArray(value)) return Array.from(value).every((item) => isJson(item, depth + 1));
+  return isPlainRecord(value) &&
+    Object.entries(value).every(([name, item]) =>
+      !isMarker(name) && isJson(name, 0) && isJson(item, depth + 1)
+    );
+}
+
+function isPlainRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+/** Number of workers. */
+export const WORKER_COUNT: Kind = whole(0, 2 ** 32);

@@ -1,0 +1,152 @@
+/**
+ * Permissions of tasks, as Deno's flags have them.
+ *
+ * @module
+ */
+
+import type { Kind } from "../../../internal/options/kinds.ts";
+import { isRecord } from "./common.ts";
+
+/** Name of one of Deno's permissions. */
+export type PermissionName = "env" | "ffi" | "import" | "net" | "read" | "run" | "sys" | "write";
+
+/** Names of Deno's permissions. */
+export const PERMISSION_NAMES: readonly PermissionName[] = [
+  ...["env", "ffi", "import", "net", "read", "run", "sys", "write"] as const,
+];
+
+/** What tasks may do: `true` is anything, a list is these values. What is not named is denied. */
+export type Permissions = { readonly [Name in PermissionName]?: true | readonly string[] };
+
+/**
+ * Permissions as programs give them: `"none"`, a text such as `"read=/data,net=example.com"`, or a record
+ * such as `{ read: ["/data"], net: true }`.
+ */
+export type TaskPermissions = string | { readonly [Name in PermissionName]?: boolean | readonly string[] };
+
+/** Characters of all values. */
+const VALUES_MAX = 10_000;
+
+/** What {@linkcode TaskPermissions} must be. */
+export const PERMISSIONS: Kind = {
+  wanted:
+    `"none", a text such as "read=/data,net=example.com", or an object such as { read: ["/data"] }, with ` +
+    `Deno's permissions ${PERMISSION_NAMES.join(", ")}`,
+  accepts: (value) => permissionsFrom(value) !== undefined,
+  fault: faultOf,
+};
+
+/** Reads {@linkcode TaskPermissions}; equal ones are equal as JSON. Undefined if `given` is none. */
+export function permissionsFrom(given: unknown): Permissions | undefined {
+  const record = typeof given === "string" ? recordFrom(given) : given;
+  if (!isRecord(record)) return undefined;
+  if (!Object.keys(record).every((name) => (PERMISSION_NAMES as readonly string[]).includes(name))) {
+    return undefined;
+  }
+  const permissions: { [Name in PermissionName]?: true | readonly string[] } = {};
+  for (const name of PERMISSION_NAMES) {
+    const value = Object.hasOwn(record, name) ? record[name] : undefined;
+    if (value === undefined || value === false) continue;
+    if (value === true) permissions[name] = true;
+    else if (!Array.isArray(value) || !value.every(isValue)) return undefined;
+    else if (value.length > 0) permissions[name] = [...new Set(value as readonly string[])].sort();
+  }
+  return JSON.stringify(permissions).length <= VALUES_MAX ? permissions : undefined;
+}
+
+/** Reads a text. A word after a comma is another value, unless it is the name of a permission. */
+function recordFrom(text: string): Readonly<Record<string, unknown>> | undefined {
+  const record: Record<string, true | string[]> = {};
+  if (text === "none") return record;
+  let values: string[] | undefined;
+  for (const part of text.split(",")) {
+    const [, name = "", value] = /^([a-z]+)(?:=(.*))?$/s.exec(part) ?? [];
+    if (!(PERMISSION_NAMES as readonly string[]).includes(name)) {
+      if (values === undefined) return undefined;
+      values.push(part);
+    } else if (value === undefined) {
+      record[name] = true;
+      values = undefined;
+    } else {
+      const known = record[name];
+      values = Array.isArray(known) ? known : [];
+      values.push(value);
+      if (known !== true) record[name] = values;
+    }
+  }
+  return record;
+}
+
+/** Whether Deno takes a text as one value of a flag. */
+function isValue(value: unknown): boolean {
+  return typeof value === "string" && faultOfValue(value) === undefined;
+}
+
+function faultOfValue(value: string): string | undefined {
+  if (value === "") return "it is empty";
+  if (!value.isWellFormed() || /\p{Cc}/u.test(value)) return "it has a character that can't be printed";
+  if (value.includes(",")) {
+    return "Deno would split it at the comma. List each value, or name a folder above it";
+  }
+  if (value.split(/[/\\]/).includes("..")) {
+    return '".." could lead out of a folder. Write the path without it';
+  }
+  return undefined;
+}
+
+/** Names the first value that is refused, and why; undefined if there is none. */
+function faultOf(given: unknown): string | undefined {
+  const record = typeof given === "string" ? recordFrom(given) : given;
+  for (const [name, values] of Object.entries(isRecord(record) ? record : {})) {
+    for (const value of Array.isArray(values) ? values : []) {
+      const fault = typeof value === "string" ? faultOfValue(value) : undefined;
+      if (fault !== undefined) return `${JSON.stringify(value)} for ${name}: ${fault}`;
+    }
+  }
+  return undefined;
+}
+
+/** Returns what `inner` allows and `outer` does not, such as `"net=example.com"`; undefined if nothing. */
+export function excessOf(inner: Permissions, outer: Permissions): string | undefined {
+  for (const name of PERMISSION_NAMES) {
+    const [wanted, given] = [inner[name], outer[name]];
+    if (wanted === undefined || given === true) continue;
+    if (wanted === true) return name;
+    const covers = COVERS[name] ?? isSame;
+    const excess = wanted.find((value) => !given?.some((outerValue) => covers(outerValue, value)));
+    if (excess !== undefined) return `${name}=${excess}`;
+  }
+  return undefined;
+}
+
+const isSame = (outer: string, inner: string): boolean => outer === inner;
+
+const isBelow = (folder: string, path: string): boolean =>
+  path === folder || path.startsWith(folder.endsWith("/") ? folder : `${folder}/`);
+
+const isHost = (host: string, place: string): boolean =>
+  place === host || (place.startsWith(`${host}:`) && /^:\d+$/.test(place.slice(host.length)));
+
+/** Whether the first value allows what the second does; by default if they are equal. */
+const COVERS: { readonly [Name in PermissionName]?: (outer: string, inner: string) => boolean } = {
+  ffi: isBelow,
+  import: isHost,
+  net: isHost,
+  read: isBelow,
+  write: isBelow,
+};
+
+/** Whether two allow the same. Their texts don't tell: a folder can be called "write". */
+export function areSame(some: Permissions, others: Permissions): boolean {
+  return excessOf(some, others) === undefined && excessOf(others, some) === undefined;
+}
+
+/** Describes permissions, as the text that gives them. */
+export function permissionsText(permissions: Permissions): string {
+  const parts = PERMISSION_NAMES.flatMap((name) => {
+    const value = permissions[name];
+    if (value === undefined) return [];
+    return value === true ? [name] : [`${name}=${value.join(",")}`];
+  });
+  return parts.join(",") || "none";
+}

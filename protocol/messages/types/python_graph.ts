@@ -1,0 +1,158 @@
+/**
+ * Graphs of Python clients. A client sends a pickled expression; a Python worker turns it into rows, which
+ * the scheduler understands without reading a pickle.
+ *
+ * @module
+ */
+
+import { Pickled, Serialized } from "../../msgpack/serialized.ts";
+import {
+  checkKeyed,
+  checkKeys,
+  type FunctionHash,
+  isNumber,
+  isRecord,
+  type Key,
+  MessageError,
+  optionalKey,
+  optionalSeconds,
+  type RawMessage,
+  refuse,
+} from "./common.ts";
+import { type Operation, THE_SCHEDULER } from "./operations.ts";
+import type { NativeSpec } from "./run_spec.ts";
+
+/** Maximum place of a task in its graph. */
+const PLACE_MAX = 2 ** 31;
+
+/** Whether a value can be the place of a task in its graph. Others would spoil the order of all tasks. */
+export function isPlace(value: unknown): value is number {
+  return isNumber(value) && Number.isInteger(value) && Math.abs(value) < PLACE_MAX;
+}
+
+/** An `update-graph` of a Python client. */
+export interface PickledGraph {
+  /** Not on the wire; there it is `update-graph`. */
+  readonly op: "pickled-graph";
+  /** The graph. */
+  readonly expression: Serialized;
+  /** Keys that the client wants; the graph can have others. */
+  readonly keys: readonly Key[];
+  /** Order in which the tasks run; null if it has to be found. */
+  readonly order: Readonly<Record<Key, number>> | null;
+  /** Key of the task that submits the graph, if one does. */
+  readonly submittingTask: Key | null;
+  /** Seconds within which graphs share a generation. */
+  readonly fifoTimeout: number;
+  /** Keys of tasks that are actors; true for all wanted ones. */
+  readonly actors: boolean | readonly Key[];
+  /** Pickle of the annotations of all tasks, or null. */
+  readonly annotations: Uint8Array | null;
+  /** Pickle of what the client says of its collections, or null. */
+  readonly metadata: Uint8Array | null;
+}
+
+/** A task of a Python client. */
+export interface PythonRow {
+  /** Its key. */
+  readonly key: Key;
+  /** Keys of the tasks whose results it takes. */
+  readonly dependencies: readonly Key[];
+  /** Smaller runs first. */
+  readonly order: number;
+  /** Pickle of the task, or a task for workers of this package. */
+  readonly task: Uint8Array | NativeSpec;
+  /** Out-of-band buffers of its pickle, if it has any. Other tasks may have the same. */
+  readonly buffers?: readonly Uint8Array[];
+  /** Whether Dask marks it as one that loads or makes data (`data_producer`). */
+  readonly isDataProducer?: boolean;
+  /** Its annotations, shared by the tasks that have the same. */
+  readonly annotations: Readonly<Record<string, unknown>> | null;
+}
+
+/** The tasks of a {@linkcode PickledGraph}. */
+export interface PythonGraph
+  extends Pick<PickledGraph, "keys" | "submittingTask" | "fifoTimeout" | "actors"> {
+  /** Not on the wire. */
+  readonly op: "python-graph";
+  /** Tasks, in any order. */
+  readonly rows: readonly PythonRow[];
+  /** Bodies of the functions of tasks that are not Python's. */
+  readonly functions: Readonly<Record<FunctionHash, Uint8Array>>;
+  /** What the client says of its collections; absent if no task is in a span. */
+  readonly collections?: readonly unknown[];
+}
+
+/** A {@linkcode PickledGraph} that could not be turned into tasks: all of its keys fail. */
+export interface FailedGraph {
+  /** Not on the wire. */
+  readonly op: "failed-graph";
+  /** Keys that the client wants. */
+  readonly keys: readonly Key[];
+  /** Pickle of the exception, or its text. */
+  readonly exception: Uint8Array | string;
+  /** Pickle of the traceback, or null. */
+  readonly traceback: Uint8Array | null;
+}
+
+/** Checks an `update-graph` of a Python client. Throws {@linkcode MessageError}. */
+export function parsePickledGraph(message: RawMessage): PickledGraph {
+  const { expr_ser, internal_priority, actors, annotations, span_metadata } = message;
+  if (!(expr_ser instanceof Serialized)) return refuse(message, "expr_ser", "serialized");
+  const keys = checkKeys(message, "keys"); // first: a user knows this field, and a wrong key is in both
+  const hasOrder = internal_priority !== null && internal_priority !== undefined;
+  const order = hasOrder ? checkKeyed(message, "internal_priority") : null;
+  return {
+    op: "pickled-graph",
+    expression: expr_ser,
+    keys,
+    order: order !== null && Object.values(order).every(isPlace) ? order as Record<Key, number> : null,
+    submittingTask: optionalKey(message, "submitting_task"),
+    fifoTimeout: optionalSeconds(message, "fifo_timeout") ?? 0,
+    actors: Array.isArray(actors) ? checkKeys(message, "actors") : actors === true,
+    annotations: annotations instanceof Pickled ? bytesOf(annotations) : null,
+    metadata: span_metadata instanceof Pickled ? bytesOf(span_metadata) : null,
+  };
+}
+
+function bytesOf({ header }: Pickled): Uint8Array | null {
+  const pickle = header["pickled-obj"];
+  return pickle instanceof Uint8Array ? pickle : null;
+}
+
+/** Scheduler → Python worker: calls a function in the worker's process. */
+export interface Run {
+  /** Operation. */
+  readonly op: "run";
+  /** Pickle of the function. */
+  readonly function: Uint8Array;
+  /** A payload whose value is the pickle of the tuple of its arguments. */
+  readonly args: Serialized;
+  /** Pickle of its keyword arguments, or null. */
+  readonly kwargs: Uint8Array | null;
+  /** Whether the answer waits for a coroutine. */
+  readonly wait: boolean;
+}
+
+/** Answer to {@linkcode Run}. */
+export type RunReply =
+  | { readonly status: "OK"; readonly result: Serialized }
+  | { readonly status: "error"; readonly exception_text: string };
+
+/** The operation `run` of Python's workers. Workers of this package lack it. */
+export const RUN: Operation<Run, RunReply> = {
+  op: "run",
+  access: THE_SCHEDULER,
+  answer: "small",
+  request: (message) => message as unknown as Run,
+  reply: parseRunReply,
+};
+
+function parseRunReply(value: unknown): RunReply {
+  if (isRecord(value)) {
+    const { status, result, exception_text: text } = value;
+    if (status === "OK" && result instanceof Serialized) return { status, result };
+    if (status === "error") return { status, exception_text: String(text) };
+  }
+  throw new MessageError("it must be a result, or an error");
+}

@@ -1,0 +1,160 @@
+/**
+ * Run specs: the definitions of tasks. The scheduler forwards them, and reads them only to find out which
+ * workers can run them.
+ *
+ * @module
+ */
+
+import { MARK } from "../../msgpack/keys.ts";
+import { Pickled, type Serialized } from "../../msgpack/serialized.ts";
+import {
+  checkArray,
+  type FunctionHash,
+  isRecord,
+  isSize,
+  isText,
+  type Key,
+  MessageError,
+  type RawMessage,
+  refuse,
+} from "./common.ts";
+import { keyFromWire } from "./keys.ts";
+
+/**
+ * Arguments of a task, serialized by the client: the array of arguments, with a placeholder for each Future.
+ * That is its number among the distinct Futures of the call; `null` means one value per key. Plain data and
+ * other small values are inline (`Uint8Array`, the usual case): part of the message. The rest is a
+ * `Serialized`.
+ */
+export type TaskArguments = Uint8Array | Serialized;
+
+/**
+ * A place in the arguments for the result of another task: the task's key, then the path to the place, which
+ * begins with the index of the argument. In a `Map`, a step is the index of the entry.
+ */
+export type Reference = readonly [key: Key, ...path: readonly (string | number)[]];
+
+/**
+ * The body of a function, with its hash. Messages have lists of these: for a map with a new hash as a key, V8
+ * makes a hidden class at each step of the way.
+ */
+export type HashedBody = readonly [hash: FunctionHash, body: Uint8Array];
+
+/** Returns the bodies in the field `functions`. Throws {@linkcode MessageError} if it has something else. */
+export function checkBodies(message: RawMessage): readonly HashedBody[] {
+  const bodies = checkArray(message, "functions");
+  for (let i = 0; i < bodies.length; i++) {
+    const pair = bodies[i];
+    if (!Array.isArray(pair) || pair.length !== 2 || !isText(pair[0]) || !(pair[1] instanceof Uint8Array)) {
+      refuse(message, "functions", "an array of [hash, bytes]");
+    }
+  }
+  return bodies as readonly HashedBody[];
+}
+
+/**
+ * Places in the arguments: their number, then the path to the first. The last step of each further one is
+ * larger by one.
+ */
+export type PlaceRun = readonly [count: number, ...path: readonly (string | number)[]];
+
+/** Results that come with a task: the MessagePack frame of a list of them, and their places. */
+export type CarriedInputs = readonly [values: Uint8Array, places: readonly PlaceRun[]];
+
+/**
+ * A task of this package's clients: function, arguments, and the places of other tasks' results. On its way
+ * to a worker it can carry some of these, in place of their references.
+ */
+export type NativeSpec = readonly [
+  functionHash: FunctionHash,
+  args: TaskArguments,
+  references: readonly Reference[],
+  carried?: CarriedInputs,
+];
+
+/** A task that only its own runtime can read: a Python pickle. It is forwarded unchanged. */
+export type OpaqueSpec = Pickled;
+
+/** One task. */
+export type RunSpec = NativeSpec | OpaqueSpec;
+
+/** Runtime of tasks and workers: `deno` is this package, `python` is Dask. */
+export type Runtime = "deno" | "python";
+
+/** What people call a worker of each runtime. */
+export const WORKER_FOR: Readonly<Record<Runtime, string>> = {
+  deno: "worker for TypeScript",
+  python: "Python worker",
+};
+
+/** Whether a task comes from a client of this package. */
+export function isNative(spec: RunSpec): spec is NativeSpec {
+  return Array.isArray(spec);
+}
+
+/** Returns the runtime of a task. */
+export function runtimeOf(spec: RunSpec): Runtime {
+  return isNative(spec) ? "deno" : "python";
+}
+
+/**
+ * Whether `value` has the shape of {@linkcode TaskArguments}. Workers must be able to read everything that a
+ * scheduler accepts.
+ */
+export function isTaskArguments(value: unknown): value is TaskArguments {
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !isRecord(value);
+}
+
+/**
+ * Checks a peer's run spec, and returns it with canonical keys. Only the limits of messages bound its size:
+ * Dask's scheduler sends large arguments in it. Throws {@linkcode MessageError}.
+ */
+export function parseRunSpec(value: unknown): RunSpec {
+  if (value instanceof Pickled) return value;
+  if (
+    Array.isArray(value) && typeof value[0] === "string" && isTaskArguments(value[1]) &&
+    (value.length === 3 || (value.length === 4 && isCarried(value[3])))
+  ) {
+    const references = referencesFromWire(value[2]);
+    if (references !== undefined) {
+      return (references === value[2] ? value : value.with(2, references)) as unknown as NativeSpec;
+    }
+  }
+  throw new MessageError(
+    `Cannot run a task: its run_spec is not one of this package (function, arguments, references), nor pickled`,
+  );
+}
+
+/**
+ * Returns {@linkcode Reference}s with canonical keys; `undefined` if `value` is no list of them. If all keys
+ * are strings, it is returned itself.
+ */
+export function referencesFromWire(value: unknown): readonly Reference[] | undefined { // hot: per task
+  if (!Array.isArray(value)) return undefined;
+  let all = value;
+  for (let i = 0; i < value.length; i++) {
+    const reference: unknown = value[i];
+    if (!Array.isArray(reference) || reference.length < 2) return undefined;
+    const key = keyFromWire(reference[0]);
+    if (key === undefined) return undefined;
+    for (let at = 1; at < reference.length; at++) if (!isStep(reference[at])) return undefined;
+    if (key === reference[0]) continue;
+    if (all === value) all = value.slice();
+    all[i] = reference.with(0, key);
+  }
+  return all;
+}
+
+function isCarried(value: unknown): value is CarriedInputs {
+  return Array.isArray(value) && value.length === 2 && value[0] instanceof Uint8Array &&
+    Array.isArray(value[1]) && value[1].every(isPlaceRun);
+}
+
+function isPlaceRun(value: unknown): value is PlaceRun {
+  return Array.isArray(value) && value.length >= 2 && isSize(value[0]) && value.every(isStep);
+}
+
+/** A text that begins with U+0001 would be passed on as a key, which is no step for a worker. */
+function isStep(value: unknown): boolean {
+  return typeof value === "string" ? !value.startsWith(MARK) : typeof value === "number";
+}

@@ -1,0 +1,582 @@
+/**
+ * Writes MessagePack as Dask does (`use_bin_type`, integers of 64 bit, sets and enumerations as marked maps).
+ *
+ * @module
+ */
+
+import { MARK_CODE, rawKey } from "./keys.ts";
+import { classNameOf } from "../../internal/short_names.ts";
+import type { Slab } from "../../internal/v8/slab.ts";
+import { codeAt } from "../../internal/code_at.ts";
+import { mayBeFloatList } from "../../internal/v8/float_lists.ts";
+import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
+import { MsgpackError } from "./msgpack_error.ts";
+import { NUMBER_BYTES, writeFloat, writeNumber } from "./msgpack_numbers.ts";
+import { stringHeadBytes, writeAscii, writeStringHead } from "./msgpack_texts.ts";
+import { TextNumbers } from "./numbered_texts.ts";
+import { isBareArray, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
+import { kindsWith, type PackedName, type RecordKind } from "./record_kinds.ts";
+import {
+  EnumMember,
+  Float,
+  type Payload,
+  Pickled,
+  type PreparePayload,
+  Serialized,
+  Written,
+} from "./serialized.ts";
+import {
+  REPEATED_FIELDS,
+  SHORT_FORM,
+  SHORT_FORM_VALUES,
+  type ShortForm,
+  type ShortForms,
+  type ValueWriter,
+} from "./short_forms.ts";
+import { writeShortUtf8 } from "./short_utf8.ts";
+import { HAS_TABLE, isTable } from "./tables.ts";
+
+/** Stands for a field that no message had yet. */
+const NOTHING = Symbol();
+
+/** Maximum nesting. Python's packer stops at 511 (`DEFAULT_RECURSE_LIMIT`). */
+export const DEPTH_MAX = 511;
+
+const INITIAL_BYTES = 4096;
+/** A buffer that grew beyond this size is not kept for the next message. */
+const KEPT_BYTES = 1 << 20;
+/**
+ * Up to this length a loop over the characters is about as fast as `TextEncoder.encodeInto`, or faster; see
+ * `msgpack_bench.ts`. The hash of a function is among them: with cold caches the loop is much faster.
+ */
+const LOOP_LENGTH = 64;
+
+/** Numbers for which room is made at a time: as if each took the most bytes that one can. */
+const NUMBERS_AT_ONCE = 4096;
+
+/** Data is left to a clone if repeated long texts have more characters than this, and are much of it. */
+export const REPEATED_MAX = 2 ** 20;
+
+/** After more bytes it does not pay to begin again for a table. */
+const BEFORE_TABLE_BYTES = 16 * 1024;
+
+const textEncoder = new TextEncoder();
+const textNumbers = new TextNumbers(); // one batch is written at a time
+
+/**
+ * Writes values into one growing buffer. Not re-entrant: {@linkcode Encoder.begin}, any number of values,
+ * then {@linkcode Encoder.end}.
+ */
+export class Encoder implements ValueWriter {
+  /**
+   * Whether only plain data is written: a value that would not be decoded as the same value throws
+   * {@linkcode NOT_PLAIN}.
+   */
+  readonly #plain: boolean;
+  /** Whether canonical forms of keys are written as the keys. */
+  readonly #keys: boolean;
+  #stopsAtTables = false;
+  #bytes = new Uint8Array(INITIAL_BYTES);
+  #view = new DataView(this.#bytes.buffer);
+  #length = 0;
+  /** Containers that are being written, to detect a cycle at its first repetition. */
+  #open: object[] = [];
+  /** The first container in plain data, and the others: one that occurs twice would become two. */
+  #first: object | undefined = undefined;
+  readonly #others = new Set<object>();
+  #texts: LongTexts | undefined = undefined;
+  /** Payloads in order; their placeholders name frames from 1 on. */
+  #payloads: Payload[] = [];
+  #nextFrame = 1;
+  #prepare: PreparePayload | undefined = undefined;
+  #values = 0;
+  /** Whether texts get numbers, until the end of this batch. */
+  #numbersTexts = false;
+  /** Fields of the last message in each short form, those that can repeat. */
+  #lastFields: (unknown[] | undefined)[] = [];
+  /** Those of the form that is being written. */
+  #fields: unknown[] = [];
+  /** Position of the next one. */
+  #field = 0;
+  /** A bit for each one that is the same as before. */
+  #same = 0;
+
+  /**
+   * @param plain Whether the encoder is for plain data; else it is for messages.
+   * @param keys Whether canonical forms of keys (`keys.ts`) are written as the keys that they stand for.
+   */
+  constructor(plain: boolean, keys = false) {
+    this.#plain = plain;
+    this.#keys = keys;
+  }
+
+  /**
+   * Returns, and forgets, the payloads for which placeholders were written since {@linkcode Encoder.begin},
+   * in order.
+   */
+  takePayloads(): readonly Payload[] {
+    const payloads = this.#payloads;
+    if (payloads.length > 0) this.#payloads = [];
+    this.#prepare = undefined;
+    return payloads;
+  }
+
+  /** Number of values in arrays and maps since {@linkcode Encoder.begin}, as a decoder counts them. */
+  get values(): number {
+    return this.#values;
+  }
+
+  /** Starts over, with room for so many `bytes`. */
+  begin(prepare?: PreparePayload, bytes = 0): void {
+    this.#length = 0;
+    this.#room(bytes);
+    this.#values = 0;
+    this.#stopsAtTables = false;
+    this.#prepare = prepare;
+    this.#nextFrame = 1;
+    if (this.#open.length > 0) this.#open = [];
+    this.#forget();
+    if (this.#payloads.length > 0) this.#payloads = [];
+  }
+
+  /** Starts over. A list that is better written by columns then throws {@linkcode HAS_TABLE}. */
+  beginUnlessTable(): void {
+    this.begin();
+    this.#stopsAtTables = true;
+  }
+
+  /**
+   * Returns the bytes that were written since {@linkcode Encoder.begin}; the caller owns them.
+   *
+   * @param slab Has the memory for few bytes. Default: they get a buffer of their own.
+   */
+  end(slab?: Slab): Uint8Array<ArrayBuffer> {
+    this.#forget();
+    if (this.#lastFields.length > 0) this.#lastFields = this.#fields = [];
+    const length = this.#length;
+    if (this.#bytes.length <= KEPT_BYTES) {
+      return slab?.copy(this.#bytes, length) ?? this.#bytes.slice(0, length);
+    }
+    const written = this.#bytes.subarray(0, length);
+    this.#allocate(INITIAL_BYTES);
+    return written;
+  }
+
+  /** Forgets what was written, and frees a large buffer. */
+  abandon(): void {
+    this.begin();
+    if (this.#bytes.length > KEPT_BYTES) this.#allocate(INITIAL_BYTES);
+  }
+
+  /**
+   * Writes a value.
+   *
+   * @throws {MsgpackError} If it can't be written as MessagePack.
+   */
+  value(value: unknown): void { // hot: per value
+    // No `switch`: for that V8 would ask for the name of the type.
+    if (typeof value === "string") return this.#string(value);
+    if (typeof value === "number") return this.#number(value);
+    if (typeof value === "boolean") return this.#byte(value ? 0xc3 : 0xc2);
+    if (value === null) return this.#byte(0xc0);
+    if (typeof value === "object") return Array.isArray(value) ? this.#array(value) : this.#object(value);
+    if (this.#plain) throw NOT_PLAIN;
+    if (value === undefined) return this.#byte(0xc0);
+    return typeof value === "bigint" ? this.#bigint(value) : this.#refuse(value);
+  }
+
+  /** Writes an array that only the caller knows, so that it need not be checked. */
+  items(values: readonly unknown[]): void { // hot: per task
+    this.#head(values.length, 0x90, 0xdc);
+    for (let i = 0; i < values.length; i++) this.value(values[i]);
+  }
+
+  /**
+   * Writes a list of messages, those that can be in their short form. Returns the bytes of the texts that
+   * were written as numbers.
+   */
+  messages(messages: readonly unknown[], forms: ShortForms): number { // hot: per message
+    this.#head(messages.length, 0x90, 0xdc);
+    this.#lastFields = [];
+    try {
+      for (let i = 0; i < messages.length; i++) {
+        const message = messages[i];
+        const number = forms.numberFor(message);
+        if (number !== undefined) this.#short(message, forms.at(number) as ShortForm, number);
+        else {
+          this.#numbersTexts ||= forms.repeatsTexts(message);
+          this.value(message);
+        }
+      }
+      return textNumbers.repeatedBytes;
+    } finally {
+      if (this.#numbersTexts) textNumbers.clear();
+      this.#numbersTexts = false;
+    }
+  }
+
+  #short(message: unknown, form: ShortForm, number: number): void { // hot: per message
+    const length = this.#length;
+    const values = this.#values;
+    const payloads = this.#payloads.length;
+    const nextFrame = this.#nextFrame;
+    const texts = textNumbers.size;
+    this.#room(4);
+    this.#bytes[length] = SHORT_FORM;
+    this.#bytes[length + 1] = number;
+    this.#length = length + 4;
+    this.#values += form.size;
+    this.#fields = this.#lastFields[number] ??= new Array<unknown>(REPEATED_FIELDS).fill(NOTHING);
+    this.#field = 0;
+    this.#same = 0;
+    form.write(message as never, this);
+    this.#bytes[length + 2] = this.#same >> 8;
+    this.#bytes[length + 3] = this.#same;
+    if (this.#values - values <= SHORT_FORM_VALUES && this.#payloads.length === payloads) return;
+    // Its reader would refuse it, and end the link. (Headers of payloads have values, too.)
+    this.#length = length;
+    this.#values = values;
+    this.#payloads.length = payloads;
+    this.#nextFrame = nextFrame;
+    textNumbers.truncate(texts);
+    this.#lastFields[number] = undefined;
+    this.value(message);
+  }
+
+  /** Writes the next field of a short form, unless it is the same as before. Only for its `write`. */
+  repeated(value: unknown): void { // hot: per value
+    const field = this.#field++;
+    if (Object.is(value, this.#fields[field])) this.#same |= 1 << field;
+    else {
+      this.#fields[field] = value;
+      this.value(value);
+    }
+  }
+
+  #object(value: object): void {
+    if (!this.#plain && value instanceof Uint8Array) return this.#binary(value); // hot: per task
+    const prototype: unknown = Object.getPrototypeOf(value);
+    if (this.#plain) {
+      // Objects of another realm (node:vm) are plain, too.
+      const isPlain = prototype === Object.prototype ||
+        (prototype !== null && isPlainPrototype(prototype as object));
+      if (!isPlain || Object.getOwnPropertySymbols(value).length > 0) throw NOT_PLAIN;
+      return this.#record(value);
+    }
+    if (prototype === Object.prototype || prototype === null) return this.#record(value);
+    if (value instanceof Serialized) return this.#payload(value, "__Serialized__");
+    if (value instanceof Pickled) return this.#payload(value, "__Pickled__");
+    if (value instanceof Map) return this.#map(value);
+    if (value instanceof Set) return this.#set(value);
+    if (value instanceof Float) return this.#float(value.value);
+    if (value instanceof Written) return this.#written(value);
+    if (value instanceof EnumMember) {
+      return this.#record({
+        __Enum__: true,
+        name: value.name,
+        __module__: value.module,
+        __name__: value.className,
+      });
+    }
+    this.#refuse(value);
+  }
+
+  #written({ bytes, values }: Written): void {
+    this.#room(bytes.byteLength);
+    this.#bytes.set(bytes, this.#length);
+    this.#length += bytes.byteLength;
+    this.#values += values;
+  }
+
+  #array(value: readonly unknown[]): void {
+    if (this.#plain && !isBareArray(value)) throw NOT_PLAIN; // a hole is refused as `undefined`
+    if (this.#stopsAtTables && this.#length < BEFORE_TABLE_BYTES && isTable(value)) throw HAS_TABLE;
+    this.#enter(value);
+    const length = value.length;
+    this.#head(length, 0x90, 0xdc);
+    for (let i = mayBeFloatList(value) ? this.#floats(value, length) : 0; i < length; i++) {
+      if (typeof value[i] === "number") i = this.numbers(value, i);
+      if (i < length) this.value(value[i]);
+    }
+    this.#open.pop();
+  }
+
+  /** Writes numbers from a position on. Returns the position of the next value, which mostly is none. */
+  numbers(values: readonly unknown[], from: number): number { // hot: per value
+    const end = Math.min(values.length, from + NUMBERS_AT_ONCE);
+    this.#room(NUMBER_BYTES * (end - from));
+    const view = this.#view;
+    let at = this.#length;
+    let i = from;
+    for (; i < end; i++) {
+      const value = values[i];
+      if (typeof value !== "number") break;
+      at = writeNumber(view, at, value);
+    }
+    this.#length = at;
+    return i;
+  }
+
+  /** As {@linkcode Encoder.numbers} from the start, but reads by `at`: see `internal/v8/float_lists.ts`. */
+  #floats(values: readonly unknown[], length: number): number { // hot: per value
+    for (let i = 0; i < length; i++) {
+      const value = values.at(i);
+      if (typeof value !== "number") return i;
+      if (i % NUMBERS_AT_ONCE === 0) this.#room(NUMBER_BYTES * Math.min(length - i, NUMBERS_AT_ONCE));
+      this.#length = writeNumber(this.#view, this.#length, value);
+    }
+    return length;
+  }
+
+  #record(value: object): void {
+    this.#enter(value);
+    const record = value as Readonly<Record<string, unknown>>;
+    const keys = Object.keys(record);
+    let count = keys.length;
+    if (!this.#plain) { // undefined fields are left out
+      for (let i = 0; i < keys.length; i++) if (record[keys[i] as string] === undefined) count--;
+    }
+    this.#head(count, 0x80, 0xde);
+    const kind = this.#plain ? kindsWith(count)?.named(keys) : undefined;
+    if (kind === undefined) this.#entries(record, keys);
+    else this.#entriesOfKind(record, kind);
+    this.#open.pop();
+  }
+
+  #entries(record: Readonly<Record<string, unknown>>, keys: readonly string[]): void {
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i] as string;
+      const field = record[key];
+      if (field === undefined && !this.#plain) continue;
+      if (this.#plain && isMarker(key)) throw NOT_PLAIN;
+      this.#string(key);
+      this.value(field);
+    }
+  }
+
+  #entriesOfKind(record: object, { read, packed }: RecordKind): void { // hot: per record
+    const values = read(record);
+    for (let i = 0; i < packed.length; i++) {
+      const name = packed[i] as PackedName;
+      const value = values[i];
+      this.#room(name.nbytes + NUMBER_BYTES);
+      this.#length = name.write(this.#view, this.#length);
+      if (typeof value === "number") this.#length = writeNumber(this.#view, this.#length, value);
+      else this.value(value);
+    }
+  }
+
+  #map(value: ReadonlyMap<unknown, unknown>): void {
+    this.#enter(value);
+    this.#head(value.size, 0x80, 0xde);
+    for (const [key, entry] of value) {
+      this.value(key);
+      this.value(entry);
+    }
+    this.#open.pop();
+  }
+
+  /** `distributed/protocol/serialize.py`, `msgpack_encode_default`. */
+  #set(value: ReadonlySet<unknown>): void {
+    this.#head(2, 0x80, 0xde);
+    this.#string("__Set__");
+    this.#byte(0xc3);
+    this.#string("as-list");
+    this.#array([...value]);
+  }
+
+  #payload(payload: Payload, marker: string): void {
+    this.#head(1, 0x80, 0xde);
+    this.#string(marker);
+    this.#number(this.#nextFrame);
+    const prepared = this.#prepare === undefined ? payload : this.#prepare(payload);
+    this.#payloads.push(prepared);
+    this.#nextFrame += 1 + prepared.frames.length;
+  }
+
+  #enter(container: object): void {
+    const open = this.#open;
+    if (this.#plain) {
+      if (open.length >= DEPTH_MAX || this.#isKnown(container)) throw NOT_PLAIN;
+    } else {
+      for (let i = 0; i < open.length; i++) {
+        if (open[i] === container) {
+          throw new MsgpackError("Cannot encode a message: an object contains itself");
+        }
+      }
+      if (open.length >= DEPTH_MAX) {
+        throw new MsgpackError(`Cannot encode a message: nested deeper than ${DEPTH_MAX}`);
+      }
+    }
+    open.push(container);
+  }
+
+  /** Whether a container occurs again in plain data. */
+  #isKnown(container: object): boolean { // hot: per container
+    if (this.#first === undefined) {
+      this.#first = container;
+      return false;
+    }
+    const { size } = this.#others;
+    return container === this.#first || this.#others.add(container).size === size;
+  }
+
+  #forget(): void {
+    this.#first = undefined;
+    this.#texts = undefined;
+    if (this.#others.size > 0) this.#others.clear();
+  }
+
+  #refuse(value: unknown): never {
+    if (this.#plain) throw NOT_PLAIN;
+    const isObject = typeof value === "object" && value !== null;
+    const what = isObject ? `an instance of "${classNameOf(value)}"` : `a ${typeof value}`;
+    throw new MsgpackError(`Cannot encode a message: ${what} has no form in MessagePack`);
+  }
+
+  #room(bytes: number): void {
+    if (this.#length + bytes > this.#bytes.length) this.#grow(bytes);
+  }
+
+  #grow(bytes: number): void {
+    const old = this.#bytes;
+    this.#allocate(Math.max(old.length * 2, this.#length + bytes));
+    this.#bytes.set(old.subarray(0, this.#length));
+  }
+
+  #allocate(bytes: number): void {
+    this.#bytes = new Uint8Array(bytes);
+    this.#view = new DataView(this.#bytes.buffer);
+  }
+
+  #byte(byte: number): void {
+    this.#room(1);
+    this.#bytes[this.#length++] = byte;
+  }
+
+  /** Writes the head of an array or map: `fix` for less than 16 entries, `wide` and `wide + 1` for more. */
+  #head(count: number, fix: number, wide: number): void {
+    this.#values += fix === 0x80 ? 2 * count : count;
+    this.#room(5);
+    if (count < 16) this.#bytes[this.#length++] = fix | count;
+    else if (count < 0x10000) {
+      this.#bytes[this.#length] = wide;
+      this.#view.setUint16(this.#length + 1, count);
+      this.#length += 3;
+    } else {
+      this.#bytes[this.#length] = wide + 1;
+      this.#view.setUint32(this.#length + 1, count);
+      this.#length += 5;
+    }
+  }
+
+  #number(value: number): void {
+    this.#room(NUMBER_BYTES);
+    this.#length = writeNumber(this.#view, this.#length, value);
+  }
+
+  #float(value: number): void {
+    this.#room(NUMBER_BYTES);
+    this.#length = writeFloat(this.#view, this.#length, value);
+  }
+
+  #bigint(value: bigint): void {
+    if (value >= Number.MIN_SAFE_INTEGER && value <= Number.MAX_SAFE_INTEGER) {
+      return this.#number(Number(value));
+    }
+    if (BigInt.asUintN(64, value) !== value && BigInt.asIntN(64, value) !== value) {
+      throw new MsgpackError(`Cannot encode a message: integer ${value} needs more than 64 bit`);
+    }
+    this.#room(9);
+    this.#bytes[this.#length] = value < 0n ? 0xd3 : 0xcf;
+    this.#view.setBigUint64(this.#length + 1, BigInt.asUintN(64, value));
+    this.#length += 9;
+  }
+
+  #binary(value: Uint8Array): void {
+    const count = value.byteLength;
+    this.#room(5 + count);
+    const at = this.#length;
+    let head = 2;
+    if (count < 0x100) {
+      this.#bytes[at] = 0xc4;
+      this.#bytes[at + 1] = count;
+    } else if (count < 0x10000) {
+      this.#bytes[at] = 0xc5;
+      this.#view.setUint16(at + 1, count);
+      head = 3;
+    } else {
+      if (count > 0xffffffff) throw new MsgpackError(`Cannot encode a message: ${count} bytes in one value`);
+      this.#bytes[at] = 0xc6;
+      this.#view.setUint32(at + 1, count);
+      head = 5;
+    }
+    this.#bytes.set(value, at + head);
+    this.#length = at + head + count;
+  }
+
+  #string(value: string): void {
+    if (this.#keys && value !== "" && codeAt(value, 0) === MARK_CODE) this.#rawKey(rawKey(value));
+    else this.#text(value);
+  }
+
+  /** Writes a key that is no canonical form, and neither is any text in it. */
+  #rawKey(key: unknown): void {
+    if (typeof key === "string") this.#text(key);
+    else if (Array.isArray(key)) {
+      this.#head(key.length, 0x90, 0xdc);
+      for (let i = 0; i < key.length; i++) this.#rawKey(key[i]);
+    } else this.value(key);
+  }
+
+  #text(value: string): void {
+    const length = value.length;
+    this.#room(5 + 3 * length);
+    const start = this.#length;
+    const bytes = this.#bytes;
+    if (this.#numbersTexts) {
+      this.#length = textNumbers.write(value, bytes, start);
+      if (this.#length > start) return;
+    }
+    const at = start + (length < 32 ? 1 : 2);
+    if (length > LOOP_LENGTH || !writeAscii(value, length, bytes, at)) return this.#longString(value, start);
+    bytes[start] = length < 32 ? 0xa0 | length : 0xd9;
+    if (length >= 32) bytes[start + 1] = length;
+    this.#length = at + length;
+  }
+
+  #longString(value: string, start: number): void {
+    if (!value.isWellFormed()) {
+      if (this.#plain) throw NOT_PLAIN;
+      throw new MsgpackError("Cannot encode a message: a string holds half of a surrogate pair");
+    }
+    if (this.#plain && value.length >= LONG_TEXT_LENGTH) {
+      (this.#texts ??= new LongTexts()).note(value);
+      if (this.#texts.repeated > Math.max(REPEATED_MAX, start / 4)) throw NOT_PLAIN; // one can take 3 bytes
+    }
+    const guess = stringHeadBytes(value.length);
+    const written = value.length <= LOOP_LENGTH
+      ? writeShortUtf8(value, this.#bytes, start + guess)
+      : textEncoder.encodeInto(value, this.#bytes.subarray(start + guess)).written;
+    const head = stringHeadBytes(written);
+    if (head !== guess) this.#bytes.copyWithin(start + head, start + guess, start + guess + written);
+    writeStringHead(this.#view, start, written);
+    this.#length = start + head + written;
+  }
+}
+
+const shared = new Encoder(false);
+
+/**
+ * Writes one value without payloads. `bytes` is its expected size: room for that is made at once.
+ *
+ * @throws {MsgpackError} If it can't be written as MessagePack.
+ */
+export function encodeMsgpack(value: unknown, bytes = 0): Uint8Array<ArrayBuffer> {
+  shared.begin(undefined, bytes);
+  shared.value(value);
+  if (shared.takePayloads().length > 0) {
+    throw new MsgpackError("Cannot encode: a payload needs a message around it");
+  }
+  return shared.end();
+}

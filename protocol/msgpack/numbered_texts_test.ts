@@ -1,0 +1,106 @@
+import { assert, assertEquals, assertThrows } from "@std/assert";
+import fc from "fast-check";
+import { Random } from "../../internal/random.ts";
+import {
+  decodeLimits,
+  decodeMessage,
+  decodeMessageInSlices,
+  encodeMessage,
+  MsgpackError,
+} from "../framing/message.ts";
+import { MessageTooLarge, UNLIMITED } from "../framing/message_limits.ts";
+import { NUMBERED_LENGTH_MAX, NUMBERED_TEXT, TEXT_NUMBER } from "./numbered_texts.ts";
+import { Serialized } from "./serialized.ts";
+import { SHORT_FORM_VALUES, type ShortForm, ShortForms } from "./short_forms.ts";
+
+const short: ShortForm<{ readonly items: unknown }> = {
+  op: "short",
+  size: 1,
+  fits: () => true,
+  write: ({ items }, to) => to.value(items),
+  read: (from) => ({ op: "short", items: from.next() }),
+};
+const forms = new ShortForms([short], { graphs: ["graph"] });
+const LIMITS = decodeLimits({ forms });
+const KEY = `add-${"0123456789abcdef".repeat(2)}`;
+
+const graph = (...items: unknown[]) => ({ op: "graph", items });
+const framesOf = (...batch: unknown[]) => encodeMessage(batch, { forms });
+const bytesOf = (...batch: unknown[]) => framesOf(...batch)[0]?.length ?? NaN;
+
+function assertArrives(...batch: unknown[]): void {
+  const frames = framesOf(...batch);
+  assertEquals(decodeMessage(frames, LIMITS), batch);
+  const slices = decodeMessageInSlices(frames, LIMITS);
+  let slice = slices.next();
+  while (slice.done !== true) slice = slices.next();
+  assertEquals(slice.value, batch);
+}
+
+Deno.test("A batch with numbered texts arrives as it was, whatever is between them", () => {
+  // All that end alike have one slot.
+  const texts = [30, 31, 63, 64].flatMap((length) =>
+    ["a", "b", "é"].flatMap((one) => [one + "x".repeat(length), "x".repeat(length) + one])
+  );
+  const item = fc.oneof(
+    { arbitrary: fc.constantFrom(...texts), weight: 10 },
+    fc.constantFrom(...texts).map((text) => ({ [text]: text })),
+    fc.constantFrom(...texts).map((serializer) => new Serialized({ serializer, "num-sub-frames": 0 }, [])),
+    fc.constant(new Array(SHORT_FORM_VALUES).fill(0)), // a short form with it is written again, as a map
+  );
+  const message = fc.tuple(fc.constantFrom("graph", "short", "other"), fc.array(item))
+    .map(([op, items]) => ({ op, items }));
+  fc.assert(fc.property(fc.array(message), (batch) => assertArrives(...batch)), { numRuns: 200 });
+});
+
+Deno.test("A repeated key takes five bytes, also in a later message, and nearly always among many", () => {
+  assertEquals(bytesOf(graph(KEY, KEY), KEY) - bytesOf(graph(KEY)), 10);
+  const random = new Random(1);
+  const keys = Array.from({ length: 20_000 }, () => KEY + random.below(2 ** 30).toString(16));
+  const each = (bytesOf(graph(keys), keys) - bytesOf(graph(keys))) / keys.length;
+  assert(each < 12, `${each} bytes`);
+  assertArrives(graph(keys), keys);
+});
+
+Deno.test("No number of a text outlasts its batch, also if that could not be written or read", () => {
+  assertThrows(() => framesOf(graph(KEY, Symbol())), MsgpackError);
+  assertEquals(decodeMessage(encodeMessage([graph(KEY, KEY)])), [graph(KEY, KEY)]); // as for Python
+  assertArrives(graph(KEY));
+  assertThrows(() => decodeMessage([Uint8Array.of(0x92, NUMBERED_TEXT, 1, 0x61)], LIMITS), MsgpackError);
+  const first = [Uint8Array.of(TEXT_NUMBER, 0, 0, 0, 0)];
+  assertThrows(() => decodeMessage(first, LIMITS), MsgpackError, "no text has the number 0");
+});
+
+Deno.test("Numbered texts of strangers, long ones, and those that are not ASCII are refused", () => {
+  assertThrows(() => decodeMessage(framesOf(graph(KEY))), MsgpackError, "extension type");
+  const length = NUMBERED_LENGTH_MAX + 1;
+  const long = Uint8Array.of(NUMBERED_TEXT, length, ...new Uint8Array(length).fill(0x61));
+  assertThrows(() => decodeMessage([long], LIMITS), MsgpackError, "at most 64 bytes");
+  assertThrows(
+    () => decodeMessage([Uint8Array.of(NUMBERED_TEXT, 2, 0xc3, 0xa9)], LIMITS),
+    MsgpackError,
+    "ASCII",
+  );
+});
+
+Deno.test("Repeated texts count with their whole length towards the limits of both ends", () => {
+  const batch = [graph(...new Array(101).fill(KEY))];
+  const bytes = 100 * KEY.length;
+  assertThrows(() => encodeMessage(batch, { forms, limits: { ...UNLIMITED, bytes } }), MessageTooLarge);
+  const read = (repeatedBytes: number) => decodeMessage(framesOf(...batch), { ...LIMITS, repeatedBytes });
+  assertThrows(() => read(bytes - 1), MsgpackError, "repeated texts have more than");
+  assertEquals(read(bytes), batch);
+});
+
+Deno.test("A batch with numbered texts and any one wrong byte is read, or refused as MessagePack", () => {
+  const [body = new Uint8Array()] = framesOf(graph(KEY, KEY), { op: "short", items: [KEY] });
+  for (let at = 0; at < body.length; at++) {
+    for (let byte = 0; byte < 256; byte++) {
+      try {
+        decodeMessage([body.with(at, byte)], LIMITS);
+      } catch (error) {
+        if (!(error instanceof MsgpackError)) throw error;
+      }
+    }
+  }
+});

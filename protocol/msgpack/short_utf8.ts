@@ -1,0 +1,75 @@
+/**
+ * Reads and writes short texts in UTF-8. To call `TextDecoder` or `TextEncoder` takes longer than that.
+ *
+ * @module
+ */
+
+import { codeAt } from "../../internal/code_at.ts";
+
+/** Longer texts are left to `TextDecoder`. */
+const BYTES_MAX = 48;
+
+/** By the number of bytes that follow the first: the least code point that needs so many. */
+const LEAST = [0, 0x80, 0x800, 0x10000];
+
+/** For each length an array for UTF-16 units, from which `fromCharCode` makes a string fastest. */
+const unitsByLength = new Array<number[] | undefined>(2 * BYTES_MAX + 1).fill(undefined);
+
+/** Returns the text from `start` to `end`; undefined if it is long, or not UTF-8. */
+// hot: per string
+export function readShortUtf8(bytes: Uint8Array, start: number, end: number): string | undefined {
+  if (end - start > BYTES_MAX) return undefined;
+  let length = end - start;
+  for (let at = start; at < end; at++) {
+    const byte = bytes[at] as number;
+    if (byte >= 0x80) length += byte < 0xc0 ? -1 : byte >= 0xf0 ? 1 : 0;
+  }
+  const units = unitsByLength[length] ??= new Array<number>(length).fill(0);
+  for (let at = start, i = 0; at < end;) {
+    let code = bytes[at++] as number;
+    if (code >= 0x80) {
+      const more = code < 0xe0 ? 1 : code < 0xf0 ? 2 : 3;
+      code = at + more > end ? -1 : codePoint(bytes, at - 1, more);
+      if (code < 0) return undefined;
+      at += more;
+      if (more === 3) {
+        units[i++] = 0xd7c0 + (code >> 10);
+        code = 0xdc00 | code & 0x3ff;
+      }
+    }
+    units[i++] = code;
+  }
+  return String.fromCharCode.apply(null, units);
+}
+
+/** Returns the code point in the byte at `at` and `more` after it; -1 if they are none. */
+function codePoint(bytes: Uint8Array, at: number, more: number): number { // hot: per character
+  const first = bytes[at] as number;
+  if (first < 0xc0 || first > 0xf4) return -1;
+  let code = first & 0x3f >> more;
+  for (let i = 1; i <= more; i++) {
+    const byte = bytes[at + i] as number;
+    if (byte >> 6 !== 0b10) return -1;
+    code = code << 6 | byte & 0x3f;
+  }
+  const isSurrogate = code >= 0xd800 && code <= 0xdfff;
+  return isSurrogate || code < (LEAST[more] as number) || code > 0x10ffff ? -1 : code;
+}
+
+/** Writes a well-formed text where there is room for three times its length. Returns the number of bytes. */
+export function writeShortUtf8(text: string, bytes: Uint8Array, start: number): number { // hot: per string
+  const { length } = text;
+  let at = start;
+  for (let i = 0; i < length; i++) {
+    let code = codeAt(text, i);
+    if (code < 0x80) {
+      bytes[at++] = code;
+      continue;
+    }
+    if (code >= 0xd800 && code < 0xdc00) code = (code - 0xd7c0) << 10 | codeAt(text, ++i) & 0x3ff;
+    const more = code < 0x800 ? 1 : code < 0x10000 ? 2 : 3;
+    bytes[at++] = 0xff80 >> more | code >> 6 * more;
+    for (let shift = 6 * more - 6; shift >= 0; shift -= 6) bytes[at++] = 0x80 | code >> shift & 0x3f;
+  }
+  return at - start;
+}

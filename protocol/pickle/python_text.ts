@@ -1,0 +1,43 @@
+/**
+ * Texts as Python's pickles have them. Texts of JavaScript and Python can have halves of surrogate pairs, and
+ * UTF-8 can't: Python writes them as three bytes each (`surrogatepass`).
+ *
+ * @module
+ */
+
+import { joinBytes } from "../framing/payload.ts";
+
+const encoder = new TextEncoder();
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+/** With the flag `u`, it finds only those without their other half. */
+const HALF = /[\ud800-\udfff]/gu;
+
+/** Encodes a text exactly. */
+export function encodePythonText(text: string): Uint8Array {
+  if (text.isWellFormed()) return encoder.encode(text);
+  const parts: Uint8Array[] = [];
+  let done = 0;
+  for (const { index } of text.matchAll(HALF)) {
+    const unit = text.charCodeAt(index);
+    const half = Uint8Array.of(0xe0 | unit >> 12, 0x80 | unit >> 6 & 0x3f, 0x80 | unit & 0x3f);
+    parts.push(encoder.encode(text.slice(done, index)), half);
+    done = index + 1;
+  }
+  return joinBytes([...parts, encoder.encode(text.slice(done))]);
+}
+
+/** Decodes a text. What is neither UTF-8 nor half of a surrogate pair becomes U+FFFD. */
+export function decodePythonText(bytes: Uint8Array): string {
+  const text = decoder.decode(bytes);
+  if (!text.includes("\ufffd")) return text;
+  let exact = "";
+  let done = 0;
+  for (let at = bytes.indexOf(0xed); at >= 0; at = bytes.indexOf(0xed, at + 1)) {
+    const [, second = 0, third = 0] = bytes.subarray(at, at + 3);
+    if (second < 0xa0 || second > 0xbf || third < 0x80 || third > 0xbf) continue;
+    exact += decoder.decode(bytes.subarray(done, at));
+    exact += String.fromCharCode(0xd000 | (second & 0x3f) << 6 | third & 0x3f);
+    done = at + 3;
+  }
+  return exact + decoder.decode(bytes.subarray(done));
+}

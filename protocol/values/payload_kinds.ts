@@ -1,0 +1,130 @@
+/**
+ * Kinds of payloads with one frame, whose header follows from a small number. To write, clone and keep the
+ * header of a small value costs more than the value (`docs/decisions/0112-kinds-of-payloads.md`).
+ *
+ * @module
+ */
+
+import { Slab } from "../../internal/v8/slab.ts";
+import { ndarrayHeader } from "./numpy.ts";
+import { Serialized, type SerializedHeader } from "../msgpack/serialized.ts";
+
+/** Numbers of kinds, as on the wire. Those of {@linkcode ARRAYS} follow them. */
+export const PayloadKind = {
+  /** Plain data. */
+  plain: 0,
+  /** Columns, or the clone of a value that has no large buffers. */
+  javascript: 1,
+  /** A `Uint8Array`. */
+  bytes: 2,
+} as const;
+
+/** Classes of the other typed arrays, in the order of their kinds. */
+const ARRAYS: readonly string[] = [
+  ...["Int8Array", "Uint8ClampedArray", "Int16Array", "Uint16Array", "Int32Array", "Uint32Array"],
+  ...["BigInt64Array", "BigUint64Array", "Float16Array", "Float32Array", "Float64Array"],
+];
+const FIRST_ARRAY = 3;
+const KIND_COUNT = FIRST_ARRAY + ARRAYS.length;
+
+/** Pickle of Python's class `bytes`. */
+const BYTES_CLASS = Uint8Array.from([
+  ...[0x80, 5, 0x95, 0x16, 0, 0, 0, 0, 0, 0, 0],
+  ...[0x8c, 8, 0x62, 0x75, 0x69, 0x6c, 0x74, 0x69, 0x6e, 0x73, 0x94], // builtins
+  ...[0x8c, 5, 0x62, 0x79, 0x74, 0x65, 0x73, 0x94, 0x93, 0x94, 0x2e], // bytes
+]);
+
+const PLAIN_HEADER: SerializedHeader = Object.freeze({ "serializer": "msgpack", "num-sub-frames": 1 });
+
+/** Headers that are the same for every frame, by kind. */
+const FIXED_HEADERS: readonly SerializedHeader[] = [
+  PLAIN_HEADER,
+  Object.freeze({ "serializer": "javascript", "num-sub-frames": 1 }),
+  Object.freeze({
+    "sub-header": Object.freeze({}),
+    "type": "bytes",
+    "type-serialized": BYTES_CLASS,
+    "serializer": "dask",
+    "num-sub-frames": 1,
+  }),
+];
+
+/** The kinds of all headers that were made here. One that a peer sent may say more, so it has none. */
+const kinds = new WeakMap(FIXED_HEADERS.map((header, kind) => [header, kind]));
+
+/** The header of an array has its length. Mostly the next array of a kind is as long, and shares it. */
+const lastArrays = new Map<number, { readonly bytes: number; readonly header: SerializedHeader }>();
+
+function arrayHeader(kind: number, bytes: number): SerializedHeader {
+  const last = lastArrays.get(kind);
+  if (last?.bytes === bytes) return last.header;
+  const header = ndarrayHeader(ARRAYS[kind - FIRST_ARRAY] ?? "", bytes);
+  if (header === undefined) throw new RangeError(`There is no kind of payload ${kind}`);
+  lastArrays.set(kind, { bytes, header });
+  kinds.set(header, kind);
+  return header;
+}
+
+/**
+ * Returns the payload of a frame. Makes no copy.
+ *
+ * @throws {RangeError} If there is no such kind.
+ */
+export function payloadOfKind(kind: number, frame: Uint8Array): Serialized { // hot: per task
+  return new Serialized(FIXED_HEADERS[kind] ?? arrayHeader(kind, frame.length), [frame]);
+}
+
+/** Memory for small payloads. Its blocks are small, as they may be kept for long. */
+const slab = new Slab(1024);
+
+/** As {@linkcode payloadOfKind}, with a copy of the frame: it does not keep a whole message in memory. */
+export function copiedPayload(kind: number, frame: Uint8Array): Serialized { // hot: per task
+  return payloadOfKind(kind, slab.copy(frame, frame.length));
+}
+
+/** Returns the kind of the typed arrays of a class; undefined if numpy has no such type. */
+export function kindOfArray(className: string): number | undefined {
+  if (className === "Uint8Array") return PayloadKind.bytes;
+  const index = ARRAYS.indexOf(className);
+  return index < 0 ? undefined : FIRST_ARRAY + index;
+}
+
+/** Returns the kind of a payload; undefined if it needs its header. */
+export function kindOf({ header, frames }: Serialized): number | undefined { // hot: per task
+  if (frames.length !== 1) return undefined;
+  if (header === PLAIN_HEADER) return PayloadKind.plain;
+  if (header["serializer"] !== "msgpack") return kinds.get(header);
+  const isWhole = header["compression"] === undefined && header["split-num-sub-frames"] === undefined;
+  return isWhole && header["is-collection"] !== true ? PayloadKind.plain : undefined;
+}
+
+/** Maximum bytes of a value that is sent in the body of a message (`docs/wire.md`, "Inline values"). */
+const INLINE_BYTES = 1024;
+/** First byte of an inline value that is not plain data; its kind follows. MessagePack never uses it. */
+const MARK = 0xc1;
+const HEAD_BYTES = 2;
+
+/** Returns a payload of one frame and at `most` so many bytes as an inline value; undefined for others. */
+export function toInline(payload: Serialized, most = INLINE_BYTES): Uint8Array | undefined { // hot: per task
+  const kind = payload.nbytes > most ? undefined : kindOf(payload);
+  if (kind === undefined) return undefined;
+  const frame = payload.frames[0] as Uint8Array;
+  if (kind === PayloadKind.plain) return isMarked(frame) ? undefined : frame;
+  const inline = slab.allocate(HEAD_BYTES + frame.length);
+  inline[0] = MARK;
+  inline[1] = kind;
+  inline.set(frame, HEAD_BYTES);
+  return inline;
+}
+
+/** Whether an inline value names a kind. All others are plain data, or fail when they are read as that. */
+export function isMarked(inline: Uint8Array): boolean { // hot: per task
+  return inline[0] === MARK && (inline[1] ?? KIND_COUNT) < KIND_COUNT;
+}
+
+/** Returns the payload of an inline value, with memory of its own. Takes any bytes. */
+export function fromInline(inline: Uint8Array): Serialized { // hot: per task
+  return isMarked(inline)
+    ? copiedPayload(inline[1] as number, inline.subarray(HEAD_BYTES))
+    : copiedPayload(PayloadKind.plain, inline);
+}

@@ -1,0 +1,43 @@
+/**
+ * Reads the tracebacks of Python's exceptions, as `tblib` pickles them.
+ *
+ * @module
+ */
+
+import { PyObject } from "../pickle/pickle.ts";
+import { pythonNameOf } from "./python_values.ts";
+
+/** Frames that are read: deep recursion has thousands. */
+const FRAMES_MAX = 100;
+
+/**
+ * Returns the traceback among the arguments of a pickled exception, as the lines of a stack in JavaScript:
+ * the frame that raised it comes first. Undefined if there is none.
+ */
+export function tracebackIn(args: readonly unknown[]): string | undefined {
+  const traceback = args.find((arg) =>
+    arg instanceof PyObject && pythonNameOf(arg).endsWith(".unpickle_traceback")
+  );
+  const lines: string[] = [];
+  for (let next = traceback; next instanceof PyObject && lines.length < FRAMES_MAX;) {
+    const [frame, line, inner] = next.state instanceof Map
+      ? ["tb_frame", "tb_lineno", "tb_next"].map((name) => fieldOf(next, name))
+      : next.args;
+    const code = fieldOf(frame, "f_code");
+    lines.push(
+      `    at ${textOf(fieldOf(code, "co_name"))} (${textOf(fieldOf(code, "co_filename"))}:${textOf(line)})`,
+    );
+    next = inner;
+  }
+  return lines.length === 0 ? undefined : lines.reverse().join("\n");
+}
+
+function fieldOf(value: unknown, name: string): unknown {
+  return value instanceof PyObject && value.state instanceof Map
+    ? value.state.get(name) as unknown
+    : undefined;
+}
+
+function textOf(value: unknown): string {
+  return typeof value === "string" || typeof value === "number" ? String(value) : "?";
+}

@@ -1,0 +1,88 @@
+/**
+ * Turns records with the same names into a column for each field, and back (`columns_format.ts`). Those of a
+ * known kind are handled by its own functions, with the same result.
+ *
+ * @module
+ */
+
+import { define } from "../msgpack/plain_data.ts";
+import { kindsWith, type SplitRecords } from "../msgpack/record_kinds.ts";
+import { isWide, wideRecords } from "../msgpack/wide_records.ts";
+
+type Fields = Record<string, unknown>;
+
+/** The values of a field of all records. If all are numbers, they are in a typed array. */
+export type FieldColumn = readonly unknown[] | Float64Array | Int32Array | Uint8Array;
+
+/** Returns a column for each name. Numbers are in the smallest typed array that has them exactly. */
+export function splitRecords(records: readonly object[], names: readonly string[]): FieldColumn[] {
+  const count = records.length;
+  const split: SplitRecords = { numbers: new Float64Array(names.length * count), others: [] };
+  const kind = kindsWith(names.length)?.named(names, count);
+  if (kind === undefined) splitByNames(records, names, split);
+  else kind.split(records, split);
+  return names.map((_, field) => {
+    const numbers = split.numbers.subarray(field * count, (field + 1) * count);
+    const others = split.others[field];
+    return others === undefined ? narrowed(numbers) : fillHoles(others, numbers);
+  });
+}
+
+function splitByNames(
+  records: readonly object[],
+  names: readonly string[],
+  { numbers, others }: SplitRecords,
+) {
+  const count = records.length;
+  for (let i = 0; i < count; i++) { // hot: per record
+    for (let field = 0; field < names.length; field++) {
+      const value = (records[i] as Fields)[names[field] as string];
+      if (typeof value === "number") numbers[field * count + i] = value;
+      else (others[field] ??= new Array<unknown>(count))[i] = value;
+    }
+  }
+}
+
+function narrowed(numbers: Float64Array): FieldColumn {
+  let bits = 0;
+  for (let i = 0; i < numbers.length; i++) { // hot: per value
+    const value = numbers[i] as number;
+    if (!Object.is(value | 0, value)) return numbers;
+    bits |= value;
+  }
+  return bits >>> 8 === 0 ? new Uint8Array(numbers) : new Int32Array(numbers);
+}
+
+function fillHoles(others: unknown[], numbers: Float64Array): unknown[] {
+  for (let i = 0; i < others.length; i++) { // hot: per value
+    if (others[i] === undefined && !(i in others)) others[i] = numbers[i];
+  }
+  return others;
+}
+
+/** Returns the records of columns that have `count` items. */
+export function joinRecords(
+  columns: readonly FieldColumn[],
+  names: readonly string[],
+  count: number,
+): object[] {
+  const kind = kindsWith(names.length)?.named(names, count);
+  if (kind === undefined) return joinByNames(columns, names, count);
+  return kind.join(columns, count);
+}
+
+function joinByNames(columns: readonly FieldColumn[], names: readonly string[], count: number): object[] {
+  const hasInherited = names.some((name) => name in Object.prototype);
+  const records: object[] = [];
+  for (let i = 0; i < count; i++) { // hot: per record
+    if (isWide(names.length)) wideRecords.expect(names);
+    const record: Fields = {};
+    for (let field = 0; field < names.length; field++) {
+      const value = columns[field]?.[i];
+      if (hasInherited) define(record, names[field] as string, value);
+      else record[names[field] as string] = value;
+    }
+    records.push(record);
+  }
+  return records;
+}

@@ -1,0 +1,149 @@
+/**
+ * The texts of a column (`columns_format.ts`). A call of `TextEncoder` or `TextDecoder` takes longer than to
+ * convert a line, so texts are joined to *runs*. Their part has:
+ *
+ * 1. Nil. Or, if they are short and few differ, the index of each among the distinct ones. Then 2 and 3
+ *    describe only those.
+ * 2. An array of their lengths, in units of UTF-16.
+ * 3. The runs. None is empty, and no text lies in two.
+ *
+ * @module
+ */
+
+import { isNumberList } from "../../internal/v8/float_lists.ts";
+import { damaged } from "../pickle/clone_format.ts";
+import { lengthOf, UNSUITED } from "./columns_format.ts";
+import { LONG_TEXT_LENGTH, type LongTexts } from "../msgpack/long_texts.ts";
+import type { SeriesReader } from "../msgpack/msgpack_decode.ts";
+import { type Encoder, REPEATED_MAX } from "../msgpack/msgpack_encode.ts";
+
+/** Characters of a run, unless it is one text. */
+const RUN_LENGTH = 8192;
+/** Longer texts seldom repeat, and take long to hash. */
+const HASHED_LENGTH_MAX = 64;
+/** From this length on, V8's slice of a text refers to all of it. */
+const SLICED_LENGTH_MIN = 13;
+/** A character for which V8 needs two bytes. */
+const WIDE = /[\u0100-\uffff]/;
+
+/**
+ * Writes the part of `texts`.
+ *
+ * @param longTexts Those of the whole value.
+ * @throws {Error} {@linkcode UNSUITED}, if a text is not well-formed, or long ones repeat much.
+ */
+export function writeTexts(out: Encoder, texts: readonly string[], longTexts: LongTexts): void {
+  const positions = new Map<string, number>();
+  const codes = codesOf(texts, positions);
+  out.value(codes);
+  const distinct = codes === null ? texts : [...positions.keys()];
+  out.value(lengthsOf(distinct, longTexts));
+  for (let from = 0, to = 0; from < distinct.length; from = to) {
+    to = endOfRun(distinct, from);
+    const some = distinct.slice(from, to);
+    const run = some.join("");
+    for (const one of WIDE.test(run) ? runsByWidth(some) : [run]) {
+      if (!one.isWellFormed()) throw UNSUITED;
+      if (one !== "") out.value(one);
+    }
+  }
+}
+
+/** Joins only neighbours that are alike. All that is cut from a wide run takes two bytes a character. */
+function runsByWidth(texts: readonly string[]): string[] {
+  const runs: string[] = [];
+  let from = 0;
+  let isWide = WIDE.test(texts[0] as string);
+  for (let to = 1; to <= texts.length; to++) { // hot: per text
+    if (to < texts.length && WIDE.test(texts[to] as string) === isWide) continue;
+    runs.push(texts.slice(from, to).join(""));
+    from = to;
+    isWide = !isWide;
+  }
+  return runs;
+}
+
+/** Returns the position of each text among the distinct ones; null as soon as too many differ. */
+function codesOf(texts: readonly string[], positions: Map<string, number>): number[] | null {
+  const surplus = Math.min(texts.length >> 3, 128); // at first, most are new in any case
+  const codes: number[] = [];
+  for (let i = 0; i < texts.length; i++) { // hot: per text
+    const text = texts[i] as string;
+    if (text.length > HASHED_LENGTH_MAX) return null;
+    let code = positions.get(text);
+    if (code === undefined) {
+      code = positions.size;
+      if (code > surplus + (i >> 1)) return null;
+      positions.set(text, code);
+    }
+    codes.push(code);
+  }
+  return codes;
+}
+
+function lengthsOf(texts: readonly string[], longTexts: LongTexts): number[] {
+  const lengths: number[] = [];
+  for (let i = 0; i < texts.length; i++) { // hot: per text
+    const text = texts[i] as string;
+    if (text.length >= LONG_TEXT_LENGTH) longTexts.note(text);
+    lengths.push(text.length);
+  }
+  if (longTexts.repeated > REPEATED_MAX) throw UNSUITED; // a clone writes them once
+  return lengths;
+}
+
+function endOfRun(texts: readonly string[], from: number): number {
+  let length = (texts[from] as string).length;
+  let to = from + 1;
+  while (to < texts.length && (length += (texts[to] as string).length) <= RUN_LENGTH) to++;
+  return to;
+}
+
+/**
+ * Reads the part of `count` texts.
+ *
+ * @throws {SerializationError} If it is damaged.
+ */
+export function readTexts(input: SeriesReader, count: number): string[] {
+  const codes = input.next();
+  const distinct = cutRuns(input, input.next());
+  if (codes === null && distinct.length === count) return distinct;
+  if (!Array.isArray(codes) || codes.length !== count || !isNumberList(codes)) {
+    throw damaged("texts are missing");
+  }
+  // Whoever writes the value out again would take far more memory than it came in.
+  if (distinct.some(({ length }) => length > HASHED_LENGTH_MAX)) throw damaged("a long text by its position");
+  const texts: string[] = [];
+  for (let i = 0; i < count; i++) { // hot: per text
+    const text = distinct[codes[i] as number];
+    if (text === undefined) throw damaged("a text is missing");
+    texts.push(text);
+  }
+  return texts;
+}
+
+function cutRuns(input: SeriesReader, lengths: unknown): string[] {
+  if (!Array.isArray(lengths)) throw damaged("texts without lengths");
+  const texts: string[] = [];
+  let run = "";
+  let at = 0;
+  for (let i = 0; i < lengths.length; i++) { // hot: per text
+    const length = lengthOf(lengths[i]);
+    if (at === run.length && length > 0) [run, at] = [runOf(input.next()), 0];
+    if (length > run.length - at) throw damaged("a text beyond its run");
+    const text = run.slice(at, at += length);
+    texts.push(length < SLICED_LENGTH_MIN || length === run.length ? text : copyOf(text));
+  }
+  if (at < run.length) throw damaged("a run that is longer than its texts");
+  return texts;
+}
+
+function runOf(value: unknown): string {
+  if (typeof value !== "string") throw damaged("a run that is no text");
+  return value;
+}
+
+/** Returns an equal text that does not keep what `slice` was cut from. `a + b` would; `join` copies. */
+function copyOf(slice: string): string {
+  return [slice[0], slice.slice(1)].join("");
+}

@@ -1,0 +1,226 @@
+/**
+ * Dask's settings (`distributed/distributed.yaml`): those that count here with their defaults, and the names
+ * of those that do not, so that a setting without effect gets a warning.
+ *
+ * @module
+ */
+
+import type { ConfigValue } from "./literal.ts";
+import type { ConfigSection } from "./tree.ts";
+
+/** Settings that have an effect, with their default values. */
+export const DEFAULTS: ConfigSection = {
+  distributed: {
+    scheduler: {
+      "active-memory-manager": {
+        start: true,
+        interval: "2s",
+        measure: "optimistic",
+        policies: [{ class: "distributed.active_memory_manager.ReduceReplicas" }],
+      },
+      "allowed-failures": 3,
+      bandwidth: 100_000_000,
+      "blocked-handlers": [],
+      "client-ttl": "30s", // not Dask's
+      "default-data-size": "1kiB",
+      dashboard: {
+        status: { "task-stream-length": 1000 },
+        tasks: { "task-stream-length": 100_000 },
+        "bokeh-application": { allow_websocket_origin: ["*"] },
+      },
+      "contact-address": null,
+      "default-task-durations": {
+        "rechunk-split": "1us",
+        "split-shuffle": "1us",
+        "split-taskshuffle": "1us",
+        "split-stage": "1us",
+      },
+      "events-cleanup-delay": "1h",
+      "idle-timeout": null,
+      "no-workers-timeout": null,
+      locks: { "lease-timeout": "30s" },
+      "many-inputs": 4, // not Dask's
+      preload: [],
+      "preload-argv": [],
+      "rootish-taskgroup": 5,
+      "rootish-taskgroup-dependencies": 5,
+      "transition-counter-max": null, // an argument in Dask
+      "unknown-task-duration": "500ms",
+      validate: false,
+      "verify-contact-address": true, // not Dask's
+      "work-stealing": true,
+      "work-stealing-interval": "100ms",
+      "worker-saturation": 1.1,
+      "worker-ttl": "5 minutes",
+    },
+    worker: {
+      "actor-threads": null, // not Dask's
+      "blocked-handlers": [],
+      "cancel-grace": "1s", // not Dask's
+      "loop-checks": true, // not Dask's
+      "tasks-per-thread": 1, // not Dask's
+      executor: "threads", // not Dask's
+      "task-permissions": null, // not Dask's
+      "tasks-per-process": null, // not Dask's
+      "thread-heap": "2GiB", // not Dask's
+      connections: { outgoing: 50, incoming: 10 },
+      lifetime: { duration: null, stagger: "0 seconds", restart: false },
+      "log-arguments": true, // not Dask's, which always does
+      memory: {
+        target: 0.6,
+        spill: 0.7,
+        pause: 0.8,
+        terminate: 0.95,
+        transfer: 0.1,
+        "max-spill": false,
+        "monitor-interval": "100ms",
+        "spill-compression": "auto",
+        "recent-to-old-time": "30s",
+        rebalance: {
+          measure: "optimistic",
+          "sender-min": 0.3,
+          "recipient-max": 0.6,
+          "sender-recipient-gap": 0.1,
+        },
+      },
+      preload: [],
+      "preload-argv": [],
+      profile: { enabled: true, interval: "10ms", cycle: "1000ms", "low-level": false },
+      resources: {},
+      transfer: { "message-bytes-limit": "50MB" },
+      validate: false,
+    },
+    nanny: {
+      environ: {},
+      preload: [],
+      "preload-argv": [],
+      "hang-timeout": "1 minute", // not Dask's
+      "pre-spawn-environ": {
+        // Large results then have pages of 2 MiB, which cost much less to get: not Dask's. Without the
+        // second part, glibc can ignore the first (`docs/decisions/0162-large-pages.md`).
+        GLIBC_TUNABLES: "glibc.malloc.hugetlb=1:glibc.cpu.hwcaps=-AVX512VL",
+        MALLOC_TRIM_THRESHOLD_: 65_536,
+        // Else TLS gets the memory for each slice of a large message from the system again: not Dask's.
+        MALLOC_TOP_PAD_: 2 * 2 ** 20,
+        OMP_NUM_THREADS: 1,
+        MKL_NUM_THREADS: 1,
+        OPENBLAS_NUM_THREADS: 1,
+      },
+    },
+    client: {
+      "direct-to-workers": null,
+      heartbeat: "5s",
+      preload: [],
+      "preload-argv": [],
+      reconnect: "30s", // not Dask's
+    },
+    comm: {
+      compression: false,
+      "default-scheme": "tcp",
+      "require-encryption": null,
+      retry: { count: 0, delay: { min: "1s", max: "20s" } },
+      shard: "64MiB",
+      timeouts: { connect: "30s", tcp: "30s" },
+      // Not Dask's; comm/core/limits/limits.ts says what each is for.
+      limits: {
+        "handshake-timeout": "10s",
+        "handshake-bytes": "4KiB",
+        "handshake-frames": 8,
+        handshakes: 1024,
+        "handshakes-per-host": 256,
+        "accepts-per-second": 500,
+        links: 8192,
+        "links-per-host": 4096,
+        channels: 131_072,
+        "message-bytes": "1TiB",
+        "message-frames": 500_000,
+        "message-depth": 511,
+        "message-values": 10_000_000,
+        "queued-bytes": "256MiB",
+        "queued-bytes-per-host": "1GiB",
+        "answers-per-peer": 8,
+        "stall-timeout": "5 minutes",
+      },
+      tls: {
+        ciphers: null,
+        "min-version": 1.2,
+        "max-version": null,
+        "ca-file": null,
+        scheduler: { cert: null, key: null },
+        worker: { cert: null, key: null },
+        client: { cert: null, key: null },
+        // Not Dask's:
+        "crl-file": null,
+        revoked: null,
+        authorization: null,
+      },
+    },
+    adaptive: { interval: "1s", "target-duration": "5s", minimum: 0, maximum: Infinity, "wait-count": 3 },
+    deploy: { "lost-worker-timeout": "15s" },
+    dashboard: {
+      link: "{scheme}://{host}:{port}/status",
+      "graph-max-items": 5000,
+      prometheus: { namespace: "dask" },
+    },
+    diagnostics: { "erred-tasks": { "max-history": 100 } },
+    admin: {
+      "large-graph-warning-threshold": "10MB",
+      "log-format": "text",
+      "log-length": 10_000,
+      "max-error-length": 10_000,
+      "system-monitor": { interval: "500ms", "log-length": 7200, disk: true, "host-cpu": false },
+      "low-level-log-length": 1000,
+    },
+  },
+  "optimization": { fuse: { delayed: false } },
+  "scheduler-address": null,
+  "temporary-directory": null,
+};
+
+/** Sections whose names are free. */
+export const FREE_SECTIONS: readonly string[] = [
+  "distributed.nanny.environ",
+  "distributed.nanny.pre-spawn-environ",
+  "distributed.scheduler.default-task-durations",
+  "distributed.worker.resources",
+  "distributed.logging",
+];
+
+/** Settings and sections of Dask that have no effect here, by the section that they are in. */
+const WITHOUT_EFFECT: Readonly<Record<string, string>> = {
+  "distributed":
+    "version dashboard.export-tool deploy.cluster-repr-interval diagnostics.computations diagnostics.cudf diagnostics.nvml p2p rmm ucx logging-file-config",
+  "distributed.scheduler": "allowed-imports dashboard.bokeh-application.keep_alive_milliseconds " +
+    "dashboard.bokeh-application.check_unused_sessions_milliseconds dashboard.tls " +
+    "http locks.lease-validation-interval reuse-broadcast-comm",
+  "distributed.worker": "daemon http " +
+    "multiprocessing-method " +
+    "use-file-locking",
+  "distributed.client": "scheduler-info-interval security-loader",
+  "distributed.comm": "offload socket-backlog ucx websockets zstd",
+  "distributed.admin": "event-loop pdb-on-err " +
+    "system-monitor.gil tick",
+};
+
+/** Paths of {@linkcode WITHOUT_EFFECT}. */
+export const UNUSED: readonly string[] = Object.entries(WITHOUT_EFFECT).flatMap(([section, names]) =>
+  names.split(" ").map((name) => `${section}.${name}`)
+);
+
+/** Sections of Dask outside `distributed` that are read here. */
+export const OUTER_SECTIONS: readonly string[] = [
+  "distributed",
+  "logging",
+  "scheduler-address",
+  "temporary-directory",
+];
+
+/** Value of a setting by its path with dots, as it is built in. */
+export function builtIn(path: string): ConfigValue | undefined {
+  let value: ConfigValue | undefined = DEFAULTS;
+  for (const name of path.split(".")) {
+    if (typeof value !== "object" || value === null) return undefined;
+    value = (value as ConfigSection)[name];
+  }
+  return value;
+}

@@ -1,0 +1,225 @@
+/**
+ * Configuration of a program, gathered in Dask's order: files, the one named by `--config` after those in
+ * Dask's places; variables of the environment; and over them what flags and options say.
+ *
+ * @module
+ */
+
+import { checkStrictKeys, uselessSettings } from "./check.ts";
+import { Config } from "./config.ts";
+import { ConfigError } from "./errors.ts";
+import { type Kind, PATH, RECORD } from "../../internal/options/kinds.ts";
+import { checkOptions, type Kinds } from "../../internal/options/options.ts";
+import { runtime } from "../../internal/runtime.ts";
+import { getLogger } from "./logging.ts";
+import { withNewNames } from "./old_names.ts";
+import { applyLogFormat, applyLogLength, applyLogLevels } from "./logging_levels.ts";
+import {
+  type ConfigEnvironment,
+  mayRead,
+  places,
+  readEnvironment,
+  readPlace,
+  readVariables,
+} from "./sources.ts";
+
+/** Where to look. */
+export interface LoadOptions {
+  /** File or folder to read besides Dask's own places. It must exist. */
+  readonly path?: string | undefined;
+  /** Environment variables. Default: those of the process, as far as permissions allow. */
+  readonly env?: ConfigEnvironment | undefined;
+  /**
+   * Settings that count more than all that is found: nested records, or values by dotted names, as plain
+   * data.
+   */
+  readonly settings?: Readonly<Record<string, unknown>> | undefined;
+}
+
+const ENVIRONMENT: Kind = {
+  wanted: "an object with texts, such as Deno.env.toObject() returns",
+  accepts: (value) =>
+    typeof value === "object" && value !== null && !Array.isArray(value) &&
+    Object.values(value).every((text) => typeof text === "string"),
+};
+
+const OPTIONS: Kinds<LoadOptions> = { path: PATH, env: ENVIRONMENT, settings: RECORD };
+
+/**
+ * Reads settings from Dask's files and environment variables. It never prompts for a permission: places that
+ * the program may not read are left out and listed in {@linkcode Config.unread}.
+ *
+ * ```ts
+ * import { Client, loadConfig } from "jsr:@dask/distributed";
+ *
+ * const config = loadConfig({ env: { DASK_DISTRIBUTED__SCHEDULER__WORKER_TTL: "10 minutes" } });
+ * console.log(config.seconds("distributed.scheduler.worker-ttl")); // 600
+ * await using client = await Client.connect(undefined, { config });
+ * ```
+ *
+ * @throws {ConfigError} If a file is malformed, `path` can't be read, or a setting below
+ * `distributed.comm.tls` or `distributed.comm.limits` is unknown.
+ */
+export function loadConfig(options: LoadOptions = {}): Config {
+  checkOptions("loadConfig", options, OPTIONS);
+  return gather(options);
+}
+
+function gather(options: LoadOptions, before?: Config): Config {
+  const { env, unread } = options.env === undefined ? readEnvironment() : { env: options.env, unread: [] };
+  const found = places(env).map((place) => readPlace(place, false, before));
+  if (options.path !== undefined) found.push(readPlace(options.path, true));
+  const layers = [...found.flatMap((place) => place.layers), ...readVariables(env)].map(withNewNames);
+  for (const layer of layers) checkStrictKeys(layer);
+  const gathered = new Config(layers, [...unread, ...found.flatMap((place) => place.unread)]);
+  const config = options.settings === undefined ? gathered : gathered.with(options.settings);
+  for (const layer of config.layers.slice(layers.length)) checkStrictKeys(layer);
+  loadedWith.set(config, options);
+  return config;
+}
+
+const loadedWith = new WeakMap<Config, LoadOptions>();
+/** The last reload of each. Roles keep their first configuration, which knows no file that came later. */
+const reloadedAs = new WeakMap<Config, Config>();
+
+/**
+ * Gathers the settings of `config` again, as they are now. One that was not gathered stays what it is.
+ *
+ * @throws {ConfigError} As {@linkcode loadConfig}, and if a file that is there can't be read any more.
+ */
+export function reloadConfig(config: Config): Config {
+  const options = loadedWith.get(config);
+  if (options === undefined) return config;
+  const fresh = gather(options, reloadedAs.get(config) ?? config);
+  reloadedAs.set(config, fresh);
+  return fresh;
+}
+
+/**
+ * As {@linkcode reloadConfig}, for the start of a role: what a file said stays if it is gone. If one can't be
+ * used, returns `config` itself.
+ */
+export function freshConfig(config: Config): Config {
+  try {
+    const fresh = reloadConfig(config);
+    const files = filesOf(fresh);
+    const gone = filesOf(config).filter((file) => !files.includes(file));
+    if (gone.length === 0) return fresh;
+    const layers = [...fresh.layers];
+    let at = 0;
+    for (const layer of config.layers) {
+      if (gone.includes(layer.source)) layers.splice(at++, 0, layer);
+      else at = Math.max(at, layers.findIndex(({ source }) => source === layer.source) + 1);
+    }
+    const kept = withRevokedOf(fresh, new Config(layers, fresh.unread));
+    loadedWith.set(kept, loadedWith.get(fresh) as LoadOptions);
+    return kept;
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    const logger = getLogger("distributed.security");
+    tellOnce(`Going on with the configuration as it was: ${error.message}`, (line) => logger.warning(line));
+    return config;
+  }
+}
+
+const REVOKED = "distributed.comm.tls.revoked";
+
+/** Returns `kept` with all that `fresh` revokes: a gone file's list would replace a newer one. */
+function withRevokedOf(fresh: Config, kept: Config): Config {
+  const origin = fresh.origin(REVOKED);
+  if (origin === kept.origin(REVOKED)) return kept;
+  const revoked = new Set([kept, fresh].flatMap((config) => config.get(REVOKED) ?? []));
+  return kept.with({ [REVOKED]: [...revoked] }, `${origin}, and a file that is gone`);
+}
+
+/** How another process of this package gets the same configuration. It is plain data, and may have keys. */
+export type ConfigRecipe =
+  | { readonly load: LoadOptions }
+  | Pick<Config, "layers" | "unread">;
+
+/**
+ * Returns how another process gets `config`: one that was gathered is gathered there, too.
+ *
+ * @param changes Environment variables that the other process has, and this one has not.
+ */
+export function recipeOf(config: Config, changes: ConfigEnvironment = {}): ConfigRecipe {
+  const load = loadedWith.get(config);
+  if (load === undefined) return { layers: config.layers, unread: config.unread };
+  // A program that may read only some variables can't pass that permission on.
+  const isInherited = load.env === undefined && runtime.may({ name: "env" });
+  return {
+    load: isInherited ? load : { ...load, env: { ...load.env ?? readEnvironment().env, ...changes } },
+  };
+}
+
+/**
+ * Returns the configuration of a recipe.
+ *
+ * @throws {ConfigError} As {@linkcode loadConfig}.
+ */
+export function configBy(recipe: ConfigRecipe): Config {
+  return "load" in recipe ? loadConfig(recipe.load) : new Config(recipe.layers, recipe.unread);
+}
+
+/** Files that `config` was gathered from. */
+export function filesOf(config: Config): string[] {
+  if (!loadedWith.has(config)) return [];
+  return config.layers.map(({ source }) => source).filter((source) => {
+    return /\.(json|ya?ml)$/i.test(source) && mayRead(source);
+  });
+}
+
+let current: Config | undefined;
+const applied = new WeakSet<Config>();
+const told = new Set<string>();
+
+/** Configuration of this program, gathered when it is first asked for. */
+export function currentConfig(): Config {
+  return current ??= loadConfig();
+}
+
+/**
+ * Makes the log as `config` wants it, and tells once what of `config` has no effect, and what could not be
+ * read.
+ *
+ * @param role Which logger tells it.
+ */
+export function announceConfig(config: Config, role: "client" | "scheduler" | "worker"): void {
+  if (applied.has(config)) return;
+  applied.add(config);
+  applyLogFormat(config);
+  applyLogLength(config);
+  applyLogLevels(config);
+  const logger = getLogger(`distributed.${role}`);
+  const useless = uselessSettings(config.layers);
+  if (useless !== undefined) tellOnce(useless, (text) => logger.warning(text));
+  const unread = unreadPlaces(config);
+  if (unread === undefined) return;
+  tellOnce(`Configuration not read, for want of permission: ${unread}`, (text) => logger.info(text));
+}
+
+/** Returns the places that could not be read, and the flags to add; `undefined` if all could be read. */
+export function unreadPlaces(config: Config): string | undefined {
+  if (config.unread.length === 0) return undefined;
+  return `${config.unread.map((place) => place.what).join(", ")} (${flagsFor(config)})`;
+}
+
+/** Deno takes a flag once: what it is given stands in one list. */
+function flagsFor({ unread }: Config): string {
+  const lists = new Map<string, Set<string>>();
+  for (const { flag } of unread) {
+    const [name = "", what] = flag.split("=", 2);
+    const list = lists.get(name) ?? new Set();
+    lists.set(name, what === undefined ? list : list.add(what));
+  }
+  return Array.from(lists, ([name, list]) => list.size === 0 ? name : `${name}=${[...list].join(",")}`).join(
+    " ",
+  );
+}
+
+/** Tells `text`, unless this program was told it before. */
+export function tellOnce(text: string, tell: (text: string) => void): void {
+  if (told.has(text)) return;
+  told.add(text);
+  tell(text);
+}

@@ -1,0 +1,236 @@
+/**
+ * Where settings are looked for, as `dask.config` does it: files in known places, variables of the
+ * environment. What permissions do not cover is left out and told, never asked for.
+ *
+ * @module
+ */
+
+import { parse as parseYaml } from "@std/yaml/parse";
+import { HOME, runtime } from "../../internal/runtime.ts";
+import { type ConfigLayer, shown, type UnreadPlace } from "./config.ts";
+import { DEFAULTS } from "./defaults.ts";
+import { ConfigError } from "./errors.ts";
+import { type ConfigValue, interpretValue } from "./literal.ts";
+import { canonicalName, type ConfigSection, emptySection, isSection, leaves } from "./tree.ts";
+
+/** Variables by name. */
+export type ConfigEnvironment = Readonly<Record<string, string>>;
+
+/** Settings that were found, and places that could not be read. */
+export interface Found {
+  /** Settings, those that count most at the end. */
+  readonly layers: readonly ConfigLayer[];
+  /** Places that permissions do not cover. */
+  readonly unread: readonly UnreadPlace[];
+}
+
+/** Variable that holds the settings of a parent, Dask's way to hand them to a child. */
+const INHERITED = "DASK_INTERNAL_INHERIT_CONFIG";
+const PREFIXES = ["VIRTUAL_ENV", "CONDA_PREFIX"];
+/** Variables of Dask's that name places and hold no settings. */
+const PLACES = ["DASK_CONFIG", "DASK_ROOT_CONFIG"];
+
+/** A setting below one that has no value by default. */
+const NESTED = "distributed.comm.tls.authorization.rules";
+
+/**
+ * The part of the environment that may be read. Deno lists no variables if only some may be read. Then those
+ * count that have the name of a known setting, or of a group of them.
+ */
+export function readEnvironment(): {
+  readonly env: ConfigEnvironment;
+  readonly unread: readonly UnreadPlace[];
+} {
+  if (runtime.may({ name: "env" })) return { env: runtime.environment(), unread: [] };
+  const env: Record<string, string> = {};
+  const missing = new Set<string>();
+  for (
+    const name of [HOME, ...PREFIXES, ...PLACES, INHERITED, ...[...pathsIn(DEFAULTS), NESTED].map(variableOf)]
+  ) {
+    if (runtime.may({ name: "env", variable: name })) {
+      const value = runtime.variable(name);
+      if (value !== undefined) env[name] = value;
+    } else if (!PREFIXES.includes(name)) {
+      missing.add(name.startsWith("DASK_") ? "DASK_*" : name);
+    }
+  }
+  return {
+    env,
+    unread: [
+      ...missing.has("DASK_*") ? [{ what: "DASK_… variables", flag: "--allow-env=DASK_*" }] : [],
+      ...missing.has(HOME) ? [{ what: "~/.config/dask", flag: `--allow-env=${HOME}` }] : [],
+    ],
+  };
+}
+
+/** Paths of all settings, and of the sections that they are in. */
+function pathsIn(section: ConfigSection, prefix = ""): string[] {
+  return Object.entries(section).flatMap(([key, value]) => [
+    `${prefix}${key}`,
+    ...isSection(value) ? pathsIn(value, `${prefix}${key}.`) : [],
+  ]);
+}
+
+function variableOf(path: string): string {
+  return `DASK_${path.replaceAll(".", "__").replaceAll("-", "_").toUpperCase()}`;
+}
+
+/** Places of files in Dask's order (`dask.config._get_paths`), the one that counts most at the end. */
+export function places(env: ConfigEnvironment): string[] {
+  const home = env[HOME];
+  const all = [
+    env["DASK_ROOT_CONFIG"] ?? "/etc/dask",
+    ...PREFIXES.flatMap((name) => env[name] === undefined ? [] : [`${env[name]}/etc/dask`]),
+    ...home === undefined ? [] : [`${home}/.config/dask`],
+    ...env["DASK_CONFIG"] === undefined ? [] : [env["DASK_CONFIG"]],
+  ];
+  return all.filter((place, at) => all.lastIndexOf(place) === at);
+}
+
+/**
+ * Settings in a file, or in all `*.yaml`, `*.yml` and `*.json` files of a folder, sorted by name. A place
+ * that is not there has none.
+ *
+ * @param isNamed Whether it was named on the command line: then it must exist and be readable.
+ * @param before For a reload: what was found the last time.
+ * @throws {ConfigError} If a file is malformed, the system fails to read it, or it was read before and
+ * can't be now.
+ */
+export function readPlace(place: string, isNamed = false, before?: Found): Found {
+  if (!mayRead(place)) {
+    const flag = `${runtime.readFlag}=${place}`;
+    if (isNamed) throw new ConfigError(`Cannot read configuration "${place}": add ${flag}`);
+    return { layers: [], unread: [{ what: place, flag }] };
+  }
+  const unread: UnreadPlace[] = [];
+  // Each file by itself: one that fails, such as an editor's lock, must not take the others along.
+  const attempt = <T>(path: string, read: (path: string) => T[]): T[] => {
+    try {
+      return read(path);
+    } catch (cause) {
+      if (cause instanceof ConfigError) throw cause;
+      if (!isNamed && runtime.faultOf(cause) === "absent") return [];
+      const why = cause instanceof Error ? cause.message : String(cause);
+      if (isNamed || isRequired(path, cause, before)) {
+        throw new ConfigError(`Cannot read configuration "${path}": ${why}`, { cause });
+      }
+      unread.push({ what: `${path} (${why})`, flag: "the right to read it" });
+      return [];
+    }
+  };
+  return { layers: attempt(place, filesAt).flatMap((path) => attempt(path, readFile)), unread };
+}
+
+/**
+ * Whether settings can't do without `path`: what it revokes would be trusted. What is another user's, or no
+ * file, is left out, unless it was read before.
+ */
+function isRequired(path: string, cause: unknown, before: Found | undefined): boolean {
+  const fault = runtime.faultOf(cause);
+  if (fault !== "denied" && fault !== "unpermitted" && fault !== "no file") return true;
+  return before?.layers.some(({ source }) => source.startsWith(path)) ?? false;
+}
+
+function filesAt(place: string): string[] {
+  if (!runtime.isFolder(place)) return [place];
+  const folder = place.replace(/[/\\]$/, "");
+  return runtime.namesIn(place)
+    .filter((name) => /\.(json|ya?ml)$/i.test(name))
+    .sort()
+    .map((name) => `${folder}/${name}`);
+}
+
+function readFile(path: string): ConfigLayer[] {
+  const text = runtime.readTextSync(path);
+  let value: unknown;
+  try {
+    value = parseYaml(text); // JSON is YAML, too
+  } catch (cause) {
+    const why = cause instanceof Error ? cause.message.split("\n", 1)[0] : String(cause);
+    throw new ConfigError(`Configuration "${path}" is malformed: ${why}`, { cause });
+  }
+  if (value === null) return [];
+  if (!isSection(value)) {
+    throw new ConfigError(
+      `Configuration "${path}" is malformed: it must be sections such as "distributed:" at the top, not ${
+        shown(value)
+      }`,
+    );
+  }
+  for (const setting of BOOLEANS) readBoolean(value, setting.split("."), text);
+  return [{ source: path, settings: value }];
+}
+
+/** Settings that can be true or false, also those whose default is neither. */
+const BOOLEANS: readonly string[] = [
+  ...leaves(DEFAULTS).filter(([, value]) => typeof value === "boolean").map(([path]) => path),
+  "distributed.comm.require-encryption",
+  ...["target", "spill", "pause", "terminate", "transfer", "max-spill", "spill-compression"].map((name) =>
+    `distributed.worker.memory.${name}`
+  ),
+];
+
+/** The words that PyYAML reads as booleans, after YAML 1.1; the parser here is one of YAML 1.2. */
+const YES = "yes|Yes|YES|on|On|ON";
+const NO = "no|No|NO|off|Off|OFF";
+const WORDS = new RegExp(String.raw`(?<=[\s:,[{])(?:${YES}|${NO})(?=$|[\s,\]}])`, "g");
+
+/** Replaces such a word at `path` by the boolean, unless `text`, the file, has it in quotes. */
+function readBoolean(settings: ConfigSection, path: readonly string[], text: string): void {
+  const [section, key] = placeOf(settings, path) ?? [];
+  if (section === undefined || key === undefined) return;
+  const word = section[key];
+  if (typeof word !== "string" || !`${YES}|${NO}`.split("|").includes(word)) return;
+  // The parser does not tell how a text was written. But a number in its place is one only without quotes.
+  // Each word gets another number, as keys must differ.
+  const probe = parseYaml(text.replace(WORDS, (_, offset: number) => `${offset}.5`)) as ConfigSection;
+  if (typeof placeOf(probe, path)?.[0][key] === "number") section[key] = YES.split("|").includes(word);
+}
+
+/** Returns the section that has the setting at `path`, and how its name is spelled there. */
+function placeOf(
+  section: ConfigSection,
+  [name = "", ...rest]: readonly string[],
+): readonly [ConfigSection, string] | undefined {
+  const key = canonicalName(name, section);
+  if (rest.length === 0) return [section, key];
+  const value = section[key];
+  return isSection(value) ? placeOf(value, rest) : undefined;
+}
+
+/** Settings in variables: `DASK_DISTRIBUTED__COMM__TLS__CA_FILE=…` (`dask.config.collect_env`). */
+export function readVariables(env: ConfigEnvironment): ConfigLayer[] {
+  const layers: ConfigLayer[] = [];
+  const inherited = env[INHERITED];
+  if (inherited !== undefined) layers.push({ source: INHERITED, settings: inheritedSettings(inherited) });
+  for (const [name, text] of Object.entries(env)) {
+    if (!name.startsWith("DASK_") || name === INHERITED || PLACES.includes(name)) continue;
+    const path = name.slice("DASK_".length).toLowerCase().split("__");
+    const settings = path.reduceRight<ConfigValue>((inner, key) => {
+      const section = emptySection();
+      section[key] = inner;
+      return section;
+    }, interpretValue(text));
+    layers.push({ source: `environment variable ${name}`, settings: settings as ConfigSection });
+  }
+  return layers;
+}
+
+function inheritedSettings(text: string): ConfigSection {
+  try {
+    const bytes = Uint8Array.from(
+      atob(text.replaceAll("-", "+").replaceAll("_", "/")),
+      (c) => c.charCodeAt(0),
+    );
+    const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
+    if (isSection(value)) return value;
+  } catch {
+    // Below.
+  }
+  throw new ConfigError(`${INHERITED} does not hold what Dask puts there: JSON in base64`);
+}
+
+/** Whether `path` may be read without a prompt. */
+export function mayRead(path: string): boolean {
+  return runtime.may({ name: "read", path });
+}

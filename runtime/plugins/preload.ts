@@ -1,0 +1,105 @@
+/**
+ * Modules that a role loads when it starts (`distributed/preloading.py`). Their functions `daskSetup` and
+ * `daskTeardown` are called as a plugin's `setup` and `teardown` are.
+ *
+ * @module
+ */
+
+import { resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { Config } from "../config/config.ts";
+import { ConfigError } from "../config/errors.ts";
+import type { Logger } from "../config/logging.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import { DistributedError, messageOf, wrongArgument } from "../../internal/errors.ts";
+import { importModule } from "../../internal/modules/import_module.ts";
+import { type Kind, listOf, text } from "../../internal/options/kinds.ts";
+import type { AnyPlugin } from "./plugin_set.ts";
+
+/** Modules, and what they are told. */
+export interface PreloadOptions {
+  /** Paths or URLs of modules. */
+  readonly preload?: readonly string[];
+  /** Texts that `daskSetup` gets as its second argument. */
+  readonly preloadArgv?: readonly string[];
+}
+
+/** What the options of {@linkcode PreloadOptions} must be. */
+export const MODULES: Kind = listOf("modules", text(1, 10_000), 0, 100);
+/** Texts for {@linkcode PreloadOptions.preloadArgv}. */
+export const ARGV: Kind = listOf("texts", text(0, 10_000), 0, 1000);
+
+/** Characters of a module's URL in the log; those of `data:` are long. */
+const NAME_MAX = 200;
+/** Schemes of modules; a letter and a colon is a drive of Windows. */
+const URL_SCHEME = /^(?:file|https?|npm|jsr|node|data|blob):/;
+
+/**
+ * Imports modules, and returns them as plugins.
+ *
+ * @param section Settings that count if there are no options, such as `"distributed.worker"`.
+ * @throws {DistributedError} With code `"PRELOAD"`, if a module can't be imported.
+ * @throws {TypeError} If there are arguments, and no modules for them.
+ */
+export async function preloadPlugins<Host>(
+  options: PreloadOptions & { readonly signal?: AbortSignal | undefined },
+  config: Config,
+  section: string,
+  logger: Logger,
+): Promise<AnyPlugin<Host>[]> {
+  const modules = preloadsOf(options, config, section);
+  const argv = options.preloadArgv ?? textsOf(config, `${section}.preload-argv`);
+  if (modules.length === 0 && (options.preloadArgv ?? []).length > 0) {
+    throw wrongArgument("There are arguments for modules, and no modules: leave them out, or add preload");
+  }
+  const plugins: AnyPlugin<Host>[] = [];
+  for (const module of modules) { // in order: one may need what another one did
+    options.signal?.throwIfAborted();
+    const plugin = pluginOf<Host>(module, await orAborted(load(module), options.signal), argv, logger);
+    logger.info(`Loaded ${plugin.name}`);
+    plugins.push(plugin);
+  }
+  return plugins;
+}
+
+/** Returns the modules that {@linkcode preloadPlugins} imports. */
+export function preloadsOf({ preload }: PreloadOptions, config: Config, section: string): readonly string[] {
+  return preload ?? textsOf(config, `${section}.preload`);
+}
+
+async function load(module: string): Promise<Readonly<Record<string, unknown>>> {
+  const url = URL_SCHEME.test(module) ? module : pathToFileURL(resolve(module)).href;
+  try {
+    return await importModule(url);
+  } catch (cause) {
+    throw new DistributedError("PRELOAD", `Cannot preload "${module}": ${messageOf(cause)}`, { cause });
+  }
+}
+
+function pluginOf<Host>(
+  module: string,
+  exports: Readonly<Record<string, unknown>>,
+  argv: readonly string[],
+  logger: Logger,
+): AnyPlugin<Host> {
+  const { daskSetup, daskTeardown } = exports;
+  if ("dask_setup" in exports || "dask_teardown" in exports) {
+    logger.warning(
+      `"${module}" exports "dask_setup" or "dask_teardown": here they are daskSetup and daskTeardown`,
+    );
+  }
+  type Hook = (host: Host, argv: readonly string[]) => void | Promise<void>;
+  return {
+    name: `preload ${module.length > NAME_MAX ? `${module.slice(0, NAME_MAX)}…` : module}`,
+    ...typeof daskSetup === "function" && { setup: (host: Host) => (daskSetup as Hook)(host, argv) },
+    ...typeof daskTeardown === "function" && { teardown: (host: Host) => (daskTeardown as Hook)(host, argv) },
+  };
+}
+
+/** A text, or a list of them. */
+function textsOf(config: Config, key: string): readonly string[] {
+  const value = config.get(key) ?? [];
+  const list = Array.isArray(value) ? value : [value];
+  if (list.every((one) => typeof one === "string")) return list;
+  throw new ConfigError(`"${key}" must be a text or a list of texts (${config.origin(key)})`);
+}

@@ -1,0 +1,136 @@
+/**
+ * Asks workers or their nannies, and joins the answers (`distributed/scheduler.py`, `broadcast`).
+ *
+ * @module
+ */
+
+import type { PeerLog } from "../../comm/core/peer_log.ts";
+import { messageOf, TimeoutError } from "../../internal/errors.ts";
+import type { Address, RawMessage } from "../../protocol/messages/types/common.ts";
+import type { ByWorker, OnError } from "../../protocol/messages/requests/errands.ts";
+import { isLacking, type OperationTable, untyped } from "../../protocol/messages/types/operations.ts";
+import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import { keyText } from "../../protocol/msgpack/keys.ts";
+import { pickleError } from "../../protocol/values/remote_error.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import type { SchedulerState } from "../state/scheduler_state.ts";
+
+/** What a {@linkcode Broadcast} needs from its scheduler. */
+export interface BroadcastHost {
+  /** Connections to workers and nannies. */
+  readonly pool: Pick<ConnectionPool, "call">;
+  /** The state machine, which is only read. */
+  readonly state: SchedulerState;
+  /** Notes what peers fail at. */
+  readonly log: Pick<PeerLog, "about">;
+}
+
+/** A worker that is asked, and where: at its own address, or that of its nanny. */
+export interface Recipient {
+  /** Address of the worker, for the answer. */
+  readonly worker: Address;
+  /** Address that is asked. */
+  readonly address: Address;
+}
+
+const NOTHING = Symbol("nothing");
+
+/** What Python's clients ask for with a pickle, or compare with their own packages. */
+const OF_PYTHON: ReadonlySet<string> = new Set(["run", "versions"]);
+
+/** Asks many at once. */
+export class Broadcast {
+  readonly #host: BroadcastHost;
+
+  constructor(host: BroadcastHost) {
+    this.#host = host;
+  }
+
+  /** Returns Python's workers, or their nannies. */
+  python(isNanny: boolean): Recipient[] {
+    return this.ofRuntime("python", isNanny);
+  }
+
+  /** Returns the workers of a runtime, or their nannies. */
+  ofRuntime(runtime: Runtime, isNanny: boolean): Recipient[] {
+    return recipientsOf(this.#host.state.members(runtime), isNanny);
+  }
+
+  /**
+   * Returns workers by address or name, and those of hosts. Without both: all that have the operation. What
+   * only Python's workers have is asked of them alone, or a cluster of both kinds could do nothing of it; so
+   * is what a client says or expects in its own language.
+   *
+   * @param asker Runtime of the client that asks.
+   */
+  recipients(
+    op: string,
+    workers: readonly string[] | null,
+    hosts: readonly string[] | null,
+    isNanny: boolean,
+    asker: Runtime = "python",
+  ): Recipient[] {
+    const members = this.#host.state.members();
+    if (workers === null && hosts === null) {
+      if (!hasOperation(op) || (asker === "python" && OF_PYTHON.has(op))) return this.python(isNanny);
+      return recipientsOf(op === "run" ? this.#host.state.members("deno") : members, isNanny);
+    }
+    const chosen = (workers ?? []).map((name) => {
+      const address = this.#host.state.workerNamed(name);
+      const found = members.find((member) => member.address === address);
+      if (found === undefined) {
+        throw Object.assign(new Error(`Unknown worker ${keyText(name)}`), { name: "ValueError" });
+      }
+      return found;
+    });
+    const named = new Set(this.#host.state.hasWhat(hosts ?? []).keys());
+    return recipientsOf([...chosen, ...members.filter(({ address }) => named.has(address))], isNanny);
+  }
+
+  /** Asks all at once. */
+  async askAll(
+    { op, ...fields }: RawMessage,
+    recipients: readonly Recipient[],
+    onError: OnError,
+    signal: AbortSignal,
+  ): Promise<ByWorker> {
+    const answers = await Promise.all(recipients.map(async ({ worker, address }) => {
+      try {
+        return [worker, await this.#host.pool.call(address, untyped(String(op)), fields, signal)] as const;
+      } catch (cause) {
+        signal.throwIfAborted();
+        this.#host.log.about(address, `Cannot pass "${op}" on to ${address}: ${messageOf(cause)}`);
+        const error = unreachableError(address, cause);
+        if (onError === "raise") throw error;
+        if (onError === "ignore") return [worker, NOTHING] as const;
+        return [worker, onError === "return" ? messageOf(error) : pickleError(error)] as const;
+      }
+    }));
+    return Object.fromEntries(answers.filter(([, answer]) => answer !== NOTHING));
+  }
+}
+
+/** Whether workers of this package have an operation. */
+function hasOperation(op: string): boolean {
+  const rows: OperationTable = WORKER_OPERATIONS;
+  const row = Object.hasOwn(rows, op) ? rows[op] : undefined;
+  return row !== undefined && !isLacking(row);
+}
+
+function recipientsOf(
+  members: ReturnType<SchedulerState["members"]>,
+  isNanny: boolean,
+): Recipient[] {
+  return members.flatMap(({ address, nanny }) => {
+    const asked = isNanny ? nanny : address;
+    return asked === null ? [] : [{ worker: address, address: asked }];
+  });
+}
+
+/** The error that Python's own scheduler would give. */
+function unreachableError(address: Address, cause: unknown): Error {
+  const isUnreached = cause instanceof TimeoutError;
+  const text = isUnreached ? `Timed out trying to connect to ${address}: ${cause.message}` : messageOf(cause);
+  return Object.assign(new Error(text, { cause }), { name: isUnreached ? "OSError" : "RuntimeError" });
+}

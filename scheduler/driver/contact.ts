@@ -1,0 +1,113 @@
+/**
+ * Checks that a worker can be reached at the address that it gives to others. A worker that can't would take
+ * tasks, and nobody could fetch their results.
+ *
+ * @module
+ */
+
+import type { Comm } from "../../comm/core/comm.ts";
+import { CommAuthError } from "../../comm/core/errors.ts";
+import { isPython } from "../../comm/core/handshake.ts";
+import type { LinkOptions } from "../../comm/core/link_options.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { Deadline, timeoutMs } from "../../internal/async/deadline.ts";
+import { messageOf, TimeoutError } from "../../internal/errors.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import type { RegisterWorker } from "../../protocol/messages/requests/membership.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import { call } from "../../comm/rpc/call.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
+import type { PeerCertificate } from "../../security/peer.ts";
+import { TlsRefusedError } from "../../security/verdict.ts";
+
+const logger = getLogger("distributed.scheduler");
+
+/** The setting that turns the check off. */
+export const VERIFY_CONTACT_ADDRESS = "distributed.scheduler.verify-contact-address";
+/** Milliseconds that a worker has to answer. Its address may need a moment to lead to it. */
+const ANSWER_MS = 10_000;
+/** Milliseconds of these in which it has to take the link; so that it is known what was in the way. */
+const CONNECT_MS = 8000;
+
+/**
+ * Returns why others can't reach a worker at `address`; undefined if they can.
+ *
+ * @param asks Certificate with which it registers.
+ * @param link Rejects when the worker's own link ends, which makes the question needless.
+ * @param signal Gives up.
+ */
+export async function contactFailure(
+  address: Address,
+  worker: RegisterWorker,
+  asks: PeerCertificate | undefined,
+  links: LinkOptions,
+  { network, clock, ids }: Platform,
+  link: Promise<unknown>,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const gone = new AbortController();
+  link.catch((error) => gone.abort(error));
+  const timeout = Math.min(timeoutMs(links.timeout), CONNECT_MS);
+  using deadline = new Deadline(
+    { signal: AbortSignal.any([signal, gone.signal]), timeout: ANSWER_MS },
+    (ms) => new TimeoutError(`it took the link, and did not answer within ${ms / 1000} s`),
+    clock,
+  );
+  const options = { ...links, clock, random: () => ids.random(), signal: deadline.signal, timeout };
+  try {
+    await using comm = await network.connect(address, { ...options, expect: "worker" });
+    return otherOwner(comm, asks) ?? await strangerAt(comm, worker, deadline.signal);
+  } catch (error) {
+    if (signal.aborted || gone.signal.aborted) throw error;
+    if (!isRefusedByWorker(error)) return failure(address, messageOf(error));
+    logger.warning(
+      `Worker ${address} refuses this scheduler's certificate, so clients can't fetch its results through the ` +
+        `scheduler: ${messageOf(error)}`,
+    );
+    return undefined;
+  }
+}
+
+/**
+ * Returns what is wrong if somebody answers with another certificate. It may not say who it is: a worker that
+ * looks for its scheduler has no name yet, and others could take its address.
+ */
+function otherOwner(comm: Comm, asks: PeerCertificate | undefined): string | undefined {
+  const answers = comm.tls?.peer;
+  if (asks?.grant?.role !== "worker" || answers === undefined || answers.identity === asks.identity) {
+    return undefined;
+  }
+  const reason = `another worker answers there, with the certificate "${answers.name}", not "${asks.name}"`;
+  return failure(comm.peerAddress, reason);
+}
+
+/** Returns what is wrong if another worker answers. */
+async function strangerAt(
+  comm: Comm,
+  { name, server_id }: RegisterWorker,
+  signal: AbortSignal | undefined,
+): Promise<string | undefined> {
+  // A Python worker answers nobody before it is registered.
+  if (isPython(comm.peerInfo)) return undefined;
+  try {
+    const { id } = await call(comm, WORKER_OPERATIONS.identity, {}, signal);
+    const isSame = id === name || id === server_id;
+    return isSame ? undefined : failure(comm.peerAddress, `another worker answers there, "${id}"`);
+  } catch (error) {
+    if (error instanceof RpcError) return undefined; // a worker that does not say who it is
+    throw error;
+  }
+}
+
+function failure(address: Address, reason: string): string {
+  return `this scheduler can't reach it at "${address}", where others fetch its results: ${reason}. Give an ` +
+    "address that leads to the worker (--host, --contact-address). If only the scheduler can't reach it, because " +
+    `it is outside of the workers' network, set "${VERIFY_CONTACT_ADDRESS}" to false`;
+}
+
+/** Whether a worker refuses the scheduler's certificate: others may have one that it accepts. */
+function isRefusedByWorker(error: unknown): boolean {
+  if (!(error instanceof CommAuthError)) return false;
+  return !(error.cause instanceof TlsRefusedError) || error.cause.side === "peer";
+}

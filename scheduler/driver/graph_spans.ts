@@ -1,0 +1,106 @@
+/**
+ * Spans of tasks at the scheduler: from the arrival of their graph until a worker is told to run them. They
+ * show how long tasks waited for their inputs, and for a worker. The state machine knows nothing of them: the
+ * identity of a span is an annotation like others, and is exchanged on the way in and out.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../internal/async/clock.ts";
+import type { Address, ClientId } from "../../protocol/messages/types/common.ts";
+import { keySplit } from "../../protocol/messages/types/key_split.ts";
+import { keyText } from "../../protocol/msgpack/keys.ts";
+import type { ComputeTask, SchedulerCommand } from "../../protocol/messages/streams/scheduler_worker.ts";
+import { SpanKind } from "../../runtime/telemetry/api.ts";
+import { Durations } from "../../runtime/telemetry/durations.ts";
+import { arrivalOf, withArrival } from "../../runtime/telemetry/traceparent.ts";
+import { Tracing } from "../../runtime/telemetry/tracing.ts";
+import type { ClientMessage } from "../state/model/stimulus.ts";
+
+type Annotations = Readonly<Record<string, unknown>>;
+
+/** Makes the spans of one scheduler. */
+export class GraphSpans {
+  readonly #tracing: Tracing;
+  readonly #clock: Clock;
+  readonly #waits = Durations.open(
+    "dask_scheduler_task_wait_seconds",
+    "Time from the arrival of a task until a worker was told to run it",
+  );
+
+  private constructor(tracing: Tracing, clock: Clock) {
+    this.#tracing = tracing;
+    this.#clock = clock;
+  }
+
+  /** Returns undefined if no spans are wanted. */
+  static open(clock: Clock): GraphSpans | undefined {
+    const tracing = Tracing.open();
+    return tracing === undefined ? undefined : new GraphSpans(tracing, clock);
+  }
+
+  /** Notes when graphs came. A graph that belongs to no trace begins one. */
+  came(client: ClientId, messages: readonly ClientMessage[]): readonly ClientMessage[] {
+    return messages.map((message) => {
+      if (message.op === "update-graph") {
+        const { annotations, variants } = message;
+        const mark = this.#marker(client);
+        const marked = (given: typeof annotations) => ({ ...given, own: mark(given.own ?? null) });
+        return {
+          ...message,
+          annotations: marked(annotations),
+          ...variants && { variants: variants.map(marked) },
+        };
+      }
+      if (message.op !== "python-graph") return message;
+      const mark = this.#marker(client);
+      return {
+        ...message,
+        rows: message.rows.map((row) => ({ ...row, annotations: mark(row.annotations) })),
+      };
+    });
+  }
+
+  /** Returns what marks the annotations of one graph. Tasks share them, and still do so afterwards. */
+  #marker(client: ClientId): (annotations: Annotations | null) => Annotations {
+    const time = this.#clock.time() * 1000;
+    const marked = new Map<Annotations | null, Annotations>();
+    let traceparent: string | undefined;
+    return (given) => {
+      let found = marked.get(given);
+      if (found === undefined) {
+        const own = given?.["traceparent"] ?? (traceparent ??= this.#begin(client));
+        marked.set(given, found = withArrival({ ...given, traceparent: own }, time));
+      }
+      return found;
+    };
+  }
+
+  #begin(client: ClientId): string {
+    const attributes = { "dask.client": client };
+    const { span, traceparent } = this.#tracing.begin("graph", { kind: SpanKind.consumer, attributes });
+    span.end();
+    return traceparent;
+  }
+
+  /** Ends the spans of tasks that a worker is told to run, below which it continues. */
+  placed(worker: Address, commands: readonly SchedulerCommand[]): readonly SchedulerCommand[] {
+    return commands.map((command) => command.op === "compute-task" ? this.#place(worker, command) : command);
+  }
+
+  #place(worker: Address, command: ComputeTask): ComputeTask {
+    const { key, run_id, annotations } = command;
+    const startTime = arrivalOf(annotations);
+    if (startTime !== undefined) {
+      this.#waits?.add(keySplit(keyText(key)), Math.max(this.#clock.time() - startTime / 1000, 0));
+    }
+    const open = this.#tracing.continue(annotations["traceparent"], `schedule ${keySplit(keyText(key))}`, {
+      kind: SpanKind.consumer,
+      attributes: { "dask.task.key": key, "dask.task.run_id": run_id, "dask.worker": worker },
+      ...startTime !== undefined && { startTime },
+    });
+    if (open === undefined) return command;
+    open.span.end();
+    return { ...command, annotations: { ...annotations, traceparent: open.traceparent } };
+  }
+}

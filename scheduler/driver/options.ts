@@ -1,0 +1,259 @@
+/**
+ * Options of a scheduler, and their defaults from the configuration.
+ *
+ * @module
+ */
+
+import { defaultScheme, listenPlace, type Place } from "../../comm/core/plain_text.ts";
+import { blockedHandlers } from "../../comm/core/settings.ts";
+import { withConfigured } from "../../comm/core/secure.ts";
+import { CONFIG, type Config } from "../../runtime/config/config.ts";
+import { type FullLinkLimits, type LinkLimits, linkLimits } from "../../comm/core/limits/limits.ts";
+import { ConfigError } from "../../runtime/config/errors.ts";
+import { checkHttpOptions, HTTP_OPTIONS, type HttpOptions } from "../../comm/http/options.ts";
+import {
+  BOOLEAN,
+  either,
+  listOf,
+  NOTHING,
+  oneOf,
+  PATH,
+  PORT,
+  RECORD,
+  SIGNAL,
+  text,
+  TIMEOUT,
+  whole,
+} from "../../internal/options/kinds.ts";
+import { timeoutMs } from "../../internal/async/deadline.ts";
+import type { Kinds } from "../../internal/options/options.ts";
+import { parseTimedelta } from "../../internal/units.ts";
+import { MEMORY_MEASURES } from "../../protocol/messages/requests/diagnostics.ts";
+import { PLACE } from "../../protocol/messages/types/names.ts";
+import { PLUGIN } from "../../runtime/plugins/plugin_set.ts";
+import type { SchedulerPlugin } from "../../runtime/plugins/plugins.ts";
+import { ARGV, MODULES } from "../../runtime/plugins/preload.ts";
+import { asksForTls, type Security } from "../../security/security.ts";
+import { VERIFY_CONTACT_ADDRESS } from "./contact.ts";
+import { memoryPolicies } from "./policies.ts";
+import type { StandardOptions } from "./standard_state.ts";
+
+/** What {@linkcode SchedulerOptions} must be. */
+export const SCHEDULER_OPTIONS: Kinds<SchedulerOptions> = {
+  host: text(0, 1000),
+  port: PORT,
+  protocol: oneOf("tcp", "tls", "inproc"),
+  contactAddress: PLACE,
+  limits: RECORD,
+  security: RECORD,
+  idleTimeout: TIMEOUT,
+  workerTtl: either(TIMEOUT, NOTHING),
+  allowedFailures: whole(0),
+  validate: BOOLEAN,
+  schedulerFile: PATH,
+  record: PATH,
+  ...HTTP_OPTIONS,
+  plugins: listOf("plugins", PLUGIN, 0, 1000),
+  preload: MODULES,
+  preloadArgv: ARGV,
+  signal: SIGNAL,
+  config: CONFIG,
+};
+
+/** Options of {@linkcode Scheduler.start}. Options that are not set are taken from `config`. */
+export interface SchedulerOptions extends HttpOptions {
+  /**
+   * Host name or IP address to listen on; can also have a scheme and a port, as in `tls://[::1]:8786`.
+   * Default: all interfaces. Without TLS it is only this machine, unless `protocol`, `host` or
+   * `distributed.comm.default-scheme` asks for plain text.
+   */
+  host?: string;
+  /** Port to listen on, 0 for any. Default: 8786. */
+  port?: number;
+  /**
+   * Scheme of the address. Default: `"tls"` if there are certificates, else
+   * `distributed.comm.default-scheme`.
+   */
+  protocol?: "tcp" | "tls" | "inproc";
+  /**
+   * Address that others are told, such as `tls://scheduler.example:8786`, if they can't use the one to
+   * listen on. Without a scheme or a port, those of the listener. Default:
+   * `distributed.scheduler.contact-address`, else the address of this machine.
+   */
+  contactAddress?: string;
+  /** Limits on links, handshakes and messages of peers. Default for each: `distributed.comm.limits`. */
+  limits?: LinkLimits;
+  /** Certificates and policy. Default for each field: `Security.fromConfig(config)`. */
+  security?: Security;
+  /**
+   * Time without unfinished tasks after which the scheduler closes: milliseconds, or a text such as `"1h"`.
+   * 0: never. Default: `distributed.scheduler.idle-timeout`, never.
+   */
+  idleTimeout?: number | string;
+  /**
+   * Time after which a silent worker is removed; at least ten heartbeats. Milliseconds, or a text such as
+   * `"5m"`; null: never. Default: `distributed.scheduler.worker-ttl`, 5 minutes.
+   */
+  workerTtl?: number | string | null;
+  /**
+   * Number of workers that may die while they run a task; with one more, the task fails with `KilledWorker`.
+   * Default: `distributed.scheduler.allowed-failures`, 3.
+   */
+  allowedFailures?: number;
+  /**
+   * Whether the scheduler checks its state after every change; slow, for tests. Default:
+   * `distributed.scheduler.validate`, false.
+   */
+  validate?: boolean;
+  /**
+   * File to which the scheduler writes its address and identity as JSON, for workers and clients of the same
+   * user account. It is removed at the end. Default: none.
+   */
+  schedulerFile?: string;
+  /**
+   * File in which all events of the scheduler are recorded as lines of JSON, to find bugs; an existing file
+   * is replaced. The file contains functions, arguments and small results of all clients, so only this user
+   * account can read it. Recording slows the scheduler down, and the file grows without limit. Default: none.
+   */
+  record?: string;
+  /** Plugins. */
+  plugins?: readonly SchedulerPlugin[];
+  /**
+   * Paths or URLs of modules to load at the start. If they export functions `daskSetup(scheduler, argv)` and
+   * `daskTeardown(scheduler, argv)`, these are called as those of a plugin. Default: the setting
+   * `distributed.scheduler.preload`.
+   */
+  preload?: readonly string[];
+  /** The `argv` of these functions. Default: the setting `distributed.scheduler.preload-argv`. */
+  preloadArgv?: readonly string[];
+  /** When it is aborted, the start is given up. */
+  signal?: AbortSignal;
+  /** Configuration. Default: Dask's files and environment variables, as far as permissions allow. */
+  config?: Config;
+}
+
+/** {@linkcode SchedulerOptions} with all defaults filled in. */
+export interface SchedulerSettings {
+  /** Where to listen. */
+  readonly place: Place;
+  /** What others are told instead of the listener's address; whole, or a host. */
+  readonly contactAddress: string | undefined;
+  /** Names of operations that are refused. */
+  readonly blockedHandlers: readonly string[];
+  /** Limits on peers. */
+  readonly limits: FullLinkLimits;
+  /** Whether workers are refused that can't be reached at their address. */
+  readonly verifiesContact: boolean;
+  /** Seconds for which clients are waited for whose links broke. */
+  readonly clientTtl: number;
+  /** Options of the state machine. */
+  readonly state: StandardOptions;
+}
+
+const SCHEDULER = "distributed.scheduler";
+const REBALANCE = "distributed.worker.memory.rebalance";
+
+/** Default port of schedulers. */
+const DEFAULT_PORT = 8786;
+
+/**
+ * Fills in defaults from `config`.
+ *
+ * @throws {ConfigError} If a setting can't be used.
+ * @throws {TypeError} If an option is of no use without another one.
+ * @throws {DistributedError} With code `PLAIN_TEXT`, if it would serve other machines in plain text, and
+ * no option or setting asks for that.
+ */
+export function schedulerSettings(options: SchedulerOptions, config: Config): SchedulerSettings {
+  checkHttpOptions(options);
+  const hasTls = asksForTls(withConfigured(options.security, config));
+  const limits = linkLimits(config, options.limits);
+  return {
+    place: listenPlace({ ...options, defaultPort: DEFAULT_PORT }, defaultScheme(hasTls, config), config),
+    limits,
+    clientTtl: config.seconds(`${SCHEDULER}.client-ttl`) ?? 0,
+    contactAddress: options.contactAddress ?? config.text(`${SCHEDULER}.contact-address`),
+    blockedHandlers: blockedHandlers(config, `${SCHEDULER}.blocked-handlers`),
+    verifiesContact: config.boolean(VERIFY_CONTACT_ADDRESS) ?? true,
+    state: {
+      awayPerHost: limits.linksPerHost,
+      validate: options.validate ?? config.boolean(`${SCHEDULER}.validate`) ?? false,
+      allowedFailures: options.allowedFailures ?? config.wholeNumber(`${SCHEDULER}.allowed-failures`) ?? 3,
+      workerSaturation: workerSaturation(config),
+      stealingInterval: stealingInterval(config),
+      groupRules: {
+        rootishGroups: config.number(`${SCHEDULER}.rootish-taskgroup`) ?? 5,
+        rootishTasks: config.number(`${SCHEDULER}.rootish-taskgroup-dependencies`) ?? 5,
+        dataSize: config.bytes(`${SCHEDULER}.default-data-size`) ?? 1024,
+      },
+      transitionCounterMax: config.wholeNumber(`${SCHEDULER}.transition-counter-max`) ?? 0,
+      bandwidth: config.bytes(`${SCHEDULER}.bandwidth`) ?? 100_000_000,
+      defaultTaskDurations: durations(config),
+      manyInputs: config.wholeNumber(`${SCHEDULER}.many-inputs`, 1) ?? Infinity,
+      unknownTaskDuration: Math.max(config.seconds(`${SCHEDULER}.unknown-task-duration`) ?? 0.5, 0),
+      workerTtl: seconds(
+        options.workerTtl !== undefined ? options.workerTtl : config.milliseconds(`${SCHEDULER}.worker-ttl`),
+      ),
+      rebalance: {
+        senderMin: config.number(`${REBALANCE}.sender-min`) ?? 0.3,
+        recipientMax: config.number(`${REBALANCE}.recipient-max`) ?? 0.6,
+        measure: config.oneOf(`${REBALANCE}.measure`, MEMORY_MEASURES) ?? "optimistic",
+        gap: config.number(`${REBALANCE}.sender-recipient-gap`) ?? 0.1,
+      },
+      memoryMeasure: config.oneOf(`${SCHEDULER}.active-memory-manager.measure`, MEMORY_MEASURES) ??
+        "optimistic",
+      recentToOldTime: config.seconds("distributed.worker.memory.recent-to-old-time") ?? 30,
+      memoryManager: {
+        start: config.boolean(`${SCHEDULER}.active-memory-manager.start`) ?? true,
+        interval: config.seconds(`${SCHEDULER}.active-memory-manager.interval`) ?? 2,
+        ...memoryPolicies(config),
+      },
+      taskStreamLength: Math.max(
+        config.wholeNumber(`${SCHEDULER}.dashboard.status.task-stream-length`) ?? 1000,
+        config.wholeNumber(`${SCHEDULER}.dashboard.tasks.task-stream-length`) ?? 100_000,
+        1,
+      ),
+      graphItems: config.number("distributed.dashboard.graph-max-items") ?? 5000,
+      failuresKept: config.wholeNumber("distributed.diagnostics.erred-tasks.max-history") ?? 100,
+      eventsCleanupDelay: config.seconds(`${SCHEDULER}.events-cleanup-delay`) ?? 3600,
+      noWorkersTimeout: seconds(config.milliseconds(`${SCHEDULER}.no-workers-timeout`)),
+      // As in Dask, 0 is no limit.
+      idleTimeout: seconds(options.idleTimeout ?? config.milliseconds(`${SCHEDULER}.idle-timeout`)) ||
+        Infinity,
+    },
+  };
+}
+
+/** Converts a time-out to seconds; null and undefined mean no limit. */
+function seconds(timeout: number | string | null | undefined): number {
+  return timeoutMs(timeout ?? undefined) / 1000;
+}
+
+/** Seconds; `Infinity` if nothing is to be stolen. */
+function stealingInterval(config: Config): number {
+  if (config.boolean(`${SCHEDULER}.work-stealing`) === false) return Infinity;
+  return Math.max(config.seconds(`${SCHEDULER}.work-stealing-interval`) ?? 0.1, 0.01);
+}
+
+function workerSaturation(config: Config): number {
+  const key = `${SCHEDULER}.worker-saturation`;
+  const value = config.number(key) ?? 1.1;
+  if (value > 0) return value;
+  throw new ConfigError(`"${key}" must be a number above 0, or inf, not ${value} (${config.origin(key)})`);
+}
+
+function durations(config: Config): Record<string, number> {
+  const key = `${SCHEDULER}.default-task-durations`;
+  const seconds: Record<string, number> = {};
+  for (const [name, value] of config.flat(key)) {
+    if (value === null) continue;
+    try {
+      seconds[name] = parseTimedelta(value as string | number);
+    } catch (cause) {
+      throw new ConfigError(`"${key}.${name}": ${String(cause)} (${config.origin(`${key}.${name}`)})`, {
+        cause,
+      });
+    }
+  }
+  return seconds;
+}

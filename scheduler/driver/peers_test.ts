@@ -1,0 +1,27 @@
+import { assertEquals } from "@std/assert";
+import { systemClock } from "../../internal/async/clock.ts";
+import type { ClientId } from "../../protocol/messages/types/common.ts";
+import { type ClientPeer, Peers, workerPatience } from "./peers.ts";
+
+Deno.test("Python clients hear no goodbye, or they would not look for the next scheduler", async () => {
+  const said: Record<string, string[]> = {};
+  const peers = new Peers();
+  for (const [name, peerInfo] of [["python", {}], ["typescript", { javascript: {} }]] as const) {
+    const own: string[] = said[name] = [];
+    const stream = {
+      send: ({ op }: { readonly op: string }) => own.push(op),
+      close: () => Promise.resolve(own.push("end of the link")),
+    };
+    peers.clients.set(name as ClientId, { comm: { peerInfo }, stream } as unknown as ClientPeer);
+  }
+  await peers.sayGoodbye(undefined);
+  assertEquals(said, { python: ["end of the link"], typescript: ["stream-closed", "end of the link"] });
+});
+
+Deno.test("Of the orders to free, only those that are quiet wait for others, unless the worker is Python's", () => {
+  const order = { op: "free-keys", keys: [], stimulus_id: "free" } as const;
+  const waits = (["deno", "python"] as const).map((runtime) =>
+    [order, { ...order, quiet: true } as const].map(workerPatience(runtime, systemClock).isPatient)
+  );
+  assertEquals(waits, [[false, true], [true, true]]);
+});

@@ -1,0 +1,104 @@
+/**
+ * The state machine of schedulers.
+ *
+ * @module
+ */
+
+import { Copies } from "../extensions/copies/copies.ts";
+import type { RebalanceLimits } from "../extensions/copies/rebalance.ts";
+import { Datasets } from "../extensions/coordination/datasets.ts";
+import { Events } from "../extensions/coordination/events.ts";
+import { Metadata } from "../extensions/coordination/metadata.ts";
+import { MultiLocks } from "../extensions/coordination/multi_locks.ts";
+import { Queues } from "../extensions/coordination/queues.ts";
+import { Semaphores } from "../extensions/coordination/semaphores.ts";
+import { Topics } from "../extensions/coordination/topics.ts";
+import { Unattended } from "../extensions/coordination/unattended.ts";
+import { Variables } from "../extensions/coordination/variables.ts";
+import { Dashboard } from "../extensions/dashboard/dashboard.ts";
+import { MemorySampler } from "../extensions/diagnostics/memory_sampler.ts";
+import { MetadataCollector } from "../extensions/diagnostics/metadata_collector.ts";
+import { Performance } from "../extensions/diagnostics/performance.ts";
+import { Progress } from "../extensions/diagnostics/progress.ts";
+import { RunTotals } from "../extensions/diagnostics/run_totals.ts";
+import { TaskStream } from "../extensions/diagnostics/task_stream.ts";
+import { FunctionBodies } from "../extensions/functions/function_bodies.ts";
+import { NoWorkers } from "../extensions/no_workers/no_workers.ts";
+import { Shuffles } from "../extensions/shuffles/shuffles.ts";
+import { Inquiries } from "../extensions/inquiries/inquiries.ts";
+import { MemoryManager, type MemoryManagerOptions } from "../extensions/memory_manager/memory_manager.ts";
+import type { Extension } from "../state/model/extension.ts";
+import type { SchedulerStateOptions } from "../state/model/machine.ts";
+import { SchedulerState } from "../state/scheduler_state.ts";
+
+/** Dask's defaults. */
+const REBALANCE: RebalanceLimits = { senderMin: 0.3, recipientMax: 0.6, gap: 0.1, measure: "optimistic" };
+const MEMORY_MANAGER: MemoryManagerOptions = { start: true, interval: 2, reducesReplicas: true, emptied: [] };
+
+/**
+ * Tasks of a chain that a worker is given ahead. If they take a millisecond or more, that covers the round
+ * trips within a cluster.
+ */
+const FOLLOWERS = 16;
+
+const TASK_STREAM_LENGTH = 100_000;
+
+/** Options of the machine and of its extensions. */
+export interface StandardOptions extends SchedulerStateOptions {
+  /** Seconds after which a task fails that no worker can run (`no-workers-timeout`). Default: never. */
+  readonly noWorkersTimeout?: number;
+  /** When memory counts as used unevenly (`distributed.worker.memory.rebalance`). */
+  readonly rebalance?: RebalanceLimits;
+  /** Number of runs of tasks that are remembered, once somebody asks for them (`task-stream-length`). */
+  readonly taskStreamLength?: number;
+  /** Seconds until events of a client or worker that left are forgotten (`events-cleanup-delay`). */
+  readonly eventsCleanupDelay?: number;
+  /** Number of tasks up to which the dashboard's graph has each of them (`graph-max-items`). */
+  readonly graphItems?: number;
+  /** When copies of results are dropped (`distributed.scheduler.active-memory-manager`). */
+  readonly memoryManager?: MemoryManagerOptions;
+}
+
+/** Makes a state machine with the extensions of this package. */
+export function standardState(options: StandardOptions): SchedulerState {
+  return new SchedulerState(...standardArguments(options));
+}
+
+/**
+ * Returns the arguments with which {@linkcode standardState} constructs its state machine, for subclasses.
+ * `functions` is the extension that stores function bodies; by default a new one.
+ */
+export function standardArguments(
+  options: StandardOptions,
+  functions?: FunctionBodies,
+): [options: SchedulerStateOptions, extensions: Extension[]] {
+  return [{ followersMax: FOLLOWERS, ...options }, standardExtensions(options, functions)];
+}
+
+/** Makes the extensions of this package. */
+export function standardExtensions(options: StandardOptions, functions = new FunctionBodies()): Extension[] {
+  return [
+    functions,
+    new Semaphores(),
+    new MultiLocks(),
+    new Events(),
+    new Variables(),
+    new Queues(),
+    new Datasets(),
+    new Metadata(),
+    new Topics(options.eventsCleanupDelay),
+    new Unattended(),
+    new Copies(options.rebalance ?? REBALANCE),
+    new MemoryManager(options.memoryManager ?? MEMORY_MANAGER),
+    new Inquiries(),
+    new Dashboard(options.graphItems),
+    new TaskStream(options.taskStreamLength ?? TASK_STREAM_LENGTH),
+    new RunTotals(),
+    new MetadataCollector(),
+    new MemorySampler(),
+    new Progress(),
+    new Performance(),
+    new Shuffles(),
+    new NoWorkers(options.noWorkersTimeout ?? Infinity),
+  ];
+}

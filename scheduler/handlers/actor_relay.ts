@@ -1,0 +1,69 @@
+/**
+ * Passes calls of actors on to their worker, for clients that can't reach it.
+ *
+ * @module
+ */
+
+import { isLinkFailure } from "../../comm/core/errors.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import {
+  type ActorReplies,
+  OUT_OF_REACH,
+  type RelayedCalls,
+} from "../../protocol/messages/requests/actors.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import type { SchedulerState } from "../state/scheduler_state.ts";
+
+/** What the relay needs from its scheduler. */
+interface RelayHost {
+  readonly pool: Pick<ConnectionPool, "call">;
+  readonly state: Pick<SchedulerState, "holdersOf">;
+}
+
+/** Yields the parts of the worker's answer. It reads the next when one was sent on, so none pile up here. */
+export async function* relayCalls(
+  { pool, state }: RelayHost,
+  { op: _, worker, ...request }: RelayedCalls,
+  signal: AbortSignal,
+): AsyncGenerator<ActorReplies> {
+  // A client must not make the scheduler dial whom it likes.
+  if (!state.holdersOf(request.actor).includes(worker)) {
+    return yield { replies: [{ status: "lost" }], hasMore: false };
+  }
+  const over = new AbortController();
+  const given = AbortSignal.any([signal, over.signal]);
+  let next = Promise.withResolvers<ActorReplies>();
+  let sent = Promise.withResolvers<void>();
+  const onPart = (part: ActorReplies) => {
+    next.resolve(part);
+    return orAborted(sent.promise, given);
+  };
+  // No `Promise.race` with this one: that would keep every part until the last.
+  const calling = pool.call(
+    worker,
+    WORKER_OPERATIONS.actor_execute,
+    request,
+    given,
+    undefined,
+    onPart,
+  )
+    .then((last) => next.resolve(last), (error) => next.reject(error));
+  try {
+    for (;;) {
+      const part = await next.promise;
+      next = Promise.withResolvers();
+      next.promise.catch(() => {}); // it is awaited only when this part was sent
+      yield part;
+      if (!part.hasMore) return;
+      sent.resolve();
+      sent = Promise.withResolvers();
+    }
+  } catch (error) {
+    if (!isLinkFailure(error)) throw error;
+    throw Object.assign(new Error(error.message), { name: OUT_OF_REACH });
+  } finally {
+    over.abort();
+    await calling;
+  }
+}

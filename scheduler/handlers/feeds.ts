@@ -1,0 +1,135 @@
+/**
+ * Tells clients of something from time to time, on a link of its own (`distributed/scheduler.py`, `feed`).
+ *
+ * @module
+ */
+
+import type { Comm } from "../../comm/core/comm.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import type { Feed, FeedSource } from "../../protocol/messages/requests/feed.ts";
+import { errorReply } from "../../protocol/values/remote_error.ts";
+import { charged, turnOf } from "../../comm/rpc/fairness/payer.ts";
+import type { ProgressReport } from "../extensions/diagnostics/progress.ts";
+import type { NewRuns } from "../extensions/diagnostics/task_stream.ts";
+import type { ExtensionRequest } from "../state/model/requests.ts";
+import { progressFor, runsFor } from "../driver/onlookers.ts";
+import type { SchedulerState } from "../state/scheduler_state.ts";
+
+/** Milliseconds between two messages, at least. */
+const PAUSE_MIN = 10;
+/** Share of the scheduler's time that a feed may take. */
+const SHARE_MAX = 0.1;
+
+/** What a feed needs from its scheduler. */
+export interface FeedHost {
+  /** The state machine, which is only read. */
+  readonly state: SchedulerState;
+  /** Time. */
+  readonly clock: Clock;
+  /** Has an extension answer a request. */
+  request(request: ExtensionRequest, signal: AbortSignal): Promise<unknown>;
+}
+
+type OpenedSource = Exclude<FeedSource, { readonly kind: "refused" }>;
+
+/** Something that can be asked again and again. */
+interface Source extends AsyncDisposable {
+  next(): unknown;
+  /** Waits between two messages, if the next one can be due early. */
+  pause?(milliseconds: number): Promise<unknown>;
+}
+
+/** Sends messages until the link or the scheduler ends. */
+export async function serveFeed(
+  { setup: source, interval }: Feed,
+  comm: Comm,
+  signal: AbortSignal,
+  host: FeedHost,
+): Promise<void> {
+  const { clock } = host;
+  if (source.kind === "refused") return await comm.write(refusalOf(source.reason));
+  try {
+    await using opened = await open(source, comm, signal, host);
+    for (;;) {
+      await turnOf(comm); // an observer can have many feeds
+      signal.throwIfAborted();
+      const begin = clock.now();
+      const message = await charged(comm, () => opened.next());
+      await charged(comm, () => comm.prepare(message))();
+      const taken = clock.now() - begin;
+      const least = Math.max(PAUSE_MIN, taken / SHARE_MAX);
+      await clock.sleep(least, signal);
+      const rest = interval * 1000 - least;
+      if (rest > 0) await (opened.pause?.(rest) ?? clock.sleep(rest, signal));
+    }
+  } catch (error) {
+    if (!signal.aborted && !(error instanceof CommClosed)) throw error;
+  }
+}
+
+/** The error in the form in which progress bars show the error of a task. */
+function refusalOf(reason: string): unknown {
+  const error = Object.assign(new Error(reason), { name: "NotImplementedError" });
+  return { ...errorReply(error, "error"), all: {}, remaining: {} };
+}
+
+async function open(source: OpenedSource, comm: Comm, signal: AbortSignal, host: FeedHost): Promise<Source> {
+  if (source.kind === "progress") return await openProgress(source, comm, signal, host);
+  const next = source.kind === "counts" ? () => counts(host.state) : await eventsSince(host, comm, signal);
+  return { next, [Symbol.asyncDispose]: () => Promise.resolve() };
+}
+
+async function openProgress(
+  { keys, complete, by }: OpenedSource & { readonly kind: "progress" },
+  comm: Comm,
+  signal: AbortSignal,
+  host: FeedHost,
+): Promise<Source> {
+  const id = await host.request({ op: "progress_begin", keys, complete, by }, signal) as number;
+  let last: ProgressReport | undefined;
+  return {
+    next: async () => {
+      last = await host.request({ op: "progress_read", id }, signal) as ProgressReport;
+      return progressFor(comm, last);
+    },
+    pause: (milliseconds) =>
+      last?.status === null
+        ? host.request({ op: "progress_wait", id, seconds: milliseconds / 1000 }, signal)
+        : host.clock.sleep(milliseconds, signal),
+    [Symbol.asyncDispose]: async () => {
+      const lasting = new AbortController().signal; // that of the link may be the reason for the end
+      await host.request({ op: "progress_end", id }, lasting).catch(() => {}); // the scheduler closes
+    },
+  };
+}
+
+/** Returns a function that returns the runs of tasks that ended since its last call. */
+async function eventsSince(host: FeedHost, comm: Comm, signal: AbortSignal): Promise<() => Promise<unknown>> {
+  const ask = async (from: number | null) =>
+    await host.request({ op: "runs_since", from }, signal) as NewRuns;
+  let { next } = await ask(null);
+  return async () => {
+    const news = await ask(next);
+    next = news.next;
+    return runsFor(comm, news.runs);
+  };
+}
+
+/** Number of tasks by name, in all and by state, and the bytes of their results (`progress_stream.py`). */
+function counts(state: SchedulerState): unknown {
+  const names = Object.entries(state.prefixStates());
+  const numbers = (count: (states: Readonly<Record<string, number>>) => number) => {
+    return Object.fromEntries(
+      names.map(([name, states]) => [name, count(states)]).filter(([, some]) => some !== 0),
+    );
+  };
+  const byState = ["memory", "erred", "released", "processing", "queued"].map((state) => {
+    return [state, numbers((states) => states[state] ?? 0)];
+  });
+  return {
+    all: numbers((states) => Object.values(states).reduce((sum, count) => sum + count, 0)),
+    ...Object.fromEntries(byState),
+    nbytes: state.prefixBytes(),
+  };
+}

@@ -1,0 +1,132 @@
+/**
+ * Collects results for clients that can't reach the workers (`Scheduler.gather`).
+ *
+ * @module
+ */
+
+import { type Platform, systemPlatform } from "../../comm/core/platform.ts";
+import { PeerLog } from "../../comm/core/peer_log.ts";
+import { gatherFromWorkers, type Results, untilFree } from "../../comm/rpc/gather_from_workers.ts";
+import { gatherFault } from "../../comm/rpc/gather_fault.ts";
+import type { ConnectionPool, DialLimits } from "../../comm/rpc/pool.ts";
+import { CommAuthError, CommClosed } from "../../comm/core/errors.ts";
+import { messageOf, TimeoutError } from "../../internal/errors.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { FieldsOf } from "../../protocol/messages/types/operations.ts";
+import type { GatherReply, GetData } from "../../protocol/messages/requests/results.ts";
+import { WORKER_OPERATIONS } from "../../protocol/messages/requests/worker_operations.ts";
+import { SecurityError } from "../../security/material/errors.ts";
+import type { SchedulerState } from "../state/scheduler_state.ts";
+
+const logger = getLogger("distributed.scheduler");
+
+/**
+ * Errors after which another holder is asked. `SecurityError`: the address needs plain text, which is
+ * forbidden.
+ */
+const UNREACHABLE = [CommClosed, CommAuthError, TimeoutError, SecurityError];
+/** Limits for dialling a worker that could not be reached before: clients repeat their requests. */
+const AGAIN: DialLimits = { timeout: 2000, tries: 1 };
+/** Maximum number of keys in a log line. */
+const KEYS_LOGGED = 10;
+
+/** What a {@linkcode Gatherer} needs from its scheduler. */
+export interface GatherHost {
+  /** Connections to workers. */
+  readonly pool: Pick<ConnectionPool, "call">;
+  /** Knows which values workers were told to free. */
+  readonly state: Pick<SchedulerState, "freesOf" | "willFree">;
+  /** Returns the addresses of the workers that hold each key now; an empty list for an unknown key. */
+  holders(keys: readonly Key[]): ReadonlyMap<Key, readonly Address[]>;
+  /** Called when a worker lacks keys that it should hold. */
+  onLacking(worker: Address, keys: readonly Key[]): void;
+  /** Called when keys can't be fetched from a worker, and trying again does not help. */
+  onUnreachable(worker: Address, keys: readonly Key[], reason: string): void;
+}
+
+/** Collects results from their holders. */
+export class Gatherer {
+  readonly #host: GatherHost;
+  readonly #platform: Pick<Platform, "clock" | "ids">;
+  readonly #log: PeerLog;
+  /** Why unreachable workers did not answer the last time. Each is logged once. */
+  readonly #unreachable = new Map<Address, unknown>();
+
+  constructor(host: GatherHost, platform: Pick<Platform, "clock" | "ids"> = systemPlatform) {
+    this.#host = host;
+    this.#platform = platform;
+    this.#log = new PeerLog((text) => logger.error(text), platform.clock);
+  }
+
+  /** Forgets a worker that left. */
+  forget(worker: Address): void {
+    this.#unreachable.delete(worker);
+  }
+
+  /**
+   * Collects `keys` from their holders. If a holder can't be reached, the next one is asked. A busy holder is
+   * asked again until it answers or `signal` is aborted.
+   *
+   * @param serializers Families of values that the client can read; null for all.
+   */
+  async gather(
+    keys: readonly Key[],
+    serializers: readonly string[] | null,
+    signal: AbortSignal,
+  ): Promise<GatherReply> {
+    let wasReached = true;
+    const { state } = this.#host;
+    /** How many orders to free a key each worker had been given when it was asked. */
+    const frees = new Map<Address, number>();
+    const { data, missing } = await gatherFromWorkers(keys, {
+      holders: (wanted) => this.#host.holders(wanted),
+      ask: async (worker, wanted, given) => {
+        frees.set(worker, state.freesOf(worker));
+        const got = await this.#ask(worker, {
+          keys: wanted,
+          who: null,
+          ...serializers !== null && { serializers },
+        }, given);
+        if (got === undefined) wasReached = false;
+        return got;
+      },
+      onLacking: (worker, lacking) => {
+        // A value that was freed meanwhile may have been scattered again: the answer is not about that copy.
+        const lost = lacking.filter((key) => !state.willFree(worker, key, frees.get(worker) ?? 0));
+        if (lost.length > 0) this.#host.onLacking(worker, lost);
+      },
+    }, signal);
+    if (missing.length === 0) return { status: "OK", data: Object.fromEntries(data) };
+    const shown = missing.slice(0, KEYS_LOGGED).join(", ") + (missing.length > KEYS_LOGGED ? ", …" : "");
+    // Clients repeat the request; the reason was logged the first time.
+    if (wasReached) this.#log.write("clients", `Couldn't gather keys: ${shown}`);
+    else logger.debug(`Couldn't gather keys: ${shown}`);
+    return { status: "error", keys: missing };
+  }
+
+  async #ask(
+    worker: Address,
+    request: FieldsOf<GetData>,
+    signal: AbortSignal,
+  ): Promise<Results | undefined> {
+    const { keys } = request;
+    try {
+      const dial = this.#unreachable.has(worker) ? AGAIN : undefined;
+      const ask = (some: readonly Key[]) =>
+        this.#host.pool.call(worker, WORKER_OPERATIONS.get_data, { ...request, keys: some }, signal, dial);
+      const got = await untilFree(keys, ask, this.#platform, signal, () => this.#unreachable.get(worker));
+      this.#unreachable.delete(worker);
+      return got;
+    } catch (error) {
+      if (signal.aborted || !UNREACHABLE.some((kind) => error instanceof kind)) throw error;
+      if (!this.#unreachable.has(worker)) {
+        logger.warning(`Cannot gather from ${worker}: ${messageOf(error)}`);
+      }
+      this.#unreachable.set(worker, error);
+      const { isFinal, reason } = gatherFault("the scheduler", worker, error);
+      if (isFinal) this.#host.onUnreachable(worker, keys, reason);
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,339 @@
+/**
+ * Handlers of requests from clients, workers and tools.
+ *
+ * @module
+ */
+
+import type { Comm } from "../../comm/core/comm.ts";
+import { isPython } from "../../comm/core/handshake.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import type { UpdateData } from "../../protocol/messages/streams/client_scheduler.ts";
+import { type Address, type Key, MessageError } from "../../protocol/messages/types/common.ts";
+import {
+  COORDINATION,
+  type CoordinationRequest,
+  type CopyReply,
+  type TopicEvent,
+} from "../../protocol/messages/requests/coordination.ts";
+import type { TaskRecord } from "../../protocol/messages/requests/diagnostics.ts";
+import type { LinkFacts, SchedulerIdentity, WorkerIdentity } from "../../protocol/messages/types/facts.ts";
+import type {
+  HeartbeatWorker,
+  HeartbeatWorkerReply,
+  RegisterNannyReply,
+  RetireWorkers,
+  Unregister,
+} from "../../protocol/messages/requests/membership.ts";
+import type { Named } from "../../protocol/messages/types/operations.ts";
+import type { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { Entries } from "../../protocol/framing/slices.ts";
+import type { Handlers } from "../../comm/rpc/handlers.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import { checkMayList, checkMayLog, checkSpeaksFor } from "../streams/access.ts";
+import { relayCalls } from "./actor_relay.ts";
+import { serveConnectionStream } from "./connection_stream.ts";
+import type { Errands } from "./errands.ts";
+import { barrierOf } from "../extensions/shuffles/shuffles.ts";
+import { identities } from "./identity.ts";
+import type { Gatherer } from "./gather.ts";
+import { eventsFor, runsFor } from "../driver/onlookers.ts";
+import type { Observers } from "./observers.ts";
+import type { PeerWatch } from "../streams/peer_watch.ts";
+import { type Peers, runtimeOfPeer } from "../driver/peers.ts";
+import type { Performer } from "../driver/performer.ts";
+import type { GraphQueue } from "../python/graph_queue.ts";
+import { forPython } from "../python/identity.ts";
+import { checkTasks, checkWorkers } from "../python/unknown.ts";
+import { restart } from "./restart.ts";
+import type { ScatterRelay } from "./scatter.ts";
+import type { ShippedPlugins } from "../streams/shipped_plugins.ts";
+import { endInputs } from "./shuffle_inputs.ts";
+import type { Streams } from "../streams/streams.ts";
+import { checkRetireOptions } from "../state/handlers/retire.ts";
+import type { RetireOptions } from "../state/model/retirement.ts";
+import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { WorkerFacts } from "../state/model/worker_state.ts";
+
+/** What Python can read, by Dask's names (`distributed/protocol/serialize.py`). */
+const PYTHON_SERIALIZERS: readonly string[] = ["dask", "pickle"];
+
+/** What the handlers need from their scheduler. */
+export interface OperationHost {
+  /** The state machine; handlers only read it. */
+  readonly state: SchedulerState;
+  /** Runs the state machine. */
+  readonly performer: Performer;
+  /** Registered peers. */
+  readonly peers: Peers;
+  /** Connections to nannies and workers. */
+  readonly pool: Pick<ConnectionPool, "call">;
+  /** Time. */
+  readonly clock: Clock;
+  /** Serves clients and workers that register. */
+  readonly streams: Streams;
+  /** Notices peers that vanish. */
+  readonly watch: PeerWatch;
+  /** Collects results from workers. */
+  readonly gatherer: Gatherer;
+  /** Stores values on workers. */
+  readonly scatterRelay: ScatterRelay;
+  /** Takes messages of clients. */
+  readonly graphs: GraphQueue;
+  /** Serves those who only want to know. */
+  readonly observers: Observers;
+  /** Handlers of requests that need answers of workers. */
+  readonly errands: Errands;
+  /**
+   * Moves the results of workers to other workers, then removes the workers. Returns facts about the workers
+   * that could be emptied.
+   */
+  retire(options: RetireOptions, signal: AbortSignal): Promise<Record<Address, WorkerFacts>>;
+  /** Describes the scheduler and at most `nWorkers` workers; -1 for all. */
+  identity(nWorkers: number): SchedulerIdentity;
+  /** Open links. */
+  links(): LinkFacts[];
+  /** Counts a request that its sender may not use. */
+  countRefusal(): void;
+  /** Called before all tasks are cancelled and all workers restart. */
+  onRestart(): void;
+  /** Closes the scheduler after the answer was sent. */
+  closeSoon(): void;
+}
+
+/** Returns the handlers by operation. */
+export function schedulerOperations(host: OperationHost): Handlers<typeof SCHEDULER_OPERATIONS> {
+  const { state, performer, observers } = host;
+  return {
+    close: () => "OK",
+    identity: ({ n_workers: nWorkers }, comm) => {
+      const identity = host.identity(nWorkers ?? -1);
+      return isPython(comm.peerInfo) ? forPython(identity, state) : identity;
+    },
+    echo: ({ data }) => data,
+    links: () => host.links(),
+    ncores: ({ workers }) => Object.fromEntries(state.ncores(workers)),
+    who_has: ({ keys }, comm) => {
+      if (keys === null) {
+        checkMayList(comm, "who_has", host.countRefusal);
+        return new Entries(state.allHolders());
+      }
+      const found: Record<Key, readonly Address[]> = Object.create(null);
+      for (let i = 0; i < keys.length; i++) { // a peer can name a key many times
+        const key = keys[i] as Key;
+        found[key] ??= state.holdersOf(key);
+      }
+      return found;
+    },
+    has_what: ({ workers }) => Object.fromEntries(state.hasWhat(workers)),
+    processing: ({ workers }, comm) => {
+      checkWorkers(comm, workers, state);
+      return Object.fromEntries(state.processing(workers));
+    },
+    get_task_prefix_states: () => state.prefixStates(),
+    gather: ({ keys }, { peerInfo }, signal) =>
+      host.gatherer.gather(keys, isPython(peerInfo) ? PYTHON_SERIALIZERS : null, signal),
+    scatter: async (request, _comm, signal) => {
+      const keys = await host.scatterRelay.scatter(request, signal);
+      host.graphs.dropReleasesOf(request.client, keys);
+      return keys;
+    },
+    actor_execute: (request, _comm, signal) => relayCalls(host, request, signal),
+    update_data: (message) => updateData(host, message),
+    retry: ({ keys }, comm) => {
+      checkTasks(comm, keys, state);
+      return [...performer.ask<"retry">({ op: "retry", keys }).keys];
+    },
+    wait_for_workers: ({ n, workers, timeout, typescript = false }, _comm, signal) => {
+      const runtime = typescript ? "deno" : undefined;
+      return performer.waitForWorkers({ count: n, among: workers, timeout, runtime }, signal);
+    },
+    "register-client": (request, comm) => host.streams.serveClient(request, comm),
+    client_pulse: (request, comm) => {
+      host.watch.pulse(request, comm);
+      return null;
+    },
+    "register-worker": (request, comm, signal) => host.streams.serveWorker(request, comm, signal),
+    register_nanny: (_request, comm) => serveNanny(comm, host.errands.plugins),
+    heartbeat_worker: (request, comm) => heartbeatWorker(host, request, comm),
+    unregister: (request, comm) => unregister(host, request, comm),
+    retire_workers: (request, comm, signal) => retireWorkers(host, request, comm, signal),
+    restart: (request, _comm, signal) => {
+      host.onRestart();
+      return restart(request, signal, host);
+    },
+    terminate: () => {
+      host.closeSoon();
+      return "OK";
+    },
+    add_keys: ({ worker, keys }, comm) => {
+      speaksFor(host, comm, "add_keys", worker);
+      performer.workerSays(worker, [{ op: "add-keys", keys, stimulus_id: `add-keys-${host.clock.time()}` }]);
+      return state.hasWorker(worker) ? "OK" : "not found";
+    },
+    dump_state: ({ exclude }, _comm, signal) => observers.describe(exclude, signal),
+    feed: (request, comm, signal) => observers.feed(request, comm, signal),
+    subscribe_worker_status: (_request, comm, signal) => observers.tellWorkerStatus(comm, signal),
+    connection_stream: (_request, comm) => serveConnectionStream(comm, host),
+    run_function: runsNoPython,
+    performance_report: runsNoPython,
+    ...host.errands.handlers,
+    ...forwarded(host),
+    replicate: async (request, comm, signal) => {
+      checkTasks(comm, request.keys, state);
+      return await performer.request(request, signal) as CopyReply | null;
+    },
+    log_event: async (request, comm, signal) => {
+      checkMayLog(comm, request.topic, host.countRefusal);
+      await performer.request(request, signal);
+      return null;
+    },
+    events: async (request, comm, signal) => {
+      return eventsFor(
+        comm,
+        request.topic,
+        await performer.request(request, signal),
+      ) as readonly TopicEvent[];
+    },
+    get_task_stream: async (request, comm, signal) => {
+      return runsFor(comm, await performer.request(request, signal) as readonly TaskRecord[]);
+    },
+    ...ofWorkers(host),
+    shuffle_barrier: async (request, comm, signal) => {
+      checkRuns(host, comm, request.op, barrierOf(request.id));
+      const workers = await performer.request(request, signal) as readonly Address[];
+      const run = { shuffle_id: request.id, run_id: request.run_id };
+      await endInputs(run, workers, signal, { ...host, broadcast: host.errands.broadcast });
+      return null;
+    },
+  };
+}
+
+/** Python's `performance_report` begins with a function for the scheduler, too. */
+function runsNoPython(): never {
+  const text =
+    "This scheduler runs no Python, so run_on_scheduler and performance_report can't work. client.run runs " +
+    "functions on workers; client.get_task_stream(), client.profile() and client.dump_cluster_state() have the data " +
+    "of a report";
+  throw Object.assign(new Error(text), { name: "NotImplementedError" });
+}
+
+/** Passes requests on to the extensions, which are part of the state machine. */
+function forwarded(host: OperationHost): Handlers<Named<typeof COORDINATION>> {
+  const forward = (request: CoordinationRequest, _comm: Comm, signal: AbortSignal) =>
+    host.performer.request(request, signal);
+  const handlers = Object.keys(COORDINATION).map((op) => [op, forward]);
+  return Object.fromEntries(handlers) as Handlers<Named<typeof COORDINATION>>;
+}
+
+/**
+ * Workers speak for themselves alone: about what they have, the shuffles that they join, the tasks that they
+ * run.
+ */
+function ofWorkers(
+  host: OperationHost,
+): Pick<
+  Handlers<Named<typeof COORDINATION>>,
+  "set_resources" | "shuffle_get" | "shuffle_get_or_create" | "shuffle_restrict_task"
+> {
+  const forward = (
+    request: CoordinationRequest & { readonly worker: Address },
+    comm: Comm,
+    signal: AbortSignal,
+  ) => {
+    speaksFor(host, comm, request.op, request.worker);
+    return host.performer.request(request, signal);
+  };
+  return {
+    set_resources: async (request, comm, signal) => String(await forward(request, comm, signal)),
+    shuffle_get: forward,
+    shuffle_get_or_create: forward,
+    shuffle_restrict_task: (request, comm, signal) => {
+      checkRuns(host, comm, request.op, request.key);
+      return host.performer.request(request, signal);
+    },
+  };
+}
+
+/** Checks that a peer with the role of a worker runs the task that it speaks about. */
+function checkRuns(host: OperationHost, comm: Comm, op: string, key: Key): void {
+  if (comm.tls?.peer.grant?.role !== "worker") return;
+  const worker = host.state.runnerOf(key);
+  if (worker === undefined) throw new MessageError(`Cannot handle "${op}": task "${key}" does not run`);
+  speaksFor(host, comm, op, worker);
+}
+
+/** Checks that the peer of `comm` may speak for the worker at `address`. Throws if not. */
+function speaksFor(host: OperationHost, comm: Comm, op: string, address: Address): void {
+  checkSpeaksFor(comm, op, address, host.peers.workers.get(address)?.comm, host.countRefusal);
+}
+
+/**
+ * Keeps the link open until the nanny's first worker has started, so that it has the plugins of that time.
+ * The nanny then says so and closes the link.
+ */
+async function serveNanny(comm: Comm, plugins: ShippedPlugins): Promise<void> {
+  using _start = plugins.nannyStarts();
+  const shipped = plugins.forNanny(runtimeOfPeer(comm));
+  await comm.write({ status: "OK", "nanny-plugins": shipped } satisfies RegisterNannyReply);
+  await comm.read().catch(() => {});
+}
+
+function updateData(host: OperationHost, message: UpdateData): null {
+  if (!host.state.hasClient(message.client)) {
+    throw new MessageError(`Cannot take values for client "${message.client}": it is not connected`);
+  }
+  const { number: _, ...values } = message; // it counts only on the client's own stream
+  host.performer.clientSays(message.client, [values]);
+  host.graphs.dropReleasesOf(message.client, Object.keys(values.who_has) as Key[]);
+  return null;
+}
+
+function heartbeatWorker(
+  host: OperationHost,
+  { address, metrics, executing, digests }: HeartbeatWorker,
+  comm: Comm,
+): HeartbeatWorkerReply {
+  speaksFor(host, comm, "heartbeat_worker", address);
+  const heartbeat = { op: "heartbeat", worker: address, metrics, executing, digests } as const;
+  return host.watch.heartbeat(address, host.performer.ask<"heartbeat">(heartbeat).reply, host.clock.time());
+}
+
+/** Handles a worker's goodbye; its stream ends right after. */
+function unregister(host: OperationHost, { address, stimulus_id }: Unregister, comm: Comm): null {
+  speaksFor(host, comm, "unregister", address);
+  const stimulusId = stimulus_id ?? `unregister-${host.clock.time()}`;
+  host.performer.handle([{ op: "remove-worker", worker: address, stimulusId, expected: true }]);
+  return null;
+}
+
+/** A worker may retire only itself; an administrator may retire all workers. */
+async function retireWorkers(
+  host: OperationHost,
+  request: RetireWorkers,
+  comm: Comm,
+  signal: AbortSignal,
+): Promise<Record<Address, WorkerIdentity>> {
+  const options = retireOptions(request);
+  checkRetireOptions(options);
+  if (comm.tls?.peer.grant?.role === "worker") {
+    for (const address of host.state.workersToRetire(options)) {
+      speaksFor(host, comm, "retire_workers", address);
+    }
+  }
+  return identities(await host.retire(options, signal));
+}
+
+function retireOptions(request: RetireWorkers): RetireOptions {
+  const { workers, names, n, target, minimum, remove } = request;
+  return {
+    workers,
+    names,
+    n,
+    target,
+    minimum,
+    memoryRatio: request.memory_ratio,
+    closeWorkers: request.close_workers,
+    remove,
+    stimulusId: request.stimulus_id,
+  };
+}

@@ -1,0 +1,204 @@
+/**
+ * The second half of a restart: all workers restart, by their nannies if they have one. Without a nanny, a
+ * worker of this package loses its link, drops its tasks and results, and registers again with new threads; a
+ * Python worker is closed, as in Dask.
+ *
+ * @module
+ */
+
+import { getLogger } from "../../runtime/config/logging.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { Deadline, orAborted } from "../../internal/async/deadline.ts";
+import { messageOf, TimeoutError } from "../../internal/errors.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import type { ByWorker, ERRANDS } from "../../protocol/messages/requests/errands.ts";
+import type { Restart } from "../../protocol/messages/requests/membership.ts";
+import { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import type { PeerWatch } from "../streams/peer_watch.ts";
+import type { Peers } from "../driver/peers.ts";
+import type { Performer } from "../driver/performer.ts";
+import type { SchedulerState } from "../state/scheduler_state.ts";
+
+const logger = getLogger("distributed.scheduler");
+
+/** Maximum number of workers that an error names. */
+const NAMES_SHOWN = 10;
+/** Time that a nanny has to replace a silent worker, as in Dask. */
+const SILENT_RESTART_SECONDS = 30;
+
+/** What a restart needs from its scheduler. */
+export interface RestartHost {
+  /** Connections to nannies. */
+  readonly pool: Pick<ConnectionPool, "call">;
+  /** The state machine, which is only read. */
+  readonly state: SchedulerState;
+  /** Runs the state machine. */
+  readonly performer: Performer;
+  /** Registered peers. */
+  readonly peers: Pick<Peers, "cutOff">;
+  /** Time. */
+  readonly clock: Clock;
+}
+
+/** What a restart of all workers needs, which are removed before their nannies are asked. */
+export interface ClusterRestartHost extends RestartHost {
+  /** Answers heartbeats. */
+  readonly watch: Pick<PeerWatch, "leaveToNanny">;
+}
+
+/** The time-out of a restart, which nannies and the wait for their workers share. */
+class Patience extends Deadline {
+  readonly #clock: Clock;
+  readonly #end: number;
+
+  /** @param seconds Null: no time-out. */
+  constructor(seconds: number | null, signal: AbortSignal, clock: Clock) {
+    const timeout = (seconds ?? Infinity) * 1000;
+    super({ signal, timeout }, () => new TimeoutError(`No answer within ${seconds} s`), clock);
+    this.#clock = clock;
+    this.#end = clock.now() + timeout;
+  }
+
+  /** Seconds that are left; null: no time-out. */
+  get left(): number | null {
+    return this.#end === Infinity ? null : Math.max(this.#end - this.#clock.now(), 0) / 1000;
+  }
+}
+
+/** Cancels all tasks and restarts all workers; waits until they are back, if that is wanted. */
+export async function restart(
+  { timeout, wait_for_workers: isWaiting }: Restart,
+  signal: AbortSignal,
+  host: ClusterRestartHost,
+): Promise<null> {
+  using patience = new Patience(timeout, signal, host.clock);
+  const { count, nannies, closed } = begin(host, `restart-${host.clock.time()}`, timeout);
+  if (!isWaiting) return null;
+  const wanted = { count, among: null, timeout: patience.left };
+  if (await host.performer.waitForWorkers(wanted, signal) !== null) {
+    // Nannies hear of their workers later than the scheduler. The workers are back even if one never answers.
+    await orAborted(nannies, patience.signal).catch(() => signal.throwIfAborted());
+    return null;
+  }
+  throw new TimeoutError(
+    `Waited for ${count} workers to reconnect after restarting; but after ${timeout} s, only ` +
+      `${host.state.workerCount} have returned${lossOf(closed)}`,
+  );
+}
+
+/** Names the workers that only somebody else can start again. */
+function lossOf(closed: readonly string[]): string {
+  if (closed.length === 0) return "";
+  const shown = closed.slice(0, NAMES_SHOWN).map((name) => `"${name}"`).join(", ");
+  const more = closed.length > NAMES_SHOWN ? `, … ${closed.length} in all` : "";
+  return `. Closed, as they had no nanny that could restart them: ${shown}${more}`;
+}
+
+/**
+ * Returns the number of workers that are to come back; as in Dask, also those that nobody restarts. `nannies`
+ * resolves when all nannies have their new workers, or have given up. `closed` has the names of those that
+ * nobody restarts.
+ */
+function begin(
+  host: ClusterRestartHost,
+  stimulusId: string,
+  seconds: number | null,
+): { readonly count: number; readonly nannies: Promise<unknown>; readonly closed: readonly string[] } {
+  const nannies: Promise<void>[] = [];
+  const closed: string[] = [];
+  const workers = host.state.members();
+  logger.info(`Restarting ${workers.length} workers and releasing all keys (stimulus_id='${stimulusId}')`);
+  host.performer.handle([{ op: "cancel-all", stimulusId }]);
+  const removal = { op: "remove-worker", expected: true, announce: false, stimulusId } as const;
+  for (const { address, name, nanny } of workers) {
+    const close = nanny === null && !host.peers.cutOff(address);
+    host.performer.handle([{ ...removal, worker: address, close }]);
+    if (close) {
+      closed.push(name);
+      logger.warning(`Worker ${address} has no nanny that could restart it: it is closed`);
+    }
+    if (nanny === null) continue;
+    nannies.push(host.watch.leaveToNanny(address, restartNanny(host, nanny, seconds, "scheduler-restart")));
+  }
+  return { count: workers.length, nannies: Promise.all(nannies), closed };
+}
+
+/**
+ * Has a nanny replace a worker that the scheduler does not hear of. Python's nannies don't notice by
+ * themselves that a worker hangs.
+ */
+export async function replaceSilent(pool: RestartHost["pool"], nanny: Address): Promise<void> {
+  await restartNanny({ pool }, nanny, SILENT_RESTART_SECONDS, "scheduler-check-worker-ttl");
+}
+
+async function restartNanny(
+  { pool }: Pick<RestartHost, "pool">,
+  nanny: Address,
+  seconds: number | null,
+  reason: string,
+): Promise<void> {
+  const request = { timeout: seconds, reason };
+  const outcome = await pool.call(nanny, NANNY_OPERATIONS.restart, request).catch(messageOf);
+  if (outcome !== "OK") logger.error(`Nanny ${nanny} did not restart its worker: ${outcome}`);
+}
+
+/**
+ * Restarts some workers. Returns what became of each: a Python worker without a nanny is closed, and nobody
+ * waits for it.
+ */
+export async function restartWorkers(
+  { workers, timeout, wait_for_workers: isWaiting, on_error: onError }: ReturnType<
+    typeof ERRANDS.restart_workers.request
+  >,
+  signal: AbortSignal,
+  { pool, state, performer, clock, peers }: RestartHost,
+): Promise<ByWorker<string>> {
+  const stimulusId = `restart-workers-${clock.time()}`;
+  const members = state.members();
+  const chosen = workers === null
+    ? members
+    : members.filter(({ address, name }) => workers.includes(address) || workers.includes(name));
+  logger.info(`Restarting ${chosen.length} workers (stimulus_id='${stimulusId}')`);
+  using patience = new Patience(timeout, signal, clock);
+  const outcomes = await Promise.all(chosen.map(async ({ address, nanny }) => {
+    if (nanny !== null) {
+      const request = { timeout, reason: stimulusId };
+      const { restart: row } = NANNY_OPERATIONS;
+      const outcome = await pool.call(nanny, row, request, patience.signal).catch(messageOf);
+      if (outcome === "OK") return [address, "OK"] as const;
+      logger.error(`Nanny ${nanny} did not restart its worker within ${timeout} s: ${outcome}`);
+    }
+    const comesBack = nanny === null && peers.cutOff(address);
+    performer.handle([{
+      op: "remove-worker",
+      worker: address,
+      stimulusId,
+      expected: true,
+      close: !comesBack,
+    }]);
+    return [address, comesBack ? "OK" : nanny === null ? "removed" : "timed out"] as const;
+  }));
+  const failed = outcomes.filter(([, outcome]) => outcome === "timed out");
+  if (failed.length > 0 && onError === "raise") {
+    throw new TimeoutError(
+      `${failed.length}/${chosen.length} nanny worker(s) did not shut down within ${timeout}s`,
+    );
+  }
+  const removed = outcomes.filter(([, outcome]) => outcome === "removed");
+  const wanted = { count: members.length - removed.length, among: null, timeout: patience.left };
+  const byWorker: Record<string, string> = Object.fromEntries(outcomes);
+  if (!isWaiting || await performer.waitForWorkers(wanted, signal) !== null) return byWorker;
+  if (onError === "raise") {
+    throw new TimeoutError(
+      `Waited for ${chosen.length} worker(s) to reconnect after restarting but, after ${timeout}s, not all have ` +
+        "returned",
+    );
+  }
+  // A new worker may have another address. As in Dask, it is known by its nanny; without one, by its name.
+  const present = new Set(state.members().map(({ nanny, name }) => nanny ?? name));
+  for (const { address, nanny, name } of chosen) {
+    if (byWorker[address] === "OK" && !present.has(nanny ?? name)) byWorker[address] = "timed out";
+  }
+  return byWorker;
+}

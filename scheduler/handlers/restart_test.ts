@@ -1,0 +1,154 @@
+import { assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { type Clock, systemClock } from "../../internal/async/clock.ts";
+import { TimeoutError } from "../../internal/errors.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { LogWatch } from "../../tests/support/logs.ts";
+import { A, B, SchedulerFixture } from "../../tests/support/scheduler_fixture.ts";
+import type { WorkersWanted } from "../driver/performer.ts";
+import { type ClusterRestartHost, restart, restartWorkers } from "./restart.ts";
+import type { SchedulerStimulus } from "../state/model/stimulus.ts";
+
+const WORKER = "tcp://10.0.0.1:1" as Address;
+const NANNY = "tcp://10.0.0.1:2" as Address;
+const { signal } = new AbortController();
+
+/** A scheduler with one worker, whose nanny answers after `delay` seconds; `Infinity`: never. */
+function host(delay: number) {
+  let now = 0;
+  const timers = new Map<number, () => void>();
+  const clock: Clock = {
+    ...systemClock,
+    now: () => now,
+    timer: (milliseconds, callback) => {
+      timers.set(now + milliseconds, callback);
+      return () => void timers.delete(now + milliseconds);
+    },
+  };
+  const pass = (milliseconds: number) => {
+    now += milliseconds;
+    for (const [end, callback] of timers) if (end <= now) callback();
+  };
+  const waits: WorkersWanted[] = [];
+  const asked: unknown[] = [];
+  const worker = { address: WORKER, name: "w", nanny: NANNY };
+  const made = {
+    clock,
+    state: { members: () => [worker], workerCount: 1 },
+    peers: { cutOff: () => true },
+    watch: { leaveToNanny: (_worker: Address, restarted: Promise<void>) => restarted },
+    performer: {
+      handle: () => {},
+      waitForWorkers: (wanted: WorkersWanted) => {
+        waits.push(wanted);
+        return Promise.resolve([WORKER]);
+      },
+    },
+    pool: {
+      call: (
+        _nanny: Address,
+        _row: unknown,
+        request: { readonly timeout: number | null },
+        end?: AbortSignal,
+      ) => {
+        asked.push(request.timeout);
+        const answer = Promise.withResolvers<string>();
+        end?.addEventListener("abort", () => answer.reject(end.reason));
+        if (delay === Infinity) queueMicrotask(() => pass((request.timeout ?? 0) * 1000));
+        else {
+          pass(delay * 1000);
+          answer.resolve("OK");
+        }
+        return answer.promise;
+      },
+    },
+  };
+  return { waits, asked, scheduler: made as unknown as ClusterRestartHost };
+}
+
+const chosen = { op: "restart_workers", workers: null, wait_for_workers: true, on_error: "return" } as const;
+
+Deno.test("restartWorkers has one time-out for the nannies and for the workers after them", async () => {
+  using _log = new LogWatch();
+  const { waits, asked, scheduler } = host(4);
+  assertEquals(await restartWorkers({ ...chosen, timeout: 10 }, signal, scheduler), { [WORKER]: "OK" });
+  assertEquals([asked, waits], [[10], [{ count: 1, among: null, timeout: 6 }]]);
+  const unlimited = host(4);
+  await restartWorkers({ ...chosen, timeout: null }, signal, unlimited.scheduler);
+  assertEquals([unlimited.asked, unlimited.waits], [[null], [{ count: 1, among: null, timeout: null }]]);
+});
+
+Deno.test("restartWorkers gives up a nanny that says nothing", async () => {
+  using _log = new LogWatch();
+  const { waits, scheduler } = host(Infinity);
+  assertEquals(await restartWorkers({ ...chosen, timeout: 10 }, signal, scheduler), {
+    [WORKER]: "timed out",
+  });
+  assertEquals(waits, [{ count: 1, among: null, timeout: 0 }]);
+  const raising = { ...chosen, timeout: 10, on_error: "raise" } as const;
+  await assertRejects(
+    () => restartWorkers(raising, signal, host(Infinity).scheduler),
+    TimeoutError,
+    "within 10s",
+  );
+});
+
+Deno.test("restartWorkers says which workers did not come back in time", async () => {
+  using _log = new LogWatch();
+  const { scheduler } = host(0);
+  const worker = (name: string, nanny: string | null) => ({ address: `tcp://${name}:1`, name, nanny });
+  const back = [worker("a", "tcp://a:2"), worker("c", null)];
+  let members = [...back, worker("b", "tcp://b:2"), worker("d", null)];
+  const waitForWorkers = () => {
+    members = back.map((one) => ({ ...one, address: `${one.address}0` }));
+    return Promise.resolve(null);
+  };
+  const slow = {
+    ...scheduler,
+    state: { members: () => members },
+    performer: { handle: () => {}, waitForWorkers },
+  } as unknown as ClusterRestartHost;
+  assertEquals<unknown>(await restartWorkers({ ...chosen, timeout: 10 }, signal, slow), {
+    "tcp://a:1": "OK",
+    "tcp://b:1": "timed out",
+    "tcp://c:1": "OK",
+    "tcp://d:1": "timed out",
+  });
+});
+
+Deno.test("restart ends when the workers are back, though a nanny says nothing", async () => {
+  using _log = new LogWatch();
+  const { waits, scheduler } = host(Infinity);
+  assertEquals(
+    await restart({ op: "restart", timeout: 10, wait_for_workers: true }, signal, scheduler),
+    null,
+  );
+  assertEquals(waits, [{ count: 1, among: null, timeout: 10 }]);
+});
+
+Deno.test("restart does not tell each worker of all that are removed before it", async () => {
+  using _log = new LogWatch();
+  const fixture = new SchedulerFixture();
+  for (const address of [A, B]) fixture.addWorker(address);
+  const { state } = fixture;
+  const performer = { handle: (stimuli: SchedulerStimulus[]) => state.handle(stimuli, fixture.now) };
+  const scheduler = { ...host(0).scheduler, state, performer } as unknown as ClusterRestartHost;
+  await restart({ op: "restart", timeout: 10, wait_for_workers: false }, signal, scheduler);
+  assertEquals([state.workerCount, fixture.flush()], [0, ["alice restart", "bob restart"]]);
+});
+
+Deno.test("restart names the workers that nobody starts again", async () => {
+  using _log = new LogWatch();
+  const { scheduler } = host(0);
+  const workers = Array.from({ length: 11 }, (_, i) => ({ address: WORKER, name: `w${i}`, nanny: null }));
+  const lossy = {
+    ...scheduler,
+    state: { members: () => workers, workerCount: 0 },
+    peers: { cutOff: () => false },
+    performer: { handle: () => {}, waitForWorkers: () => Promise.resolve(null) },
+  } as unknown as ClusterRestartHost;
+  const { message } = await assertRejects(
+    () => restart({ op: "restart", timeout: 10, wait_for_workers: true }, signal, lossy),
+    TimeoutError,
+  );
+  assertMatch(message, /only 0 have returned\. Closed, as they had no nanny .*: "w0", .*"w9", … 11 in all$/);
+});

@@ -1,0 +1,47 @@
+/**
+ * Has Python's workers pass a large broadcast on to each other (decision 0128).
+ *
+ * @module
+ */
+
+import { Fifo } from "../../internal/collections/fifo.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { COPIES_SENT } from "../../comm/rpc/scatter_to_workers.ts";
+
+/** A worker that has taken the values; null for the scheduler. */
+export type Source = Address | null;
+
+/**
+ * Who can send the values of one broadcast. Each worker that has them sends to one other at a time, and the
+ * scheduler to a few. So the copies spread as a tree, in which quick workers do more.
+ */
+export class ScatterSources {
+  readonly #free: Source[] = new Array(COPIES_SENT).fill(null);
+  readonly #waiting = new Fifo<(source: Source) => void>();
+  #hasFailed = false;
+
+  /** Calls `give` when a source is free. It resolves to whether `worker` has taken the values. */
+  async inTurn(worker: Address, give: (source: Source) => Promise<boolean>): Promise<boolean> {
+    const free = this.#hasFailed ? null : this.#free.pop();
+    const source = free !== undefined ? free : await new Promise<Source>((go) => this.#waiting.push(go));
+    try {
+      const isTaken = await give(source);
+      if (isTaken) this.#offer(worker);
+      return isTaken;
+    } finally {
+      this.#offer(source);
+    }
+  }
+
+  /** Leaves all further copies to the scheduler. Each fetch that fails may take as long as a dial. */
+  giveUp(): void {
+    this.#hasFailed = true;
+    while (this.#waiting.size > 0) this.#offer(null);
+  }
+
+  #offer(source: Source): void {
+    const next = this.#waiting.shift();
+    if (next === undefined) this.#free.push(source);
+    else next(source);
+  }
+}

@@ -1,0 +1,268 @@
+import { assertEquals, assertRejects } from "@std/assert";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { UpdateData } from "../../protocol/messages/streams/client_scheduler.ts";
+import type { Address, ClientId, Key } from "../../protocol/messages/types/common.ts";
+import type { CheckData } from "../../protocol/messages/streams/worker_scheduler.ts";
+import { serializeValue } from "../../protocol/values/values.ts";
+import { type ScatterHost, ScatterRelay } from "./scatter.ts";
+
+const WORKER = "tcp://127.0.0.1:1" as Address;
+
+/**
+ * Scatters a value to one worker. Returns what that worker was asked.
+ *
+ * @param frees What it answers each time: the number of orders to free that it has had, of three.
+ */
+async function asked(
+  { isPython = false, wasFreed = false, leaves = false, isOfPython = false, isWanted = false },
+  frees: number[] = [],
+): Promise<string[]> {
+  const operations: string[] = [];
+  const host = {
+    pool: {
+      call: (_worker: Address, { op }: { readonly op: string }, { data }: { readonly data: object }) => {
+        operations.push("x" in data ? op : "count");
+        return Promise.resolve({ status: "OK", frees: frees.shift() });
+      },
+    },
+    state: {
+      hasClient: () => true,
+      takesValues: () => !(leaves && operations.includes("wait")),
+      freesOf: () => 3,
+      isWanted: () => isWanted,
+      wasToldToFree: () => wasFreed,
+      willFree: (_worker: Address, _key: Key, frees: number) => wasFreed && frees < 3,
+    },
+    performer: {
+      waitForWorkers: () => Promise.resolve([WORKER]),
+      waitUntilFreed: () => {
+        operations.push("wait");
+        return Promise.resolve();
+      },
+      clientSays: () => {},
+    },
+    clock: { sleep: () => Promise.resolve(void operations.push("sleep")) },
+    peers: { hurry: () => isPython, isPythonClient: () => isOfPython },
+  } as unknown as ScatterHost;
+  await new ScatterRelay(host).scatter({
+    op: "scatter",
+    client: "c" as ClientId,
+    data: { x: serializeValue(1) },
+    workers: null,
+    broadcast: false,
+    timeout: 1,
+  }, new AbortController().signal);
+  return operations;
+}
+
+Deno.test("ScatterRelay waits until workers of Python have freed a value before they get it again", async () => {
+  assertEquals(await asked({ isPython: true, wasFreed: true }), ["wait", "update_data"]);
+  assertEquals(await asked({ isPython: true, wasFreed: false }), ["update_data"]);
+  assertEquals(await asked({ isPython: false, wasFreed: true }), ["update_data"]);
+});
+
+Deno.test("ScatterRelay waits for releases that the request of a Python client may have overtaken", async () => {
+  assertEquals(await asked({ isOfPython: true, isWanted: true }), ["sleep", "update_data"]);
+  assertEquals(await asked({ isOfPython: true }), ["update_data"]);
+  assertEquals(await asked({ isWanted: true }), ["update_data"]);
+});
+
+Deno.test("ScatterRelay does not dial a worker that has left meanwhile", async () => {
+  assertEquals(await asked({ isPython: true, wasFreed: true, leaves: true }), ["wait"]);
+});
+
+Deno.test("ScatterRelay gives a value again when the worker has carried out the order that freed it", async () => {
+  const operations = await asked({ isPython: false, wasFreed: true }, [2, 2, 3, 3]);
+  assertEquals(operations, ["update_data", "count", "sleep", "count", "update_data"]);
+});
+
+Deno.test("ScatterRelay gives a value again that was freed while another worker took its own", async () => {
+  const slow = "tcp://127.0.0.1:2" as Address;
+  /** Orders that the first worker was given: one, for its value, comes just before the slow one answers. */
+  let orders = 0;
+  const said: unknown[] = [];
+  const host = {
+    pool: {
+      call: async (worker: Address) => {
+        if (worker !== slow) return { frees: orders };
+        await nextTurn();
+        orders = 1;
+        return { frees: 0 };
+      },
+    },
+    state: {
+      hasClient: () => true,
+      takesValues: () => true,
+      freesOf: () => 0,
+      wasToldToFree: (worker: Address) => worker === WORKER && orders > 0,
+      willFree: (worker: Address, _key: Key, frees: number) => worker === WORKER && orders > frees,
+    },
+    performer: {
+      waitForWorkers: () => Promise.resolve([WORKER, slow]),
+      waitUntilFreed: () => Promise.resolve(),
+      clientSays: (_client: ClientId, [message]: { frees: object }[]) => said.push({ ...message?.frees }),
+    },
+    peers: { hurry: () => false, isPythonClient: () => false },
+  } as unknown as ScatterHost;
+  const data = { x: serializeValue(1), y: serializeValue(2) };
+  const request = { op: "scatter", client: "c" as ClientId, data, workers: null, broadcast: false } as const;
+  await new ScatterRelay(host).scatter({ ...request, timeout: 1 }, new AbortController().signal);
+  assertEquals(said, [{ [WORKER]: 1, [slow]: 0 }]);
+});
+
+const OTHER = "tcp://127.0.0.1:2" as Address;
+
+/** Two workers. Something may happen to them while they take values. */
+class TwoWorkers {
+  readonly gone = new Set<Address>();
+  /** Keys that the first one was told to free, in order. */
+  readonly freed: string[] = [];
+  readonly relay: ScatterRelay;
+  #said: UpdateData | undefined;
+
+  constructor(whileTaking: (worker: Address) => Promise<void> | void) {
+    this.relay = new ScatterRelay({
+      pool: {
+        call: async (worker: Address) => {
+          await whileTaking(worker);
+          return { frees: this.freed.length };
+        },
+      },
+      state: {
+        hasClient: () => true,
+        takesValues: (worker: Address) => !this.gone.has(worker),
+        freesOf: () => this.freed.length,
+        wasToldToFree: () => false,
+        willFree: (worker: Address, key: Key, frees: number) =>
+          worker === WORKER && this.freed.includes(key, frees),
+      },
+      performer: {
+        waitForWorkers: () => Promise.resolve([WORKER, OTHER]),
+        clientSays: (_client: ClientId, [message]: UpdateData[]) => this.#said = message,
+        handle: () => {},
+      },
+      peers: { isPythonClient: () => false },
+    } as unknown as ScatterHost);
+  }
+
+  /** Returns the holders that are announced, and have not left. */
+  async scatter(...keys: string[]): Promise<Address[][]> {
+    const data = Object.fromEntries(keys.map((key) => [key, serializeValue(key)]));
+    const request = {
+      op: "scatter",
+      client: "c" as ClientId,
+      data,
+      workers: null,
+      broadcast: false,
+    } as const;
+    await this.relay.scatter({ ...request, timeout: 1 }, new AbortController().signal);
+    return Object.values(this.#said?.who_has ?? {}).map((all) => all.filter((one) => !this.gone.has(one)));
+  }
+}
+
+Deno.test("ScatterRelay does not count a value for kept because its worker took another one later", async () => {
+  let given = 0;
+  const workers: TwoWorkers = new TwoWorkers((worker) => {
+    if (worker === WORKER && ++given === 2) workers.freed.push("x"); // it gets "y" in place of the other
+  });
+  workers.gone.add(OTHER);
+  assertEquals([await workers.scatter("x", "y"), given], [[[WORKER], [WORKER]], 4]);
+});
+
+Deno.test("ScatterRelay passes over a worker that is retired while it takes a value, but not one that dies", async () => {
+  const scatter = (isRetired: boolean) => {
+    const workers: TwoWorkers = new TwoWorkers((worker) => {
+      if (worker !== WORKER) return;
+      workers.gone.add(WORKER);
+      if (isRetired) workers.relay.workerRetired(WORKER);
+      throw new Error("it is gone");
+    });
+    return workers.scatter("x");
+  };
+  assertEquals(await scatter(true), [[OTHER]]);
+  await assertRejects(() => scatter(false), Error, "it is gone");
+});
+
+Deno.test("ScatterRelay gives a value to another worker if its own has left while others took theirs", async () => {
+  const workers: TwoWorkers = new TwoWorkers(async (worker) => {
+    if (worker === WORKER) return;
+    await nextTurn();
+    workers.gone.add(WORKER);
+  });
+  assertEquals(await workers.scatter("x", "y"), [[OTHER], [OTHER]]);
+});
+
+Deno.test("ScatterRelay goes on with the worker after the last one that got a value", async () => {
+  const workers = new TwoWorkers(() => {});
+  const holders = [await workers.scatter("a", "b"), await workers.scatter("c"), await workers.scatter("d")];
+  assertEquals(holders.flat(2), [WORKER, OTHER, WORKER, OTHER]);
+});
+
+/** Begins a broadcast to workers of Python whose fetches take too long. The test lets them answer. */
+async function slowBroadcast() {
+  const workers = Array.from({ length: 20 }, (_, i) => `tcp://127.0.0.1:${i + 1}` as Address);
+  const [fetches, copies] = [Promise.withResolvers<unknown>(), Promise.withResolvers<unknown>()];
+  const timers = new Set<() => void>();
+  const fetchers: Address[] = [];
+  /** What the state machine is told, and of which worker. */
+  const told: string[] = [];
+  const relay = new ScatterRelay({
+    pool: {
+      openComms: [],
+      call: (worker: Address, { op }: { readonly op: string }) => {
+        if (op !== "gather") return fetchers.includes(worker) ? copies.promise : Promise.resolve({});
+        fetchers.push(worker);
+        return fetches.promise;
+      },
+    },
+    clock: {
+      now: () => 0,
+      timer: (_: number, end: () => void) => (timers.add(end), () => timers.delete(end)),
+    },
+    state: {
+      members: () => workers.map((address) => ({ address })),
+      hasClient: () => true,
+      takesValues: () => true,
+      freesOf: () => 0,
+      wasToldToFree: () => false,
+      willFree: () => false,
+    },
+    performer: {
+      waitForWorkers: () => Promise.resolve(workers),
+      clientSays: (_client: ClientId, [{ op, who_has }]: [UpdateData]) =>
+        told.push(`${op} ${Object.values(who_has).flat().length}`),
+      workerSays: (worker: Address, [{ op, keys }]: [CheckData]) => told.push(`${op} ${keys} ${worker}`),
+      handle: ([{ op }]: [{ readonly op: string }]) => told.push(op),
+    },
+    peers: { isPythonClient: () => false },
+  } as unknown as ScatterHost);
+  const data = { x: serializeValue(new Uint8Array(2 ** 21)) };
+  const request = { op: "scatter", client: "c" as ClientId, data, workers: null, broadcast: true } as const;
+  const scattering = relay.scatter({ ...request, timeout: 1 }, new AbortController().signal);
+  await nextTurn();
+  for (const end of timers) end(); // also those that these set
+  await nextTurn();
+  assertEquals(fetchers.length > 0, true);
+  return { scattering, fetches, copies, told, checks: fetchers.map((worker) => `check-data x ${worker}`) };
+}
+
+Deno.test("ScatterRelay sends a broadcast itself if Python's workers are slow to fetch it, and believes in no late copy", async () => {
+  const { scattering, fetches, copies, told, checks } = await slowBroadcast();
+  copies.resolve({});
+  await scattering;
+  assertEquals(told.splice(0), ["update-data 20"]);
+  fetches.resolve({ status: "partial-fail", keys: ["x"] });
+  await nextTurn();
+  assertEquals(told.sort(), checks.sort());
+});
+
+Deno.test("ScatterRelay frees no late copy before its broadcast is announced", async () => {
+  const { scattering, fetches, copies, told, checks } = await slowBroadcast();
+  fetches.resolve({ status: "OK" });
+  await nextTurn();
+  assertEquals(told, []);
+  copies.resolve({});
+  await scattering;
+  await nextTurn();
+  assertEquals([told.shift(), told.sort()], ["update-data 20", checks.sort()]);
+});

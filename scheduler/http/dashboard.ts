@@ -1,0 +1,142 @@
+/**
+ * The dashboard: a page, the stream of what it shows, and answers to what people click on. All readers get
+ * the same bytes, so that ten of them cost the scheduler hardly more than one.
+ *
+ * @module
+ */
+
+import { recentLines } from "../../runtime/config/logging.ts";
+import { PAGE_FILES, type PageFile } from "../../comm/http/dashboard/file_names.ts";
+import { json, type Route, type Routes } from "../../comm/http/http_side.ts";
+import { latest } from "../../internal/async/latest.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { LinkFacts, SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
+import { isOfTasks } from "../../protocol/messages/streams/scheduler_worker.ts";
+import { Pictures, type PictureSource } from "./pictures.ts";
+import type { ExtensionRequest } from "../state/model/requests.ts";
+
+/** Milliseconds for which a graph counts as new: thousands of tasks are in it. */
+const GRAPH_MS = 1500;
+/** Lines of a log, and events of a topic, that are shown. */
+const LINES = 500;
+
+/** What the dashboard reads. */
+export interface PicturedScheduler extends PictureSource {
+  /** Describes the scheduler and at most `nWorkers` workers; -1 for all. */
+  identity(nWorkers: number): SchedulerIdentity;
+  /** Open links. */
+  links(): LinkFacts[];
+  /** Returns the latest lines of a worker's log. */
+  workerLog(worker: Address, signal: AbortSignal): Promise<unknown>;
+}
+
+/** A search reads up to 100,000 keys. Five a second take some hundredths of the scheduler's time. */
+const SEARCH_COST = 40;
+
+/** Returns the answers by path. */
+export function dashboardRoutes(scheduler: PicturedScheduler): Routes {
+  const pictures = new Pictures(scheduler);
+  const graph = latest(scheduler.clock, GRAPH_MS, async (signal) => {
+    return JSON.stringify(await scheduler.request({ op: "task_graph" }, signal));
+  });
+  const ask = (request: (query: URLSearchParams) => ExtensionRequest): Route => ({
+    access: "observe",
+    answer: async ({ target }, signal) => json(await scheduler.request(request(queryOf(target)), signal)),
+  });
+  return {
+    "/": file("status"),
+    ...Object.fromEntries(PAGE_FILES.map((name) => [`/${name}`, file(name)])),
+    "/events": {
+      access: "observe",
+      answer: ({ headers }, signal) =>
+        stream(scheduler, pictures, headers.get("last-event-id") ?? "", signal),
+    },
+    "/dashboard/graph.json": {
+      access: "observe",
+      answer: async () => new Response(await graph(), { headers: { "content-type": "application/json" } }),
+    },
+    "/dashboard/tasks.json": {
+      ...ask((query) => ({
+        op: "task_list",
+        filter: {
+          text: query.get("text") ?? "",
+          state: query.get("state") ?? "",
+          worker: query.get("worker") ?? "",
+        },
+      })),
+      cost: SEARCH_COST,
+    },
+    "/dashboard/task.json": ask((query) => ({ op: "task_page", key: keyIn(query) })),
+    // An error can have arguments and results in it, and what is printed, too.
+    "/dashboard/error.json": {
+      ...ask((query) => ({ op: "task_error", key: keyIn(query) })),
+      access: "submit",
+    },
+    "/dashboard/log.json": {
+      access: "administer",
+      answer: async ({ target }, signal) => {
+        const worker = queryOf(target).get("worker") ?? "";
+        return json(
+          worker === ""
+            ? recentLines("distributed.scheduler", LINES)
+            : await scheduler.workerLog(worker as Address, signal),
+        );
+      },
+    },
+    "/dashboard/topics.json": {
+      access: "observe",
+      answer: async (_, signal) => {
+        const events = await scheduler.request({ op: "events", topic: null }, signal) as object;
+        const shown = Object.entries(events).filter(([topic]) => !isOfTasks(topic));
+        return json(
+          Object.fromEntries(shown.map(([topic, list]) => [topic, (list as unknown[]).slice(-LINES)])),
+        );
+      },
+    },
+    "/dashboard/links.json": {
+      access: "observe",
+      answer: () => json({ security: scheduler.identity(0).security ?? null, links: scheduler.links() }),
+    },
+  };
+}
+
+/** They are loaded when somebody looks. */
+function file(name: PageFile): Route {
+  return {
+    access: "observe",
+    answer: async () => {
+      const { pageFile } = await import("../../comm/http/dashboard/files.ts");
+      return pageFile(name);
+    },
+  };
+}
+
+function queryOf(target: string): URLSearchParams {
+  return new URL(target, "http://localhost").searchParams;
+}
+
+function keyIn(query: URLSearchParams): Key {
+  return (query.get("key") ?? "") as Key;
+}
+
+/** Sends pictures until the page is closed. A page that comes back gets what it has missed. */
+function stream(
+  scheduler: PicturedScheduler,
+  pictures: Pictures,
+  heard: string,
+  signal: AbortSignal,
+): Response {
+  const { id, address, started } = scheduler.identity(0);
+  const events = async function* () {
+    const [of, number] = heard.split("/");
+    let last = of === id ? Number(number) : 0;
+    yield pictures.event("scheduler", { id, address, started });
+    while (!signal.aborted) {
+      const news = await pictures.since(last);
+      last = news.last;
+      yield* news.events;
+      await pictures.pause(signal).catch(() => {}); // the page was closed
+    }
+  };
+  return new Response(ReadableStream.from(events()), { headers: { "content-type": "text/event-stream" } });
+}

@@ -1,0 +1,253 @@
+/**
+ * Pages about workers and tasks, at Dask's paths (`distributed/http/scheduler/info.py`): plain tables, for a
+ * look at one thing. A page needs the same access level as the operation that returns the same facts.
+ *
+ * @module
+ */
+
+import { recentLines } from "../../runtime/config/logging.ts";
+import { htmlPage, link, STYLE_ROUTE, table } from "../../comm/http/html.ts";
+import type { Route, RoutedRequest, Routes } from "../../comm/http/http_side.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { type Content, markup } from "../../internal/markup.ts";
+import { bytesText } from "../../internal/units.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import type { StoryRow } from "../../protocol/messages/requests/coordination.ts";
+import type {
+  SchedulerIdentity,
+  TaskExplanation,
+  WorkerIdentity,
+} from "../../protocol/messages/types/facts.ts";
+import { type ClientAccess, includes } from "../../protocol/messages/types/grant.ts";
+import { keysWritten, keyText } from "../../protocol/msgpack/keys.ts";
+import { decodeError } from "../../protocol/values/remote_error.ts";
+import type { ExtensionRequest } from "../state/model/requests.ts";
+import type { SchedulerState } from "../state/scheduler_state.ts";
+import type { TaskFacts, TaskRef } from "../state/views/task_facts.ts";
+import type { TaskFailure } from "../state/model/task_details.ts";
+
+/** Rows of a table. */
+const ROWS = 1000;
+
+/** From all pages but `/info` to the first one. */
+const ROOT = "../../";
+
+/** What the pages look at. */
+export interface InfoScheduler {
+  /** Time. */
+  readonly clock: Clock;
+  /** The state machine, which is only read. */
+  readonly state: Pick<
+    SchedulerState,
+    "taskFacts" | "latestFailures" | "processing" | "hasWhat" | "hasWorker"
+  >;
+  /** Answer to `identity`, with at most `nWorkers` workers; -1 for all. */
+  identity(nWorkers?: number): SchedulerIdentity;
+  /** Has an extension answer a request. */
+  request(request: ExtensionRequest, signal: AbortSignal): Promise<unknown>;
+  /** What runs in the threads of workers, by worker and task; null: all. */
+  callStacks(keys: readonly Key[] | null, signal: AbortSignal): Promise<unknown>;
+  /** Latest lines of a worker's log. */
+  workerLog(worker: Address, signal: AbortSignal): Promise<unknown>;
+}
+
+/** Returns the answers by path. */
+export function infoRoutes(scheduler: InfoScheduler): Routes {
+  const { state } = scheduler;
+  const page = (access: ClientAccess, answer: Route["answer"]): Route => ({ access, answer });
+  const ofWorker =
+    (answer: (worker: Address, signal: AbortSignal) => Promise<Response>): Route["answer"] =>
+    ({ part }, signal) => {
+      return state.hasWorker(part as Address) ? answer(part as Address, signal) : missing(`worker ${part}`);
+    };
+  return {
+    ...STYLE_ROUTE,
+    "/info": page(
+      "observe",
+      () => new Response(null, { status: 302, headers: { location: "info/main/workers.html" } }),
+    ),
+    "/info/main/workers.html": page("observe", () => workersPage(scheduler)),
+    "/info/main/exceptions.html": page("submit", () => exceptionsPage(scheduler)),
+    "/info/main/logs.html": page(
+      "administer",
+      () => logPage("Log", recentLines("distributed.scheduler", ROWS)),
+    ),
+    "/info/worker/*.html": page("observe", ofWorker((worker) => workerPage(scheduler, worker))),
+    "/info/logs/*.html": page(
+      "administer",
+      ofWorker(async (worker, signal) =>
+        logPage(`Log of ${worker}`, await scheduler.workerLog(worker, signal))
+      ),
+    ),
+    "/info/task/*.html": page("observe", (request, signal) => taskPage(scheduler, request, signal)),
+    "/info/call-stacks/*.html": page(
+      "observe",
+      ofWorker(async (worker, signal) => {
+        const all = await scheduler.callStacks(null, signal) as Readonly<Record<string, unknown>>;
+        return stacksPage(`What runs on ${worker}`, { [worker]: all[worker] ?? {} });
+      }),
+    ),
+    "/info/call-stack/*.html": page("observe", async ({ part }, signal) => {
+      return stacksPage(
+        `What runs for ${part}`,
+        await scheduler.callStacks(keysWritten(part) as Key[], signal) as object,
+      );
+    }),
+  };
+}
+
+function missing(what: string): Response {
+  return htmlPage("Not found", ROOT, markup`<p>There is no ${what}.</p>`, 404);
+}
+
+function taskLink(key: Key): Content {
+  return link(keyText(key), `${ROOT}info/task/`, keyText(key));
+}
+
+function workerLink(address: Address): Content {
+  return link(address, `${ROOT}info/worker/`, address);
+}
+
+function workerTable(workers: readonly (readonly [string, WorkerIdentity])[], now: number): Content {
+  const head = ["Worker", "Name", "Status", "Threads", "Memory", "Limit", "On disk", "CPU", "Last seen", ""];
+  return table(
+    head,
+    workers.slice(0, ROWS).map(([address, { name, status, nthreads, memory_limit, last_seen, metrics }]) => [
+      workerLink(address as Address),
+      name,
+      status,
+      nthreads,
+      bytesText(metrics?.memory ?? 0),
+      memory_limit === null ? "none" : bytesText(memory_limit),
+      bytesText(metrics?.spilled_bytes.disk ?? 0),
+      `${Math.round(metrics?.cpu ?? 0)} %`,
+      `${Math.max(now - last_seen, 0).toFixed(1)} s ago`,
+      link("log", `${ROOT}info/logs/`, address),
+    ]),
+  );
+}
+
+function workersPage({ identity, clock }: InfoScheduler): Response {
+  const { address, workers, n_workers, waiting = [] } = identity(ROWS);
+  const links = [["status", "Dashboard"], ["info/main/exceptions.html", "Exceptions"], [
+    "info/main/logs.html",
+    "Log",
+  ]];
+  const more = n_workers > ROWS ? markup`<p>These are ${ROWS} of ${n_workers} workers.</p>` : "";
+  return htmlPage(
+    `Scheduler ${address}`,
+    ROOT,
+    markup`<nav>${links.map(([path, text]) => markup`<a href="${ROOT}${path}">${text}</a>`)}</nav>
+<h2>Workers</h2>
+${workerTable(Object.entries(workers), clock.time())}${more}
+${waiting.map(({ tasks, graphs, reason }) => markup`<p>${tasks + graphs} wait: ${reason}.</p>`)}`,
+  );
+}
+
+function workerPage({ state, identity, clock }: InfoScheduler, address: Address): Promise<Response> {
+  const worker = identity().workers[address];
+  const keys = (all: ReadonlyMap<Address, readonly Key[]>): Content => {
+    const own = all.get(address) ?? [];
+    return [table(["Task"], own.slice(0, ROWS).map((key) => [taskLink(key)])), shownOf(own.length)];
+  };
+  const resources = Object.entries(worker?.resources ?? {});
+  return Promise.resolve(htmlPage(
+    `Worker ${address}`,
+    ROOT,
+    markup`${workerTable(worker === undefined ? [] : [[address, worker]], clock.time())}
+<p>${link("What runs there", `${ROOT}info/call-stacks/`, address)}</p>
+${resources.length > 0 ? markup`<h2>Resources</h2>${table(["Name", "Amount"], resources)}` : ""}
+<h2>Processing</h2>
+${keys(state.processing([address]))}
+<h2>In memory</h2>
+${keys(state.hasWhat([address]))}`,
+  ));
+}
+
+function shownOf(count: number): Content {
+  return count > ROWS ? markup`<p>These are ${ROWS} of ${count}.</p>` : "";
+}
+
+async function taskPage(
+  scheduler: InfoScheduler,
+  { part, access }: RoutedRequest,
+  signal: AbortSignal,
+): Promise<Response> {
+  const keys = keysWritten(part) as Key[];
+  const story = await scheduler.request(
+    { op: "get_story", keys_or_stimuli: keys },
+    signal,
+  ) as readonly StoryRow[];
+  const key = keys.find((key) => scheduler.state.taskFacts(key) !== undefined) ?? part as Key;
+  const facts = scheduler.state.taskFacts(key);
+  if (facts === undefined && story.length === 0) return missing(`task ${part}`);
+  const [why] = await scheduler.request({ op: "explain", keys: [key] }, signal) as readonly TaskExplanation[];
+  const times = story.slice(-ROWS).map(([, from, to, , cause, time]) => {
+    return [new Date(time * 1000).toISOString(), from, to, cause];
+  });
+  return htmlPage(
+    `Task ${keyText(key)}`,
+    ROOT,
+    markup`${facts === undefined ? markup`<p>It was forgotten.</p>` : factsTable(facts, why)}
+${facts?.failure && includes(access, "submit") ? failureText(facts.failure) : ""}
+${
+      facts === undefined ? "" : [
+        markup`<h2>Dependencies</h2>${refsTable(facts.dependencies)}`,
+        markup`<h2>Dependents</h2>${refsTable(facts.dependents)}`,
+      ]
+    }
+<h2>What happened to it</h2>
+${table(["Time", "From", "To", "Because of"], times)}`,
+  );
+}
+
+function factsTable(facts: TaskFacts, why: TaskExplanation | undefined): Content {
+  const rows: (readonly [string, Content])[] = [
+    ["State", facts.state],
+    ["Why", why?.reason],
+    ["Runs on", facts.processingOn && workerLink(facts.processingOn)],
+    ["Result on", facts.whoHas.map((address) => [workerLink(address), " "])],
+    ["Bytes", facts.nbytes && bytesText(facts.nbytes)],
+    ["Priority", facts.priority.join(", ")],
+    ["Wanted by", facts.whoWants.join(", ")],
+    ["Only on", facts.restrictions?.map(keyText).join(", ")],
+    ["Needs", facts.resources && JSON.stringify(facts.resources)],
+    ["Retries left", facts.retries || ""],
+    ["Workers that died with it", facts.suspicious || ""],
+  ];
+  return table(["", ""], rows.filter(([, value]) => (Array.isArray(value) ? value.length : value)));
+}
+
+function refsTable(tasks: readonly TaskRef[]): Content {
+  return table(["Task", "State"], tasks.map(([key, state]) => [taskLink(key), state]));
+}
+
+function failureText({ exception, culprit, worker }: TaskFailure): Content {
+  const { name, message, stack } = decodeError(exception);
+  return markup`<h2>Error</h2>
+<p>${name}: ${message}</p>
+<p>Raised by ${taskLink(culprit)}${worker === undefined ? "" : [" on ", workerLink(worker)]}.</p>
+<details><summary>Stack</summary><pre>${stack}</pre></details>`;
+}
+
+function exceptionsPage({ state }: InfoScheduler): Response {
+  const failed = state.latestFailures().map(failureText);
+  return htmlPage("Exceptions", ROOT, failed.length === 0 ? markup`<p>No task has failed.</p>` : failed);
+}
+
+/** Lines come with their level, the latest first. */
+function logPage(title: string, lines: unknown): Response {
+  const all = Array.isArray(lines) ? lines.map((entry) => Array.isArray(entry) ? String(entry[1]) : "") : [];
+  return htmlPage(title, ROOT, markup`<pre>${all.join("\n")}</pre>`);
+}
+
+function stacksPage(title: string, byWorker: object): Response {
+  const rows = Object.entries(byWorker).flatMap(([worker, stacks]) => {
+    return Object.entries(stacks as object).map(([key, lines]): Content[] => [
+      workerLink(worker as Address),
+      taskLink(key as Key),
+      markup`<pre>${(Array.isArray(lines) ? lines : []).join("\n")}</pre>`,
+    ]);
+  });
+  return htmlPage(title, ROOT, table(["Worker", "Task", ""], rows));
+}

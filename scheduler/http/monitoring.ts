@@ -1,0 +1,121 @@
+/**
+ * What a scheduler tells monitors and programs by HTTP. Paths and fields are Dask's
+ * (`distributed/http/scheduler/`, `distributed/http/health.py`). Nothing is changed but by `/api/v1`.
+ *
+ * @module
+ */
+
+import { EXPOSITION, exposition } from "../../comm/http/exposition.ts";
+import { json, type Routes, text } from "../../comm/http/http_side.ts";
+import { healthRoutes } from "../../comm/http/http_sides.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { latest } from "../../internal/async/latest.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { metricsOf, type NumberedScheduler, wantedWorkers } from "./prometheus.ts";
+import type { RetireOptions } from "../state/model/retirement.ts";
+
+/** Milliseconds for which numbers count: to take them looks at each task. */
+const FRESH_MS = 1000;
+
+/** What monitors look at. */
+export interface MonitoredScheduler extends NumberedScheduler {
+  /** Time. */
+  readonly clock: Clock;
+  /** With what the names of metrics begin; see `comm/http/settings.ts`. */
+  readonly metricsNamespace: string;
+  /** Why it takes no work now; undefined if it does. */
+  whyNotReady(): string | undefined;
+  /** Retires workers. */
+  retireWorkers(options: RetireOptions): Promise<Record<Address, unknown>>;
+}
+
+/** Returns the answers by path. */
+export function monitoringRoutes(scheduler: MonitoredScheduler): Routes {
+  const { clock } = scheduler;
+  void scheduler.request({ op: "run_totals" }, new AbortController().signal); // counts from now on
+  const numbers = latest(clock, FRESH_MS, (signal) => counts(scheduler, signal));
+  const metrics = latest(clock, FRESH_MS, (signal) => metricsText(scheduler, signal));
+  return {
+    ...healthRoutes(() => scheduler.whyNotReady()),
+    "/metrics": {
+      access: "observe",
+      answer: async () => new Response(await metrics(), { headers: { "content-type": EXPOSITION } }),
+    },
+    "/json/index.html": {
+      access: "observe",
+      answer: () => {
+        const links = ["counts.json", "identity.json"].map((name) => `<li><a href="${name}">${name}</a>`);
+        const content = `<!doctype html><title>Index of JSON routes</title><ul>${links.join("")}</ul>`;
+        return new Response(content, { headers: { "content-type": "text/html; charset=utf-8" } });
+      },
+    },
+    "/json/identity.json": { access: "observe", answer: () => json(scheduler.identity()) },
+    "/json/counts.json": {
+      access: "observe",
+      answer: async () => json(await numbers()),
+    },
+    "/api/v1": { access: "observe", answer: () => text(200, "API V1") },
+    "/api/v1/get_workers": {
+      access: "observe",
+      answer: () => {
+        const workers = Object.entries(scheduler.identity().workers);
+        return json({
+          num_workers: workers.length,
+          workers: workers.map(([address, { name }]) => ({ name, address })),
+        });
+      },
+    },
+    "/api/v1/adaptive_target": {
+      access: "observe",
+      answer: async (_, signal) => json({ workers: await wantedWorkers(scheduler, signal) }),
+    },
+    "/api/v1/check_idle": {
+      access: "observe",
+      answer: async (_, signal) =>
+        json({ idle_since: await scheduler.request({ op: "check_idle" }, signal) }),
+    },
+    "/api/v1/retire_workers": {
+      access: "administer",
+      method: "POST",
+      answer: async ({ body }) => json(await scheduler.retireWorkers(retirementOf(body))),
+    },
+  };
+}
+
+/** Reads `{"n": 2}` or `{"workers": ["tls://…"]}`. */
+function retirementOf(body: Uint8Array): RetireOptions {
+  const { n, workers } = JSON.parse(new TextDecoder().decode(body)) as { n?: unknown; workers?: unknown };
+  if (Number.isSafeInteger(n)) return { n: n as number };
+  if (Array.isArray(workers) && workers.every((one) => typeof one === "string")) return { workers };
+  throw new TypeError('Name the workers: {"workers": ["tls://…"]}, or say how many: {"n": 2}');
+}
+
+async function metricsText(scheduler: MonitoredScheduler, signal: AbortSignal): Promise<string> {
+  return exposition(await metricsOf(scheduler, signal), scheduler.metricsNamespace);
+}
+
+/** The fields of Dask's `counts.json`. */
+async function counts(scheduler: MonitoredScheduler, signal: AbortSignal): Promise<Record<string, number>> {
+  const { state } = scheduler;
+  const { workers, total_threads } = scheduler.identity();
+  const all = Object.values(workers);
+  const { tasks, workers: loads, ...tally } = state.tally();
+  return {
+    bytes: tally.heldBytes,
+    clients: state.clientCount,
+    cores: total_threads,
+    erred: tasks.erred,
+    hosts: new Set(all.map(({ host }) => host)).size,
+    idle: loads.idle,
+    memory: tally.held,
+    processing: tasks.processing,
+    released: tasks.released,
+    saturated: loads.saturated,
+    tasks: tasks.all,
+    unrunnable: tasks.unrunnable,
+    waiting: tasks.waiting,
+    waiting_data: tasks.waitedFor,
+    workers: all.length,
+    desired_workers: await wantedWorkers(scheduler, signal),
+  };
+}

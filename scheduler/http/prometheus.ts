@@ -1,0 +1,212 @@
+/**
+ * A scheduler's metrics for Prometheus. Names, labels and meanings are Dask's where it has them
+ * (`distributed/http/scheduler/prometheus/core.py`); `deno task metrics` compares them with a running Dask.
+ *
+ * @module
+ */
+
+import { type Metric, metricsWith, samplesBy } from "../../comm/http/exposition.ts";
+import { processMetrics, securityMetrics, type Ticks } from "../../comm/http/process_metrics.ts";
+import type { SchedulerIdentity } from "../../protocol/messages/types/facts.ts";
+import type { SemaphoreFacts } from "../extensions/coordination/semaphores.ts";
+import type { RunTotal } from "../extensions/diagnostics/run_totals.ts";
+import type { SchedulerEvent } from "../state/model/effects.ts";
+import type { ExtensionRequest } from "../state/model/requests.ts";
+import type { SchedulerState } from "../state/scheduler_state.ts";
+import { COST_MULTIPLIERS, type MoveTotals } from "../state/model/moving_costs.ts";
+import type { SchedulerTally } from "../state/views/tally.ts";
+
+/** What metrics are made of. */
+export interface NumberedScheduler {
+  /** The state machine, which is only read. */
+  readonly state: Pick<
+    SchedulerState,
+    "tally" | "prefixStates" | "clientCount" | "isIdle" | "transitionCount"
+  >;
+  /** Peers that came and left. */
+  readonly attendance: Attendance;
+  /** How late the main thread is. */
+  readonly ticks: Ticks;
+  /** Answer to `identity`, with at most `nWorkers` workers; -1 for all. */
+  identity(nWorkers?: number): SchedulerIdentity;
+  /** Has an extension answer a request. */
+  request(request: ExtensionRequest, signal: AbortSignal): Promise<unknown>;
+}
+
+/** Counts who came and went. */
+export class Attendance {
+  #clientsAdded = 0;
+  #clientsRemoved = 0;
+  #workersAdded = 0;
+  #workersRemoved = 0;
+
+  /** Something happened. */
+  onEvent({ event }: SchedulerEvent): void {
+    if (event === "client-added") this.#clientsAdded++;
+    else if (event === "client-removed") this.#clientsRemoved++;
+    else if (event === "worker-added") this.#workersAdded++;
+    else if (event === "worker-removed") this.#workersRemoved++;
+  }
+
+  /** Returns the metrics. */
+  metrics(): Metric[] {
+    const { counter } = metricsWith("dask_scheduler");
+    return [
+      counter("client_connections_added", "Total number of client connections added", this.#clientsAdded),
+      counter(
+        "client_connections_removed",
+        "Total number of client connections removed",
+        this.#clientsRemoved,
+      ),
+      counter("workers_added", "Total number of workers added", this.#workersAdded),
+      counter("workers_removed", "Total number of workers removed", this.#workersRemoved),
+    ];
+  }
+}
+
+/** What the metrics are made of. */
+export interface Measured {
+  /** Answer to `identity`, with all workers. */
+  readonly identity: SchedulerIdentity;
+  /** Counts of tasks and workers. */
+  readonly tally: SchedulerTally;
+  /** Number of tasks in each state, by the name of the tasks. */
+  readonly prefixStates: Readonly<Record<string, Readonly<Record<string, number>>>>;
+  /** How long tasks took in all, by their name. */
+  readonly runTotals: ReadonlyMap<string, Readonly<RunTotal>>;
+  /** Locks and semaphores. */
+  readonly semaphores: readonly SemaphoreFacts[];
+  /** Number of clients. */
+  readonly clientCount: number;
+  /** Number of workers that the tasks could use. */
+  readonly wantedWorkers: number;
+  /** Peers that came and left. */
+  readonly attendance: Attendance;
+  /** How late the main thread is. */
+  readonly ticks: Ticks;
+}
+
+/** Returns all metrics of a scheduler. */
+function schedulerMetrics(measured: Measured): Metric[] {
+  const { identity, tally, prefixStates, runTotals, clientCount, wantedWorkers } = measured;
+  const maker = metricsWith("dask_scheduler");
+  const { gauge, counter } = maker;
+  const byName = (values: Readonly<Record<string, number>>) => samplesBy("task_prefix_name", values);
+  const none = Object.fromEntries(Object.keys(prefixStates).map((name) => [name, 0]));
+  const runs = (of: keyof RunTotal) =>
+    byName(Object.fromEntries(Array.from(runTotals, ([name, total]) => [name, total[of]])));
+  return [
+    gauge("clients", "Number of clients connected", clientCount),
+    gauge("desired_workers", "Number of workers scheduler needs for task graph", wantedWorkers),
+    gauge("workers", "Number of workers known by scheduler", samplesBy("state", { ...tally.workers })),
+    ...measured.attendance.metrics(),
+    gauge("tasks", "Number of tasks known by scheduler", samplesBy("state", stateTotals(prefixStates))),
+    gauge("task_groups", "Number of task groups known by scheduler", tally.taskGroups),
+    counter("tasks_forgotten", "Number of tasks that were done and needed no more", tally.forgotten),
+    counter(
+      "tasks_suspicious",
+      "Number of times that a worker died while it ran a task",
+      byName({ ...none, ...tally.deaths }),
+    ),
+    counter("tasks_compute_seconds", "Time that functions ran, by name of the tasks", runs("compute")),
+    counter("tasks_transfer_seconds", "Time that workers waited for inputs from others", runs("transfer")),
+    counter("tasks_finished", "Number of tasks that had a result", runs("finished")),
+    counter("tasks_erred", "Number of tasks that failed for good", runs("erred")),
+    gauge(
+      "tasks_output_bytes",
+      "Bytes of results that workers hold, without copies",
+      byName(tally.outputBytes),
+    ),
+    gauge("threads", "Number of tasks that can run at once", identity.total_threads),
+    gauge("memory_limit_bytes", "Sum of the workers' memory limits", identity.total_memory),
+    gauge("memory_bytes", "Memory of the workers", samplesBy("type", memoryOf(identity))),
+    ...semaphoreMetrics(measured.semaphores),
+    ...stealingMetrics(tally.moves),
+    ...measured.ticks.metrics(maker),
+    ...securityMetrics(maker, identity.security),
+    ...processMetrics(),
+  ];
+}
+
+function stealingMetrics({ counts, seconds }: MoveTotals): Metric[] {
+  const { counter } = metricsWith("dask_stealing");
+  const asPython = (value: number) => Number.isInteger(value) ? value.toFixed(1) : String(value);
+  const by = (values: readonly number[]) =>
+    COST_MULTIPLIERS.map((one, i) => ({ labels: { cost_multiplier: asPython(one) }, value: values[i] ?? 0 }));
+  return [
+    counter("request_count", "Total number of stealing requests per cost multiplier.", by(counts)),
+    counter("request_cost", "Total cost of stealing requests per cost multiplier, in seconds", by(seconds)),
+  ];
+}
+
+function semaphoreMetrics(semaphores: readonly SemaphoreFacts[]): Metric[] {
+  const { gauge, counter } = metricsWith("dask_semaphore");
+  const by = (of: "most" | "active" | "pending" | "acquired" | "released" | "averageWait") =>
+    semaphores.map((one) => ({ labels: { name: one.name }, value: one[of] }));
+  return [
+    gauge("max_leases", "Maximum leases allowed per semaphore", by("most")),
+    gauge("active_leases", "Amount of currently active leases per semaphore", by("active")),
+    gauge("pending_leases", "Amount of currently pending leases per semaphore", by("pending")),
+    counter("acquire", "Total number of leases acquired per semaphore", by("acquired")),
+    counter("release", "Total number of leases released per semaphore", by("released")),
+    gauge(
+      "average_pending_lease_time_seconds",
+      "Moving average of the time it took to acquire a lease per semaphore",
+      by("averageWait"),
+    ),
+  ];
+}
+
+function memoryOf({ workers }: SchedulerIdentity): Record<string, number> {
+  let [managed, unmanaged, spilled] = [0, 0, 0];
+  for (const { metrics } of Object.values(workers)) {
+    if (metrics === undefined) continue;
+    const own = Math.min(metrics.managed_bytes, metrics.memory);
+    managed += own;
+    unmanaged += metrics.memory - own;
+    spilled += metrics.spilled_bytes.disk;
+  }
+  return { managed, unmanaged, spilled };
+}
+
+/** Sums the numbers of tasks by state. */
+function stateTotals(
+  byName: Readonly<Record<string, Readonly<Record<string, number>>>>,
+): Record<string, number> {
+  const sums: Record<string, number> = {};
+  for (const state of ["released", "waiting", "no-worker", "queued", "processing", "memory", "erred"]) {
+    sums[state] = 0; // a metric without numbers would be missing from pictures
+  }
+  for (const states of Object.values(byName)) {
+    for (const [state, count] of Object.entries(states)) sums[state] = (sums[state] ?? 0) + count;
+  }
+  return sums;
+}
+
+/** Returns all metrics, as they are now. */
+export async function metricsOf(
+  scheduler: NumberedScheduler,
+  signal: AbortSignal,
+): Promise<Metric[]> {
+  const { state, attendance, ticks } = scheduler;
+  const runTotals = await scheduler.request({ op: "run_totals" }, signal) as ReadonlyMap<string, RunTotal>;
+  return schedulerMetrics({
+    attendance,
+    ticks,
+    runTotals,
+    semaphores: await scheduler.request({ op: "semaphore_facts" }, signal) as readonly SemaphoreFacts[],
+    identity: scheduler.identity(),
+    tally: state.tally(),
+    prefixStates: state.prefixStates(),
+    clientCount: state.clientCount,
+    wantedWorkers: await wantedWorkers(scheduler, signal),
+  });
+}
+
+/** Returns how many workers the scheduler could use. */
+export async function wantedWorkers(
+  scheduler: Pick<NumberedScheduler, "request">,
+  signal: AbortSignal,
+): Promise<number> {
+  return Number(await scheduler.request({ op: "adaptive_target", target_duration: null }, signal));
+}

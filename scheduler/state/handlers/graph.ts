@@ -1,0 +1,305 @@
+/**
+ * Registers a client's graph (`distributed/scheduler.py`, `update_graph`).
+ *
+ * A message contains all tasks that the program submitted in one turn. So if a task can't run, only this task
+ * and those that depend on it are refused. Dask refuses the whole message.
+ *
+ * @module
+ */
+
+import { assert } from "../../../internal/assert.ts";
+import { KeyTable } from "../../../internal/collections/key_table.ts";
+import {
+  type GraphAnnotations,
+  takesResults,
+  taskCount,
+  type TaskGroupRows,
+  type TaskRow,
+  type UpdateGraph,
+} from "../../../protocol/messages/streams/client_scheduler.ts";
+import { EMPTY, type Key } from "../../../protocol/messages/types/common.ts";
+import type { RunSpec } from "../../../protocol/messages/types/run_spec.ts";
+import { Pickled } from "../../../protocol/msgpack/serialized.ts";
+import type { ClientState } from "../model/client_state.ts";
+import { tellIgnoredOptions, tellRedefined } from "./known_tasks.ts";
+import type { SchedulerMachine } from "../model/machine.ts";
+import { GraphRow, orderRows } from "./order.ts";
+import { joinSpans } from "../model/spans.ts";
+import { reportTask } from "../placement/reports.ts";
+import { TaskDetails } from "../model/task_details.ts";
+import { State, type TaskState, withDependents } from "../model/task_state.ts";
+import type { Place } from "../model/turns.ts";
+
+/** Maximum number of worker names in the annotations that are sent with a task. */
+const NAMES_SENT = 100;
+
+/** The tasks of a graph. */
+export interface GraphTasks {
+  /** New tasks, in the order of their keys in the message. */
+  readonly created: readonly TaskState[];
+  /** Tasks that were known before; they keep their old definition. */
+  readonly known: readonly TaskState[];
+}
+
+/** Handles `update-graph`: all keys are wanted by the sender. */
+export function updateGraph(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): void {
+  const tasks = addTasks(m, cs, message);
+  for (const ts of tasks.created) wantTask(cs, ts);
+  for (const ts of tasks.known) wantTask(cs, ts);
+  startTasks(m, cs, tasks);
+}
+
+/** Notes that a client wants a task. */
+export function wantTask(cs: ClientState, ts: TaskState): void {
+  assert(!cs.hasLeft, "A client wants something after it has left");
+  ts.addWanter(cs);
+  cs.wantsWhat.add(ts);
+}
+
+/** Creates the tasks of a graph, in the state `released`. No client wants them yet. */
+export function addTasks(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
+  m.extensions.graphArrived(m, cs, message);
+  const tasks = takesResults(message) ? addLinked(m, cs, message) : addAlone(m, cs, message);
+  if (tasks.known.length > 0) {
+    beginGeneration(m, message.fifo_timeout);
+    tellIgnoredOptions(m, cs, message, tasks.known);
+  }
+  for (const ts of tasks.known) if (ts.hasLostDependencies) linkAgain(m, ts);
+  return tasks;
+}
+
+/**
+ * Creates the tasks of a graph in which none takes a result, as of one function for many values. There is
+ * nothing to link, and the order is that of the message.
+ */
+function addAlone(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
+  const [created, known]: [TaskState[], TaskState[]] = [[], []];
+  const { sequence } = m;
+  let maker: TaskMaker | undefined; // a graph of which nothing is taken begins no generation
+  for (const group of message.groups) {
+    const refusal = m.extensions.refusal(group.function);
+    for (const row of group.tasks) { // hot: per task
+      const ts = m.tasks.get(row[0]);
+      if (ts === undefined && refusal === "") {
+        maker ??= new TaskMaker(m, cs, message);
+        created.push(maker.make(group, row, created.length));
+      } else if (ts === undefined) m.outbox.cancelKey(cs, row[0], refusal);
+      else if (ts.sequence < sequence) known.push(ts); // else it is twice in this message
+    }
+  }
+  maker?.end(created);
+  const first = created[0];
+  if (first !== undefined && message.more === true && message.groups.length === 1) first.group.isLarge = true;
+  tellRedefined(m, cs, message, known);
+  return { created, known };
+}
+
+function addLinked(m: SchedulerMachine, cs: ClientState, message: UpdateGraph): GraphTasks {
+  const known: TaskState[] = [];
+  const byKey = new KeyTable<Key, GraphRow>(taskCount(message));
+  const ordered = collectRows(m, message, known, byKey);
+  if (linkRows(m, ordered, byKey)) {
+    orderRows(ordered);
+  } else {
+    let order = 0;
+    for (const row of ordered) row.order = order++;
+  }
+  const accepted = ordered.filter((row) => accept(m, cs, row));
+  tellRedefined(m, cs, message, known);
+  return { created: accepted.length > 0 ? createTasks(m, cs, accepted, message) : [], known };
+}
+
+/** Returns the rows of new tasks, and adds them to `byKey`. Adds the other tasks to `known`. */
+function collectRows(
+  m: SchedulerMachine,
+  message: UpdateGraph,
+  known: TaskState[],
+  byKey: KeyTable<Key, GraphRow>,
+): GraphRow[] {
+  const rows: GraphRow[] = [];
+  for (const group of message.groups) {
+    const refusal = m.extensions.refusal(group.function);
+    for (const row of group.tasks) {
+      const ts = m.tasks.get(row[0]);
+      if (ts !== undefined) known.push(ts);
+      else if (!byKey.has(row[0])) {
+        const made = new GraphRow(group, row, refusal);
+        byKey.set(row[0], made);
+        rows.push(made);
+      }
+    }
+  }
+  return rows;
+}
+
+/** Links rows to the rows that they refer to. Returns whether rows have to be ordered or refused. */
+function linkRows(m: SchedulerMachine, rows: readonly GraphRow[], byKey: KeyTable<Key, GraphRow>): boolean {
+  let linked = false;
+  for (const row of rows) {
+    for (const { 0: key } of row.row[2]) {
+      const dependency = byKey.get(key);
+      if (dependency !== undefined) {
+        row.addDependency(dependency);
+        linked = true;
+      } else if (!m.tasks.has(key)) {
+        row.refusal ||= m.lostValues.reasonFor(key) ?? "lost dependencies";
+      }
+    }
+  }
+  return linked;
+}
+
+function accept(m: SchedulerMachine, cs: ClientState, row: GraphRow): boolean {
+  if (row.refusal === "") return true;
+  m.outbox.cancelKey(cs, row.key, row.refusal);
+  return false;
+}
+
+/**
+ * Returns the generation of a new graph. Older graphs run first. Graphs that arrive within `timeout` seconds
+ * count as one.
+ */
+export function beginGeneration(m: SchedulerMachine, timeout: number): number {
+  if (m.generationTime + timeout < m.now) {
+    m.generation++;
+    m.generationTime = m.now;
+  }
+  return m.generation;
+}
+
+/** Makes the tasks of one graph. */
+class TaskMaker {
+  readonly #m: SchedulerMachine;
+  readonly #place: Place;
+  readonly #details: TaskDetails;
+  readonly #variants: readonly TaskDetails[] | undefined;
+  /** Number of places that the tasks take up; refused ones can leave gaps between them. */
+  #count = 0;
+
+  constructor(m: SchedulerMachine, cs: ClientState, message: UpdateGraph) {
+    const { annotations, variants, fifo_timeout: timeout } = message;
+    const { priority } = annotations;
+    // No negative zero, which takes more memory.
+    const urgency = priority === undefined ? m.turns.urgencyOf(cs) : priority === 0 ? 0 : -priority;
+    const generation = beginGeneration(m, timeout);
+    this.#m = m;
+    this.#place = m.turns.place(cs, urgency, { generation, isJoined: false });
+    this.#details = detailsOf(cs, annotations);
+    this.#variants = variants?.map((variant) => detailsOf(cs, variant));
+  }
+
+  /** Makes the task with the number `order` in the graph. */
+  make(rows: TaskGroupRows, [key, args, references]: TaskRow, order: number): TaskState { // hot: per task
+    const { function: hash, variant } = rows;
+    const details = variant === undefined ? this.#details : this.#variants?.[variant];
+    assert(details !== undefined, "A task names options that its graph lacks");
+    assert(order >= 0, "A task is made that has no place in the order");
+    if (order >= this.#count) this.#count = order + 1;
+    const { groups } = this.#m;
+    const isPython = args instanceof Pickled;
+    const spec: RunSpec = isPython ? args : [hash, args, references];
+    const group = isPython ? groups.ofName(key) : groups.ofFunction(hash, key);
+    return this.#m.addTask(key, spec, group, this.#place.priority(order), details);
+  }
+
+  /** These are all. */
+  end(created: readonly TaskState[]): void {
+    this.#place.occupy(this.#count);
+    const mayHaveSpans = this.#variants !== undefined || this.#details.annotations["span"] !== undefined;
+    if (mayHaveSpans) joinSpans(this.#m, created, []);
+  }
+}
+
+function createTasks(
+  m: SchedulerMachine,
+  cs: ClientState,
+  rows: readonly GraphRow[],
+  message: UpdateGraph,
+): TaskState[] {
+  const maker = new TaskMaker(m, cs, message);
+  const created: TaskState[] = [];
+  for (const row of rows) {
+    assert(row.refusal === "", "A task is made that was refused");
+    created.push(row.task = maker.make(row.group, row.row, row.order));
+  }
+  maker.end(created);
+  for (const { task, dependencies, row: [, , references] } of rows) {
+    const isWithin = dependencies.length === references.length;
+    for (let i = 0; i < references.length; i++) {
+      const reference = references[i] as unknown as [Key];
+      const key = reference[0];
+      const dts = isWithin ? dependencies[i]?.task : m.tasks.get(key);
+      assert(dts, "A task is made without one of its inputs");
+      task?.addDependency(dts);
+      reference[0] = dts.key; // the same text, which then is in memory once
+    }
+  }
+  return created;
+}
+
+/**
+ * Links a finished task to its inputs. They were forgotten meanwhile, because a scattered value is kept only
+ * as long as somebody needs it. If all are known again, the task can be computed again, and cancelled with
+ * them.
+ */
+function linkAgain(m: SchedulerMachine, ts: TaskState): void {
+  assert(ts.lost !== null, "A task is linked again to inputs that it still has");
+  if (ts.group.function === null) return;
+  const inputs: TaskState[] = [];
+  let dependents: ReadonlySet<TaskState> | undefined;
+  for (const [key] of ts.references) {
+    const dts = m.tasks.get(key);
+    if (dts === undefined || dts === ts) return;
+    // Only a new input with inputs of its own can close a cycle. Looking for one takes long in a chain.
+    const mayFollow = dts.dependencies.size > 0 && !ts.dependencies.has(dts);
+    if (mayFollow && (dependents ??= withDependents([ts])).has(dts)) return;
+    inputs.push(dts);
+  }
+  for (const dts of inputs) ts.addDependency(dts);
+  ts.lost = null;
+}
+
+/**
+ * Returns the annotations that are sent with each task. A long list of workers is left out, because it would
+ * be larger than the tasks.
+ */
+function annotationsToSend(annotations: GraphAnnotations): Readonly<Record<string, unknown>> {
+  const { workers, own, actor: _, retry_policy: __, ...others } = annotations;
+  const sent = {
+    ...own,
+    ...workers !== undefined && workers.length <= NAMES_SENT && { workers },
+    ...others,
+  };
+  return isEmpty(sent) ? EMPTY : sent;
+}
+
+function isEmpty(record: object): boolean {
+  for (const _ in record) return false;
+  return true;
+}
+
+/** Returns the details that all tasks of a graph begin with. */
+function detailsOf(cs: ClientState, annotations: GraphAnnotations): TaskDetails { // hot: per batch
+  if (isEmpty(annotations)) return cs.plainDetails;
+  const details = new TaskDetails(cs.id, annotationsToSend(annotations));
+  const { workers, resources } = annotations;
+  details.retries = annotations.retries ?? 0;
+  details.retryPolicy = annotations.retry_policy ?? null;
+  details.isActor = annotations.actor === true;
+  details.resources = resources ?? null;
+  if (workers !== undefined && workers.length > 0) details.restrictions = workers;
+  details.looseRestrictions = annotations.allow_other_workers ?? false;
+  return details;
+}
+
+/** Starts the wanted tasks, and reports tasks that have already ended. */
+export function startTasks(m: SchedulerMachine, cs: ClientState, { created, known }: GraphTasks): void {
+  const wanted: TaskState[] = [];
+  for (const ts of created) {
+    assert(ts.state === State.RELEASED, "A new task began before its graph was complete");
+    if (ts.whoWants.size > 0) wanted.push(ts);
+  }
+  for (const ts of known) if (ts.state === State.RELEASED && ts.whoWants.size > 0) wanted.push(ts);
+  m.recommendAll(wanted, State.WAITING);
+  for (const ts of known) reportTask(m, ts, cs);
+}

@@ -1,0 +1,32 @@
+/**
+ * The first half of a restart (`distributed/scheduler.py`, `restart`): all tasks of all clients are
+ * cancelled.
+ *
+ * @module
+ */
+
+import { assert } from "../../../internal/assert.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { releaseKeys } from "./client_stimuli.ts";
+import type { ClientState } from "../model/client_state.ts";
+import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
+
+const REASON = "the cluster was restarted";
+
+/** Releases everything that clients want, and tells them. */
+export function cancelAll(m: SchedulerMachine): Afterwards {
+  const wanted = new Map<ClientState, readonly Key[]>();
+  for (const cs of m.clients.values()) {
+    const keys = Array.from(cs.wantsWhat, (ts) => ts.key);
+    wanted.set(cs, keys);
+    releaseKeys(m, cs, keys);
+  }
+  m.extensions.logEvent(m, ["all"], { action: "restart" });
+  return () => {
+    for (const [cs, keys] of wanted) {
+      assert(cs.wantsWhat.size === 0, "A client wants something after a restart");
+      for (const key of keys) m.outbox.cancelKey(cs, key, REASON);
+      m.outbox.tellClient(cs, { op: "restart" });
+    }
+  };
+}

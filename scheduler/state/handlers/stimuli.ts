@@ -1,0 +1,165 @@
+/**
+ * Functions that handle one stimulus each. They only recommend transitions. `scheduler_state.ts` makes them,
+ * then does the work that a function returned for afterwards.
+ *
+ * @module
+ */
+
+import { assert, unreachable } from "../../../internal/assert.ts";
+import type { WorkerStreamMessage } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import { clientAway, resumeClient } from "./away.ts";
+import type { ClientState } from "../model/client_state.ts";
+import * as clients from "./client_stimuli.ts";
+import { setAhead } from "./clock.ts";
+import { dropData, updateData } from "./data.ts";
+import { updateGraph } from "./graph.ts";
+import { outOfReach } from "../placement/detour.ts";
+import type { Afterwards, SchedulerMachine } from "../model/machine.ts";
+import { addWorker, heartbeatInterval, heartbeatWorker, removeWorker } from "./membership.ts";
+import { cancelAll } from "./restart.ts";
+import { retire } from "./retire.ts";
+import { failGraph, updatePythonGraph } from "./python_graph.ts";
+import { noteGraphs } from "../model/stranded.ts";
+import type { ClientMessage, SchedulerStimulus } from "../model/stimulus.ts";
+import { waitForWorkers, waitUntilFreed } from "./waits.ts";
+import { loseCopy, refuseTask } from "./worker_stimuli.ts";
+
+/** All stimuli except those with many messages and {@linkcode Tick}. */
+export type SingleStimulus = Exclude<
+  SchedulerStimulus,
+  { readonly op: "client-messages" | "worker-messages" | "tick" }
+>;
+
+/** Handles a stimulus. */
+export function handleStimulus(m: SchedulerMachine, stimulus: SingleStimulus, now: number): Afterwards {
+  switch (stimulus.op) {
+    case "add-client":
+      m.begin(`add-client-${now}`, now);
+      return clients.registerClient(m, stimulus);
+    case "remove-client":
+      m.begin(`remove-client-${now}`, now);
+      return clients.removeClient(m, stimulus.client, stimulus.saidGoodbye);
+    case "client-away":
+      m.begin(`client-away-${now}`, now);
+      return clientAway(m, stimulus);
+    case "resume-client":
+      m.begin(`resume-client-${now}`, now);
+      return resumeClient(m, stimulus);
+    case "add-worker":
+      m.begin(`add-worker-${now}`, now);
+      return addWorker(m, stimulus);
+    case "remove-worker": {
+      const ws = m.workers.get(stimulus.worker);
+      if (ws === undefined) return;
+      m.begin(stimulus.stimulusId, now);
+      return removeWorker(m, ws, stimulus);
+    }
+    case "heartbeat":
+      m.begin(`heartbeat-${now}`, now);
+      m.answer(stimulus.ask, { op: "heartbeat", reply: heartbeatWorker(m, stimulus) });
+      return;
+    case "unwanted-data":
+      m.begin(`unwanted-data-${now}`, now);
+      return dropData(m, stimulus);
+    case "lacking": {
+      const ws = m.workers.get(stimulus.worker);
+      if (ws === undefined) return;
+      m.begin(`gather-lacking-${now}`, now);
+      m.tell({ event: "worker-lacking", worker: ws.address, count: stimulus.keys.length });
+      // A request can overtake a result that is on its way there.
+      for (const key of stimulus.keys) if (!ws.handedOver.has(key)) loseCopy(m, ws, key);
+      return;
+    }
+    case "unreachable": {
+      const ws = m.workers.get(stimulus.worker);
+      if (ws === undefined) return;
+      m.begin(`gather-unreachable-${now}`, now);
+      return outOfReach(m, ws, stimulus);
+    }
+    case "cancel-all":
+      m.begin(stimulus.stimulusId, now);
+      return cancelAll(m);
+    case "unsendable":
+      m.begin(`unsendable-${now}`, now);
+      return refuseTask(m, stimulus);
+    case "retry":
+      m.begin(`stimulus-retry-${now}`, now);
+      return clients.retryKeys(m, stimulus);
+    case "retire":
+      m.begin(stimulus.stimulusId, now);
+      return retire(m, stimulus);
+    case "wait-for-workers":
+      return waitForWorkers(m, stimulus, now);
+    case "wait-until-freed":
+      return waitUntilFreed(m, stimulus, now);
+    case "request":
+      m.begin(`${stimulus.request.op}-${now}`, now);
+      return m.extensions.ask(m, stimulus.request, stimulus.ask);
+    case "clock-ahead":
+      return setAhead(m, stimulus.seconds);
+    case "graphs-wait":
+      return noteGraphs(m, stimulus);
+    case "making-graphs": {
+      const ws = m.workers.get(stimulus.worker);
+      if (ws !== undefined) ws.isMakingGraphs = stimulus.isMaking;
+      return;
+    }
+    case "forget":
+      m.waits.delete(stimulus.ask);
+      m.freeWaits.delete(stimulus.ask);
+      m.begin(`forget-${now}`, now);
+      return m.requests.forget(stimulus.ask);
+    default:
+      return unreachable(stimulus);
+  }
+}
+
+/** Handles a client's message. */
+export function handleClient(m: SchedulerMachine, cs: ClientState, message: ClientMessage): Afterwards {
+  assert(!cs.hasLeft, "A client is heard after it has left");
+  const { number, more } = message as { readonly number?: number; readonly more?: boolean };
+  if (number !== undefined && message.op !== "cancel-keys") {
+    cs.heard = number;
+    if (more !== true) cs.done = number;
+  }
+  switch (message.op) {
+    case "update-graph":
+      return updateGraph(m, cs, message);
+    case "python-graph":
+      return updatePythonGraph(m, cs, message);
+    case "failed-graph":
+      return failGraph(m, cs, message);
+    case "update-data":
+      return updateData(m, cs, message);
+    case "client-desires-keys":
+      return clients.desireKeys(m, cs, message.keys);
+    case "client-releases-keys":
+      return clients.releaseKeys(m, cs, message.keys);
+    case "cancel-keys":
+      return clients.cancelKeys(m, cs, message);
+    case "report-key":
+      return clients.reportKey(m, cs, message.key);
+    case "heartbeat-client":
+      return m.outbox.tellClient(cs, {
+        op: "adjust-heartbeat-interval",
+        interval: heartbeatInterval(m.clients.size) * 10,
+      });
+    case "close-client":
+      return clients.removeClient(m, cs.id, true);
+    case "close-stream":
+      return;
+    default:
+      return m.extensions.handle(m, cs, message);
+  }
+}
+
+/** Maximum length of a cause's id, in characters. Ids of this package's workers have about fifty. */
+const CAUSE_MAX = 256;
+
+/**
+ * Returns the id of a message's cause. It is limited, because stories keep it after the task is forgotten.
+ */
+export function causeOf(message: WorkerStreamMessage): string {
+  const cause: unknown = "stimulus_id" in message ? message.stimulus_id : undefined;
+  return typeof cause === "string" && cause.length <= CAUSE_MAX ? cause : message.op;
+}

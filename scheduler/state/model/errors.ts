@@ -1,0 +1,201 @@
+/**
+ * Errors of tasks that the scheduler itself raises.
+ *
+ * @module
+ */
+
+import { keyText } from "../../../protocol/msgpack/keys.ts";
+import { PyGlobal, PyObject } from "../../../protocol/pickle/pickle.ts";
+import { pythonKey } from "../../../protocol/values/python_values.ts";
+import { TO_PYTHON } from "../../../protocol/values/remote_error.ts";
+import type { Address, Key } from "../../../protocol/messages/types/common.ts";
+import { type Runtime, WORKER_FOR } from "../../../protocol/messages/types/run_spec.ts";
+import { hostOf } from "../../../protocol/messages/types/address.ts";
+import type { WorkerInfo } from "./worker_state.ts";
+
+/** Python's module of the classes that Dask has, too. */
+const MODULE = "distributed.scheduler";
+
+/** Too many workers died while they ran the task. */
+export class KilledWorker extends Error {
+  /** Class name. */
+  override readonly name = "KilledWorker";
+  /** The task. */
+  readonly key: Key;
+  /** The worker that died last. */
+  readonly lastWorker: Address;
+  readonly #deaths: number;
+  readonly #info: WorkerInfo;
+
+  /** Puts the number of deaths into the message. */
+  constructor(key: Key, last: WorkerInfo, deaths: number) {
+    super(
+      `Attempted to run task "${
+        keyText(key)
+      }" on ${deaths} workers, but all of them died while running it. ` +
+        `The last one was ${last.address}. Its log may tell what went wrong`,
+    );
+    this.stack = stackOf(this);
+    this.key = key;
+    this.lastWorker = last.address;
+    this.#info = last;
+    this.#deaths = deaths;
+  }
+
+  /** Returns Dask's exception. It has a `WorkerState`; what stands for it has the same facts. */
+  [TO_PYTHON](): PyObject {
+    const info = this.#info;
+    const worker = new PyObject(new PyGlobal("types", "SimpleNamespace"), [], {
+      address: info.address,
+      name: info.isNumbered === true ? Number(info.name) : info.name,
+      host: hostOf(info.address),
+      nthreads: info.nthreads,
+      memory_limit: info.memory_limit,
+      local_directory: info.local_directory ?? "",
+      nanny: info.nanny ?? null,
+      pid: info.pid ?? 0,
+      server_id: info.server_id ?? null,
+    });
+    const { key } = this;
+    return new PyObject(new PyGlobal(MODULE, "KilledWorker"), [
+      pythonKey(key),
+      worker,
+      this.#deaths - 1,
+    ]);
+  }
+}
+
+/** No worker could run a task in time. */
+export class NoWorkerError extends Error {
+  /** Class name; Dask's name for it. */
+  override readonly name = "NoWorkerError";
+  /** The task. */
+  readonly key: Key;
+  readonly #python: PyObject;
+
+  /** Puts into the message what the task needs. */
+  constructor(
+    key: Key,
+    timeout: number,
+    workers: readonly string[] | null,
+    resources: Readonly<Record<string, number>> | null,
+    runtime: Runtime,
+  ) {
+    const needs = [
+      ...workers === null ? [] : [`one of the workers ${workers.slice(0, 10).map(keyText).join(", ")}`],
+      ...resources === null ? [] : [`the resources ${JSON.stringify(resources)}`],
+    ].join(", and ");
+    super(
+      `Task "${keyText(key)}" could not run within ${timeout} s: ${
+        needs === "" ? `no ${WORKER_FOR[runtime]} was there` : `no worker has what it needs, ${needs}`
+      } (distributed.scheduler.no-workers-timeout)`,
+    );
+    this.stack = stackOf(this);
+    this.key = key;
+    const names = new PyObject(new PyGlobal("builtins", "set"), [(workers ?? []).map(pythonKey)]);
+    const hosts = new PyObject(new PyGlobal("builtins", "set"), []);
+    this.#python = needs === ""
+      ? new PyObject(new PyGlobal(MODULE, "NoWorkerError"), [pythonKey(key), timeout])
+      : new PyObject(new PyGlobal(MODULE, "NoValidWorkerError"), [
+        pythonKey(key),
+        hosts,
+        names,
+        resources ?? {},
+        timeout,
+      ]);
+  }
+
+  /** Returns Dask's exception, which has two classes. */
+  [TO_PYTHON](): PyObject {
+    return this.#python;
+  }
+}
+
+/** The worker with an actor is gone. An actor has a state of its own, so it can't be made again. */
+export class ActorLost extends Error {
+  /** Class name; Python's name for it. */
+  override readonly name = "RuntimeError";
+  /** What programs know it by. */
+  readonly code = "ACTOR_LOST";
+  /** Task that made the actor. */
+  readonly key: Key;
+
+  /** Names the task. */
+  constructor(key: Key) {
+    super(`Worker holding Actor was lost: "${keyText(key)}"`);
+    this.stack = stackOf(this);
+    this.key = key;
+  }
+}
+
+/** The inputs of a task don't fit into the worker's memory. */
+export class InputsTooLarge extends Error {
+  /** Class name; Python's name for it. */
+  override readonly name = "MemoryError";
+  /** What programs know it by. */
+  readonly code = "INPUTS_TOO_LARGE";
+  /** The task. */
+  readonly key: Key;
+
+  /** Puts the sizes into the message. */
+  constructor(key: Key, nbytes: number, worker: Address, memoryLimit: number) {
+    super(
+      `Cannot run task "${
+        keyText(key)
+      }": it has ${nbytes} bytes worth of input dependencies, but worker ${worker} ` +
+        `has memory_limit set to ${memoryLimit} bytes. ${
+          key.startsWith("finalize")
+            ? "It seems that you called client.compute() on a large collection. "
+            : ""
+        }Pass smaller pieces to it, or raise the limit`,
+    );
+    this.stack = stackOf(this);
+    this.key = key;
+  }
+}
+
+/** No worker that may run a task can fetch one of its inputs, and the input can't be computed elsewhere. */
+export class InputUnreachable extends Error {
+  /** Class name. */
+  override readonly name = "InputUnreachable";
+  /** What programs know it by. */
+  readonly code = "INPUT_UNREACHABLE";
+  /** The task. */
+  readonly key: Key;
+
+  /** Puts the reason into the message. */
+  constructor(key: Key, input: Key, holder: Address, reason: string) {
+    super(
+      `Cannot run task "${keyText(key)}": its input "${
+        keyText(input)
+      }" is on worker ${holder}, and can't be fetched from there: ` +
+        `${reason}. It can't be computed elsewhere, either`,
+    );
+    this.stack = stackOf(this);
+    this.key = key;
+  }
+}
+
+/** A task is larger than its worker takes. */
+export class TaskTooLarge extends Error {
+  /** Class name. */
+  override readonly name = "RangeError";
+  /** What programs know it by. */
+  readonly code = "MESSAGE_TOO_LARGE";
+  /** The task. */
+  readonly key: Key;
+
+  /** @param reason What the worker does not take. */
+  constructor(key: Key, worker: Address, reason: string) {
+    super(`Cannot send task "${keyText(key)}" to worker ${worker}: ${reason}`);
+    this.stack = stackOf(this);
+    this.key = key;
+  }
+}
+
+/**
+ * Returns a stack without frames: the scheduler's frames say nothing about the task, and differ in a replay.
+ */
+function stackOf({ name, message }: Error): string {
+  return `${name}: ${message}`;
+}

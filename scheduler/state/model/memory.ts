@@ -1,0 +1,86 @@
+/**
+ * What the memory of workers is used for (`distributed/scheduler.py`, `MemoryState`).
+ *
+ * @module
+ */
+
+import { assert, unreachable } from "../../../internal/assert.ts";
+import type { MemoryMeasure } from "../../../protocol/messages/requests/diagnostics.ts";
+import type { WorkerState } from "./worker_state.ts";
+
+/** Bytes of memory by what they are used for. */
+export type MemoryUse = Readonly<Record<MemoryMeasure, number>>;
+
+/** Bytes of a worker's process that are not of results: those of the last seconds, and the least of them. */
+export class UnmanagedMemory {
+  readonly #readings: { time: number; readonly bytes: number }[] = [];
+
+  /** Adds a reading. Those of the last `recent` seconds count (`recent-to-old-time`). */
+  add(time: number, bytes: number, recent = 30): void {
+    // A reading says nothing about the least one if a later one is not larger.
+    while ((this.#readings.at(-1)?.bytes ?? -1) >= bytes) this.#readings.pop();
+    this.#readings.push({ time, bytes });
+    while ((this.#readings[0]?.time ?? time) < time - recent) this.#readings.shift();
+    assert(this.#readings.length > 0, "A new reading is old");
+  }
+
+  /** The least reading. */
+  get old(): number {
+    return this.#readings[0]?.bytes ?? 0;
+  }
+}
+
+/**
+ * Returns what one worker uses by a measure, to compare workers. What it reported can be older than what it
+ * holds, which counts at least.
+ */
+export function memoryUsed(ws: WorkerState, measure: MemoryMeasure): number { // hot: per task that moves
+  const managed = Math.max(ws.nbytes - (ws.metrics?.spilled_bytes?.memory ?? 0), 0);
+  const unmanaged = Math.max((ws.metrics?.memory ?? 0) - managed, 0);
+  const spilled = ws.metrics?.spilled_bytes?.disk ?? 0;
+  const old = Math.min(ws.unmanaged.old, unmanaged);
+  switch (measure) {
+    case "process":
+      return managed + unmanaged;
+    case "managed":
+      return managed;
+    case "managed_total":
+      return managed + spilled;
+    case "spilled":
+      return spilled;
+    case "unmanaged":
+      return unmanaged;
+    case "unmanaged_old":
+      return old;
+    case "unmanaged_recent":
+      return unmanaged - old;
+    case "optimistic":
+      return managed + old;
+    default:
+      return unreachable(measure);
+  }
+}
+
+/** Adds up the memory of workers. Parts that are measured at different times are made to fit. */
+export function memoryOf(workers: Iterable<WorkerState>): MemoryUse {
+  const sums = { resident: 0, managed: 0, spilled: 0, old: 0 };
+  for (const ws of workers) {
+    const resident = ws.metrics?.memory ?? 0;
+    const managed = Math.min(resident, Math.max(ws.nbytes - (ws.metrics?.spilled_bytes?.memory ?? 0), 0));
+    sums.resident += resident;
+    sums.managed += managed;
+    sums.spilled += ws.metrics?.spilled_bytes?.disk ?? 0;
+    sums.old += Math.min(ws.unmanaged.old, resident - managed);
+  }
+  const { resident, managed, spilled, old } = sums;
+  return {
+    "process": resident,
+    managed,
+    managed_total: managed + spilled,
+    spilled,
+    unmanaged: resident - managed,
+    unmanaged_old: old,
+    unmanaged_recent: resident - managed - old,
+    optimistic: managed + old,
+  };
+}

@@ -1,0 +1,128 @@
+/**
+ * Groups of similar tasks, for placement (`distributed/scheduler.py`, `TaskGroup`).
+ *
+ * @module
+ */
+
+import { assert } from "../../../internal/assert.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import type { Span } from "./spans.ts";
+import type { TaskPrefix } from "./task_prefix.ts";
+import { State, STATE_NAMES } from "./task_state.ts";
+import type { WorkerState } from "./worker_state.ts";
+
+/** What counts for the placement of all groups. */
+export interface GroupRules {
+  /** A group that depends on this number of groups is not root-ish (`rootish-taskgroup`). */
+  readonly rootishGroups: number;
+  /** The same for the number of tasks in these groups (`rootish-taskgroup-dependencies`). */
+  readonly rootishTasks: number;
+  /** Assumed bytes of a result while its size is unknown (`default-data-size`). */
+  readonly dataSize: number;
+}
+
+/** Dask's defaults. */
+export const GROUP_RULES: GroupRules = { rootishGroups: 5, rootishTasks: 5, dataSize: 1024 };
+
+const NO_GROUPS: readonly TaskGroup[] = [];
+
+/** The tasks of one function, or values of one name. */
+export class TaskGroup {
+  /** Hash of the tasks' function; `null` if they have none, such as values that clients stored on workers. */
+  readonly function: FunctionHash | null;
+  /** How long the tasks take. */
+  readonly prefix: TaskPrefix;
+  /** Number of tasks by state. */
+  readonly counts: number[] = new Array<number>(STATE_NAMES.length).fill(0);
+  /** Number of tasks created since the group was last empty, including forgotten ones, as in Dask. */
+  size = 0;
+  /** Whether its tasks filled a part of a large graph. Then it counts as large before all have come. */
+  isLarge = false;
+  /** Bytes of the results that workers hold, without copies. Peers name them: the sum can be inexact. */
+  heldBytes = 0;
+  /** Bytes of the largest result since the group was last empty. */
+  largestBytes = 0;
+  /** Whether a task has left its thread since the group was last empty. */
+  hasSeceded = false;
+  /** Number of tasks whose results are waited for. */
+  waitedFor = 0;
+  /** What counts for its placement. */
+  readonly rules: GroupRules;
+  /** Groups that the tasks depend on, at most {@linkcode GroupRules.rootishGroups} of them. */
+  dependencies: readonly TaskGroup[] = NO_GROUPS;
+  /**
+   * Worker of the last task, if its siblings go to the same worker. Without queuing `placement.ts` writes it,
+   * else `siblings.ts`.
+   */
+  lastWorker: WorkerState | null = null;
+  /** Number of siblings that still go to that worker. */
+  lastWorkerTasksLeft = 0;
+  /** Whether it has no tasks, and is there only because it knows how long they took. */
+  isKept = false;
+  /** The span that its tasks are in; null for none. */
+  span: Span | null = null;
+
+  /** Name of the group; the same as {@linkcode TaskGroup.name} if the tasks have a function. */
+  readonly groupName: string;
+
+  constructor(
+    hash: FunctionHash | null,
+    prefix: TaskPrefix,
+    groupName = prefix.name,
+    rules: GroupRules = GROUP_RULES,
+  ) {
+    this.function = hash;
+    this.prefix = prefix;
+    this.groupName = groupName;
+    this.rules = rules;
+  }
+
+  /** The function part of the tasks' keys. */
+  get name(): string {
+    return this.prefix.name;
+  }
+
+  /** Number of known tasks. */
+  get taskCount(): number {
+    const count = this.size - (this.counts[State.FORGOTTEN] ?? 0);
+    assert(count >= 0, "A group forgot more tasks than it had");
+    return count;
+  }
+
+  /** Counts a new, released task. */
+  addTask(): void {
+    this.size++;
+    this.counts[State.RELEASED] = (this.counts[State.RELEASED] ?? 0) + 1;
+  }
+
+  /** Counts a change of state. */
+  moveTask(from: State, to: State): void { // hot: per transition
+    assert(from !== State.FORGOTTEN, "A forgotten task goes to another state");
+    const left = (this.counts[from] ?? 0) - 1;
+    assert(left >= 0, "A task leaves a state in which its group has none");
+    this.counts[from] = left;
+    this.counts[to] = (this.counts[to] ?? 0) + 1;
+  }
+
+  /** Notes that a task depends on a task of `other`. */
+  addDependency(other: TaskGroup): void { // hot: per dependency
+    const { dependencies } = this;
+    if (dependencies.length >= this.rules.rootishGroups || dependencies.includes(other)) return;
+    this.dependencies = [...dependencies, other];
+  }
+
+  /** Resets the group after the last task was forgotten. */
+  reset(): void {
+    assert(this.taskCount === 0, () => `Group ${this.name} begins anew, and has ${this.taskCount} tasks`);
+    assert(this.waitedFor === 0, "A group without tasks is waited for");
+    this.counts[State.FORGOTTEN] = 0; // all tasks are there
+    this.size = 0;
+    this.isLarge = false;
+    this.heldBytes = 0;
+    this.largestBytes = 0;
+    this.hasSeceded = false;
+    this.dependencies = NO_GROUPS;
+    this.lastWorker = null;
+    this.span = null;
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * Sets of tasks that can be as large as the scheduler has tasks.
+ *
+ * @module
+ */
+
+import { IndexedLine } from "../../../internal/collections/indexed_line.ts";
+import type { TaskState } from "./task_state.ts";
+
+/** Shared by sets without such tasks, which are most. */
+const NOTHING: Set<TaskState> = new Set();
+
+/**
+ * A set of tasks. Most tasks are in one such set at a time, and stand there in a line; only those that are in
+ * several are looked up in a table.
+ */
+abstract class TaskSet extends IndexedLine<TaskState> {
+  /** Tasks that stand in the line of another set. */
+  #others: Set<TaskState> = NOTHING;
+
+  /** Number of tasks. */
+  override get size(): number {
+    return super.size + this.#others.size;
+  }
+
+  override has(ts: TaskState): boolean { // hot: per task
+    return super.has(ts) || (this.#others.size > 0 && this.#others.has(ts));
+  }
+
+  /** Adds a task, unless it is here. */
+  override add(ts: TaskState): void { // hot: per task
+    if (this.placeOf(ts) === -1 && !(this.#others.size > 0 && this.#others.has(ts))) super.add(ts);
+    else if (!super.has(ts)) this.#addOther(ts);
+  }
+
+  #addOther(ts: TaskState): void {
+    if (this.#others === NOTHING) this.#others = new Set();
+    this.#others.add(ts);
+  }
+
+  override delete(ts: TaskState): boolean { // hot: per task
+    return super.delete(ts) || (this.#others.size > 0 && this.#others.delete(ts));
+  }
+
+  /** Removes all. */
+  clear(): void {
+    for (const ts of this) this.delete(ts);
+  }
+
+  /** The tasks: first those in the line. */
+  override *[Symbol.iterator](): Generator<TaskState, void, undefined> {
+    yield* super[Symbol.iterator]();
+    yield* this.#others;
+  }
+
+  /** The tasks. */
+  values(): Generator<TaskState, void, undefined> {
+    return this[Symbol.iterator]();
+  }
+}
+
+/** Tasks that a client wants. */
+export class WantedTasks extends TaskSet {
+  protected override placeOf(ts: TaskState): number { // hot: per task
+    return ts.wantedPlace;
+  }
+
+  protected override setPlace(ts: TaskState, place: number): void { // hot: per task
+    ts.wantedPlace = place;
+  }
+}
+
+/** Tasks whose results a worker holds. */
+export class HeldTasks extends TaskSet {
+  protected override placeOf(ts: TaskState): number { // hot: per task
+    return ts.heldPlace;
+  }
+
+  protected override setPlace(ts: TaskState, place: number): void { // hot: per task
+    ts.heldPlace = place;
+  }
+}

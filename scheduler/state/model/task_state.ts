@@ -1,0 +1,404 @@
+/**
+ * The scheduler's record of one task (`distributed/scheduler.py`, `TaskState`).
+ *
+ * @module
+ */
+
+import type { TaskRow } from "../../../protocol/messages/streams/client_scheduler.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
+import {
+  isNative,
+  type OpaqueSpec,
+  type Reference,
+  type RunSpec,
+  type TaskArguments,
+} from "../../../protocol/messages/types/run_spec.ts";
+import type { FrameText } from "../../../protocol/framing/frame_text.ts";
+import { Pickled } from "../../../protocol/msgpack/serialized.ts";
+import { assert } from "../../../internal/assert.ts";
+import { hasSameBytes } from "../../../internal/bytes.ts";
+import { NO_STATE } from "../../../internal/machine/recommendations.ts";
+import type { ClientState } from "./client_state.ts";
+import { Members, NONE, withMember, withoutMember } from "../../../internal/collections/members.ts";
+import type { Pool } from "./pool.ts";
+import { DetailedTask, type TaskDetails } from "./task_details.ts";
+import type { TaskGroup } from "./task_group.ts";
+import type { WorkerState } from "./worker_state.ts";
+
+/** States as small numbers, the indexes of the table of transitions. */
+export const State = {
+  /** No state; used for "nothing recommended". */
+  NONE: NO_STATE,
+  /** Known, but not being worked on. */
+  RELEASED: 1,
+  /** Dependencies are missing. */
+  WAITING: 2,
+  /** Ready, but no worker may run it. */
+  NO_WORKER: 3,
+  /** Ready, but all workers are busy. */
+  QUEUED: 4,
+  /** Sent to a worker. */
+  PROCESSING: 5,
+  /** A worker holds the result. */
+  MEMORY: 6,
+  /** It, or a dependency, failed. */
+  ERRED: 7,
+  /** No longer known. */
+  FORGOTTEN: 8,
+} as const;
+
+/** One of {@linkcode State}. */
+export type State = typeof State[keyof typeof State];
+
+/** Names of {@linkcode State}, as Dask spells them, by number. */
+export const STATE_NAMES = [
+  "none",
+  "released",
+  "waiting",
+  "no-worker",
+  "queued",
+  "processing",
+  "memory",
+  "erred",
+  "forgotten",
+] as const;
+
+/** Name of a state. */
+export type StateName = typeof STATE_NAMES[number];
+
+/** Shared by all tasks that take no results, so that their messages need not be kept for it. */
+const NO_REFERENCES: readonly Reference[] = [];
+
+/** A second in ticks. */
+const TICKS = 16_384;
+
+/**
+ * Returns a time as a small number, which costs a task less than one with a fraction. It begins anew after 72
+ * hours.
+ */
+export function tickOf(time: number): number { // hot: per task
+  return (time * TICKS) | 0;
+}
+
+/** Seconds from one tick to another. */
+export function secondsBetween(from: number, to: number): number { // hot: per task
+  return ((to - from) >>> 0) / TICKS;
+}
+
+/** Name of `state`, as Dask spells it. */
+export function stateName(state: State): StateName {
+  return STATE_NAMES[state];
+}
+
+function framesOf(args: TaskArguments | OpaqueSpec | null): readonly Uint8Array[] {
+  return args instanceof Uint8Array ? [args] : args?.frames ?? [];
+}
+
+/** What the program gave as a priority, negated, then the number of the graph, then the place in it. */
+export type Rank = readonly [urgency: number, generation: number, order: number];
+
+/** One task. Only transitions and stimuli of this folder write its fields. */
+export class TaskState extends DetailedTask {
+  /** Cluster-wide unique name. */
+  readonly key: Key;
+  /** The run spec without function and references; null for a value that a client stored on workers. */
+  readonly #work: TaskArguments | OpaqueSpec | null;
+  /** The places of other tasks' results in the arguments. */
+  readonly references: readonly Reference[];
+  /** Pool of the workers that can run it; `null` for a value. */
+  readonly pool: Pool | null;
+  /** Group of similar tasks. */
+  readonly group: TaskGroup;
+  /** First part of its {@linkcode Rank}: a smaller one runs first. */
+  readonly urgency: number;
+  /** Second part of it. */
+  readonly generation: number;
+  /** Third part of it. */
+  readonly order: number;
+  /** Orders tasks of equal priority: the one that was created earlier runs first. */
+  readonly sequence: number;
+  /** Current state. Set by {@linkcode TaskState.setState}. */
+  state: State = State.RELEASED;
+  /** Recommended next state, or `NONE`. Owned by `Recommendations`. */
+  recommended: State = State.NONE;
+  /** Place in the pool's queue or among the tasks of its worker, -1 if it is in neither. Owned by these. */
+  heapIndex: number = -1;
+  /** Place among the tasks of the first client that wants it, -1 if it has none. Owned by `WantedTasks`. */
+  wantedPlace: number = -1;
+  /** Place among the results of the first worker that holds it, -1 if it has none. Owned by `HeldTasks`. */
+  heldPlace: number = -1;
+  /** Tasks whose results it takes. */
+  dependencies: Members<TaskState> = NONE;
+  /** Tasks that take its result. */
+  dependents: Members<TaskState> = NONE;
+  /** Dependencies whose results are missing. */
+  waitingOn: Members<TaskState> = NONE;
+  /** Dependents that still have to run. */
+  waiters: Members<TaskState> = NONE;
+  /** Clients that want the result. */
+  whoWants: Members<ClientState> = NONE;
+  /** Workers that hold the result. */
+  whoHas: Members<WorkerState> = NONE;
+  /** Worker that was told to run it. */
+  processingOn: WorkerState | null = null;
+  /** Worker that has it though it still waits, because its input is made there (`followers.ts`). */
+  sentAheadTo: WorkerState | null = null;
+  /** When its inputs were there, by {@linkcode tickOf}. */
+  readyAt = 0;
+  /** Number of the last assignment to a worker. */
+  runId: number = -1;
+  /** Bytes of the result, -1 if unknown. */
+  nbytes: number = -1;
+  /** Pickle of the result's type, from the last run. */
+  type: Uint8Array | null = null;
+  /** The result, while workers hold it, if tasks can carry it (`carried_inputs.ts`). */
+  smallResult: FrameText | null = null;
+
+  #alone: Members<TaskState> | null = null;
+
+  /** Creates a released task without dependencies. */
+  constructor(
+    key: Key,
+    runSpec: RunSpec | null,
+    pool: Pool | null,
+    group: TaskGroup,
+    rank: Rank,
+    sequence: number,
+    details: TaskDetails,
+  ) {
+    super(details);
+    this.key = key;
+    assert(
+      (runSpec === null) === (pool === null),
+      "A task has something to run if and only if it has a pool",
+    );
+    const isOfFunction = runSpec !== null && isNative(runSpec);
+    assert(isOfFunction === (group.function !== null), "A task is in a group of another function");
+    this.#work = isOfFunction ? runSpec[1] : runSpec;
+    this.references = isOfFunction && runSpec[2].length > 0 ? runSpec[2] : NO_REFERENCES;
+    this.pool = pool;
+    this.group = group;
+    // Numbers here, as an array for each of a million tasks would cost memory, and time to compare.
+    this.urgency = rank[0]; // a pattern would walk through the array
+    this.generation = rank[1];
+    this.order = rank[2];
+    this.sequence = sequence;
+    group.addTask();
+  }
+
+  /** Changes the state, and the counts of the group. */
+  setState(state: State): void {
+    assert(this.state !== State.FORGOTTEN, "A forgotten task goes to another state");
+    assert(state !== State.NONE, "A task goes to no state");
+    this.group.moveTask(this.state, state);
+    this.state = state;
+  }
+
+  /** The set of this one alone, shared by all tasks that have a link to no other. */
+  get alone(): Members<TaskState> {
+    return this.#alone ??= new Members([this]);
+  }
+
+  /**
+   * Whether a client that submits `row` means this task: with the same function, arguments and inputs. Values
+   * have none of these, and the tasks of Python programs are not compared.
+   */
+  isDefinedAs(hash: FunctionHash, [, args, references]: TaskRow): boolean {
+    const work = this.#work;
+    if (this.group.function === null) return true;
+    if (this.group.function !== hash || references.length !== this.references.length) return false;
+    const [own, theirs] = [framesOf(work), framesOf(args)];
+    if (own.length !== theirs.length || !own.every((frame, i) => hasSameBytes(frame, theirs[i] ?? frame))) {
+      return false;
+    }
+    return references.every(([key], i) => key === this.references[i]?.[0]);
+  }
+
+  /** Whether it is a value that a client stored on workers, which can't be computed again. */
+  get isData(): boolean {
+    return this.#work === null;
+  }
+
+  /** What to run; null for a value. It is made anew for each message: most tasks are sent once. */
+  get runSpec(): RunSpec | null { // hot: per task
+    const hash = this.group.function;
+    return hash === null
+      ? this.#work as OpaqueSpec | null
+      : [hash, this.#work as TaskArguments, this.references];
+  }
+
+  /** Bytes of the arguments; for a task of Python, those of its pickle with its buffers. */
+  get argumentBytes(): number { // hot: per task
+    const work = this.#work;
+    if (work instanceof Uint8Array) return work.byteLength;
+    return work instanceof Pickled ? work.totalBytes : work?.nbytes ?? 0;
+  }
+
+  /** Its rank, as it is sent. */
+  get priority(): Rank {
+    return [this.urgency, this.generation, this.order];
+  }
+
+  /** Name of the state, as Dask spells it. */
+  get stateName(): StateName {
+    return stateName(this.state);
+  }
+
+  /** Size of the result, or the assumed size. */
+  get size(): number {
+    return this.nbytes >= 0 ? this.nbytes : this.group.rules.dataSize;
+  }
+
+  /** Sets the size of the result, and updates the sums of its holders. */
+  setNbytes(nbytes: number): void {
+    assert(nbytes >= 0, "A result has less than no bytes");
+    const difference = nbytes - (this.nbytes >= 0 ? this.nbytes : 0);
+    for (const ws of this.whoHas.list) ws.nbytes += difference;
+    if (this.whoHas.size > 0) this.group.heldBytes += difference;
+    this.group.largestBytes = Math.max(this.group.largestBytes, nbytes);
+    this.nbytes = nbytes;
+  }
+
+  /** Adds a dependency, and this task as its dependent. */
+  addDependency(other: TaskState): void {
+    assert(other !== this, "A task depends on itself");
+    assert(other.state !== State.FORGOTTEN, "A task depends on one that is forgotten");
+    this.dependencies = withMember(this.dependencies, other);
+    other.dependents = withMember(other.dependents, this);
+    this.group.addDependency(other.group);
+  }
+
+  /** Notes that `other`'s result is missing. */
+  addWaitingOn(other: TaskState): void {
+    assert(this.dependencies.has(other), "A task waits for one that it does not depend on");
+    assert(other.whoHas.size === 0, "A task waits for a result that is there");
+    this.waitingOn = withMember(this.waitingOn, other);
+  }
+
+  /** Notes that `other`'s result is there, or will never be. Returns whether it was waited for. */
+  removeWaitingOn(other: TaskState): boolean {
+    if (!this.waitingOn.has(other)) return false;
+    this.waitingOn = withoutMember(this.waitingOn, other);
+    return true;
+  }
+
+  /** Notes that `other` waits for, or runs with, this result. */
+  addWaiter(other: TaskState): void {
+    assert(this.dependents.has(other), "A task waits for another that it does not depend on");
+    if (this.waiters.size === 0) this.group.waitedFor++;
+    this.waiters = withMember(this.waiters, other);
+  }
+
+  /** Notes that `other` no longer needs this result. Returns whether it did before. */
+  removeWaiter(other: TaskState): boolean {
+    if (!this.waiters.has(other)) return false;
+    this.waiters = withoutMember(this.waiters, other);
+    if (this.waiters.size === 0) this.group.waitedFor--;
+    return true;
+  }
+
+  /** Notes that no task needs this result. */
+  clearWaiters(): void {
+    if (this.waiters.size > 0) this.group.waitedFor--;
+    this.waiters = NONE;
+  }
+
+  /** Forgets a task on which this one depends; that one keeps its dependents. */
+  removeDependency(other: TaskState): void {
+    assert(this.dependencies.has(other), "A task loses a dependency that it does not have");
+    this.dependencies = withoutMember(this.dependencies, other);
+  }
+
+  /** Forgets a task that depends on this one; that one keeps its dependencies. */
+  removeDependent(other: TaskState): void {
+    assert(this.dependents.has(other), "A task loses a dependent that it does not have");
+    this.dependents = withoutMember(this.dependents, other);
+  }
+
+  /** Notes a client that wants the result. */
+  addWanter(client: ClientState): void {
+    assert(this.state !== State.FORGOTTEN, "A client wants a task that is forgotten");
+    this.whoWants = withMember(this.whoWants, client);
+  }
+
+  /** Notes that a client no longer wants the result. Returns whether it did before. */
+  removeWanter(client: ClientState): boolean {
+    if (!this.whoWants.has(client)) return false;
+    this.whoWants = withoutMember(this.whoWants, client);
+    return true;
+  }
+
+  /** Notes a holder of the result. */
+  addHolder(worker: WorkerState): void {
+    assert(this.state !== State.FORGOTTEN, "A worker has the result of a forgotten task");
+    if (this.whoHas.size === 0 && this.nbytes > 0) this.group.heldBytes += this.nbytes;
+    this.whoHas = withMember(this.whoHas, worker);
+  }
+
+  /** Notes that a worker no longer has the result. Returns whether it did before. */
+  removeHolder(worker: WorkerState): boolean {
+    if (!this.whoHas.has(worker)) return false;
+    this.whoHas = withoutMember(this.whoHas, worker);
+    if (this.whoHas.size === 0 && this.nbytes > 0) this.group.heldBytes -= this.nbytes;
+    return true;
+  }
+
+  /** Forgets all holders. */
+  clearHolders(): void {
+    if (this.whoHas.size > 0 && this.nbytes > 0) this.group.heldBytes -= this.nbytes;
+    this.whoHas = NONE;
+    this.smallResult = null;
+  }
+
+  /** Forgets all clients that want it. */
+  clearWanters(): void {
+    this.whoWants = NONE;
+  }
+
+  /** Whether a dependency was forgotten, so that it can't run. */
+  get hasLostDependencies(): boolean {
+    return this.lost !== null;
+  }
+
+  /** Whether a client or a dependent needs the result. */
+  get needed(): boolean {
+    return this.whoWants.size > 0 || this.waiters.size > 0;
+  }
+}
+
+/** Returns the tasks, and all that depend on them. */
+export function withDependents(tasks: Iterable<TaskState>): Set<TaskState> {
+  const found = new Set(tasks);
+  for (const ts of found) for (const dts of ts.dependents) found.add(dts); // a set also walks what is added
+  return found;
+}
+
+/** Whether `left` runs before `right`: smaller priority first, then the one that was created earlier. */
+export function runsBefore(left: TaskState, right: TaskState): boolean {
+  return comparePriority(left, right) < 0;
+}
+
+/** Order in which tasks run, for `sort`. */
+export function comparePriority(left: TaskState, right: TaskState): number {
+  return left.urgency - right.urgency || left.generation - right.generation || left.order - right.order ||
+    left.sequence - right.sequence;
+}
+
+/** Returns the bytes of all inputs of a task, as far as they are known. */
+export function inputBytes(ts: TaskState): number { // hot: per task
+  let nbytes = 0;
+  for (const dts of ts.dependencies.list) nbytes += Math.max(dts.nbytes, 0);
+  return nbytes;
+}
+
+/** Arguments with more bytes take longer to send than a batch does. */
+const LARGE_ARGUMENT_BYTES = 64 * 1024;
+
+/**
+ * Whether a task is not sent to a worker for the sake of others that go there. An actor stays where it is
+ * made. A task whose worker died may be the reason, and take others with it. With large arguments, a shared
+ * batch saves next to nothing, and its first task would wait for all of them.
+ */
+export function goesAlone(ts: TaskState): boolean { // hot: per task
+  return ts.isActor || ts.suspicious > 0 || ts.argumentBytes > LARGE_ARGUMENT_BYTES;
+}

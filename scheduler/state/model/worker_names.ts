@@ -1,0 +1,83 @@
+/**
+ * Workers by what programs call them.
+ *
+ * Names can be numbers, as those of Dask's `LocalCluster`. In Python 7 and "7" are two names, so a number is
+ * kept in its canonical form (`protocol/msgpack/keys.ts`). TypeScript and command lines have only texts: a
+ * text also finds the worker with that number, unless another worker has the text itself as its name.
+ *
+ * @module
+ */
+
+import { assert } from "../../../internal/assert.ts";
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import { withoutScheme } from "../../../protocol/messages/types/address.ts";
+import { canonicalForm, MARK } from "../../../protocol/msgpack/keys.ts";
+import type { WorkerInfo, WorkerState } from "./worker_state.ts";
+
+/** Workers by address (with and without scheme), by name and by host. A host can have many. */
+export class WorkerNames extends TextMap<string, Set<WorkerState>> {
+  /** Enters a worker that joins. */
+  add(ws: WorkerState): void {
+    for (const name of namesOf(ws)) {
+      const named = super.get(name);
+      assert(named?.has(ws) !== true, "A worker is entered twice under one name");
+      if (named === undefined) this.set(name, new Set([ws]));
+      else named.add(ws);
+    }
+  }
+
+  /** Takes out a worker that leaves. */
+  remove(ws: WorkerState): void {
+    for (const name of namesOf(ws)) {
+      const named = super.get(name);
+      assert(named?.delete(ws) === true, () => `Worker ${ws.address} is not known as ${name}`);
+      if (named.size === 0) this.delete(name);
+    }
+  }
+
+  /** Returns the workers that are meant by an address, a name or a host. */
+  override get(name: string): Set<WorkerState> | undefined {
+    return super.get(name) ?? super.get(MARK + name);
+  }
+
+  /** Whether a worker is meant. */
+  override has(name: string): boolean {
+    return this.get(name) !== undefined;
+  }
+
+  /** Yields all by which a worker is found. */
+  override *keys(): MapIterator<string> {
+    for (const name of super.keys()) {
+      yield name;
+      if (name.startsWith(MARK) && !super.has(name.slice(1))) yield name.slice(1);
+    }
+  }
+
+  /** Returns all workers that are meant by one of these. */
+  among(names: Iterable<string>): Set<WorkerState> {
+    const found = new Set<WorkerState>();
+    for (const name of names) for (const ws of this.get(name) ?? []) found.add(ws);
+    return found;
+  }
+
+  /** Returns the worker with this name, which is neither a part of its address nor its host. */
+  named(name: string): WorkerState | undefined {
+    for (const ws of this.get(name) ?? []) if (ownName(ws) === name || ws.name === name) return ws;
+    return undefined;
+  }
+
+  /** Whether a worker with the name of this one is there. */
+  isTaken(info: WorkerInfo): boolean {
+    const own = ownName({ name: info.name, info });
+    const other = this.named(own);
+    return other !== undefined && ownName(other) === own;
+  }
+}
+
+function namesOf(ws: WorkerState): Set<string> {
+  return new Set([ws.address, withoutScheme(ws.address), ownName(ws), ws.host]);
+}
+
+function ownName({ name, info }: Pick<WorkerState, "name" | "info">): string {
+  return info.isNumbered === true ? canonicalForm(Number(name)) ?? name : name;
+}

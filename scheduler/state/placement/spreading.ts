@@ -1,0 +1,160 @@
+/**
+ * Keeps threads from idling while tasks wait on other workers, if these are cheap to move.
+ *
+ * By Dask's rule a task goes to a holder of its inputs, and only the looks of `stealing.ts` bring it
+ * elsewhere. They come too late for tasks of milliseconds. So two moments are used as well: when a task is
+ * placed, and when a thread runs out of work (`docs/decisions/0113-branches-spread.md`).
+ *
+ * @module
+ */
+
+import type { SchedulerMachine } from "../model/machine.ts";
+import { isMovable, isMovableAnywhere, mayMoveTasks, workersInTurn } from "./movable.ts";
+import { noteRecall, RECALL_SECONDS_MIN, secondsToFetch } from "../model/moving_costs.ts";
+import { hasResources, MANY_WORKERS, secondsForResources } from "./placement.ts";
+import type { Pool } from "../model/pool.ts";
+import { inputBytes, type TaskState } from "../model/task_state.ts";
+import { Thief } from "./thieves.ts";
+import type { WorkerState } from "../model/worker_state.ts";
+
+/** Seconds that a fetch takes, besides those for its bytes. */
+const LATENCY_SECONDS = 0.001;
+/** Inputs that take longer to fetch are left to stealing, which knows more when it decides. */
+const FETCH_SECONDS_MAX = 0.25;
+/** The same for a task whose duration is only guessed: it may take no time at all. */
+const GUESSED_FETCH_SECONDS_MAX = 0.02;
+/** Shorter tasks stay with their inputs. They can't be handed out much faster than one worker runs them. */
+export const SPREAD_SECONDS_MIN = 0.0002;
+/** Maximum number of tasks that are looked at for one free thread. */
+const EXAMINED_MAX = 256;
+/** Shorter tasks stay on a Python worker, which takes some milliseconds to fetch anything. */
+const PYTHON_SECONDS_MIN = 0.01;
+/** Types that Python's workers measure. Others may be huge and count as 48 bytes, or have no pickle. */
+const PYTHON_DATA_TYPES: readonly string[] = [
+  ...["NoneType", "bool", "bytes", "float", "int", "str", "numpy.float64", "numpy.int64", "numpy.ndarray"],
+  ...["pandas.DataFrame", "pandas.Series", "pandas.core.frame.DataFrame", "pandas.core.series.Series"],
+];
+
+/** Returns the worker for a task: `holder`, chosen for its inputs, or one that would begin it earlier. */
+// hot: per task
+export function spread(m: SchedulerMachine, ts: TaskState, holder: WorkerState): WorkerState {
+  const { duration, hasLearned } = ts.group.prefix;
+  if (duration < SPREAD_SECONDS_MIN || ts.dependencies.size === 0 || canBegin(m, ts, holder)) return holder;
+  if (!maySpread(m, holder.pool) || !isMovable(ts)) return holder;
+  const isPython = holder.pool.runtime === "python";
+  if (isPython && !isMovableInPython(m, ts)) return holder;
+  const mayWaitElsewhere = hasLearned && !isPython; // else the gain is too uncertain
+  let [found, earliest] = [holder, startOn(m, ts, holder) - LATENCY_SECONDS];
+  for (const ws of candidates(holder.pool)) {
+    if (ts.resources !== null && !hasResources(ws, ts.resources)) continue;
+    if (!mayWaitElsewhere && !canBegin(m, ts, ws)) continue;
+    const start = startOn(m, ts, ws) + secondsBehindOthers(m, ts, ws);
+    if (start < earliest && isWorthFetching(m, ts, ws, duration)) [found, earliest] = [ws, start];
+  }
+  return found;
+}
+
+/** Returns the seconds until a task could begin on a worker, in the thread that is free first. */
+function startOn(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number { // hot: per task
+  const thief = new Thief(m, ws);
+  const { delay } = thief;
+  return thief.startOf(ts, delay > 0 ? delay - ws.prefixCounts.leadOfFirstThread(ws.nthreads, delay) : delay);
+}
+
+/** Returns some idle workers. If there are none, the others take turns. */
+function candidates(pool: Pool): Iterable<WorkerState> {
+  return pool.idle.size > 0 ? pool.idle.values().take(MANY_WORKERS) : workersInTurn(pool);
+}
+
+/** A task has ended on a worker. Notes its thread, if that has nothing to do while tasks wait elsewhere. */
+export function noteFreedThread(m: SchedulerMachine, ws: WorkerState): void { // hot: per task
+  if (hasFreeThread(ws) && ws.pool.crowded.size > 0 && ws.pool.runtime === "deno") m.freedThreads.push(ws);
+}
+
+/** Asks for one waiting task for each thread that was noted, and is still free at the end of the batch. */
+export function recallForFreedThreads(m: SchedulerMachine): void {
+  const served = new Map<WorkerState, number>(); // a thread is noted after each step of a chain
+  for (const to of m.freedThreads.splice(0)) {
+    const count = served.get(to) ?? 0;
+    served.set(to, count + 1);
+    if (to.busy + count >= to.nthreads || !to.pool.running.has(to) || !maySpread(m, to.pool)) continue;
+    const ts = latestWaiting(m, to);
+    if (ts === null || ts.processingOn === null) continue;
+    noteRecall(m, ts, to);
+    m.outbox.tellWorker(ts.processingOn, { op: "recall-tasks", keys: [ts.key], stimulus_id: m.stimulusId });
+  }
+}
+
+/** Returns the task that was sent last, of those worth moving to a worker: it has most likely not begun. */
+function latestWaiting(m: SchedulerMachine, to: WorkerState): TaskState | null {
+  let found: TaskState | null = null;
+  let left = EXAMINED_MAX;
+  for (const ws of to.pool.crowded.values().take(MANY_WORKERS)) {
+    if (ws.busy - ws.recalled.size <= ws.nthreads || ws.processing.size > left) continue;
+    left -= ws.processing.size;
+    const ts = lastSent(ws);
+    if (ts === null || (found !== null && ts.runId < found.runId) || !isMovableAnywhere(ts)) continue;
+    const { mean } = ts.group.prefix.runs; // the running average soon forgets that some tasks are long
+    if (mean >= RECALL_SECONDS_MIN && isWorthFetching(m, ts, to, mean)) found = ts;
+  }
+  return found;
+}
+
+/** Returns the last task that a worker got, of those that it was not asked for. */
+function lastSent({ processing, recalled, longRunning }: WorkerState): TaskState | null {
+  return processing.findLast((ts) => !recalled.has(ts) && !longRunning.has(ts)) ?? null;
+}
+
+/** Whether a worker has fewer tasks than threads. */
+export function hasFreeThread(ws: WorkerState): boolean { // hot: per task
+  return ws.busy < ws.nthreads;
+}
+
+/** Whether a worker has a thread and the resources for a task now. */
+function canBegin(m: SchedulerMachine, ts: TaskState, ws: WorkerState): boolean { // hot: per task
+  return hasFreeThread(ws) && secondsForResources(m, ts, ws) === 0;
+}
+
+function maySpread(m: SchedulerMachine, pool: Pool): boolean {
+  return pool.queued.size === 0 && mayMoveTasks(m); // with a queue, all workers have enough to do
+}
+
+function isMovableInPython(m: SchedulerMachine, ts: TaskState): boolean {
+  return ts.resources === null && ts.group.prefix.durationAverage >= PYTHON_SECONDS_MIN &&
+    hasPlainInputs(m, ts);
+}
+
+/** Whether all inputs of a Python task are known to have a pickle, and about the size that was reported. */
+function hasPlainInputs(m: SchedulerMachine, { dependencies }: TaskState): boolean {
+  return dependencies.list.every((dts) => PYTHON_DATA_TYPES.some((name) => m.hasType(dts, name)));
+}
+
+/** Whether a task takes much longer than its share of the fetches. One fetch serves all tasks that wait. */
+export function isWorthFetching(
+  m: SchedulerMachine,
+  ts: TaskState,
+  ws: WorkerState,
+  seconds: number,
+): boolean {
+  const most = ts.group.prefix.hasLearned ? FETCH_SECONDS_MAX : GUESSED_FETCH_SECONDS_MAX;
+  if (secondsToFetch(m, ts, ws) + secondsBehindOthers(m, ts, ws) > most) return false;
+  if (ws.memoryLimit > 0 && inputBytes(ts) > ws.memoryLimit) return false;
+  let share = 0;
+  for (const dts of ts.dependencies.list) {
+    if (!ws.hasWhat.has(dts)) share += (LATENCY_SECONDS + dts.size / m.bandwidth) / dts.waiters.size;
+  }
+  return 2 * share < seconds;
+}
+
+/** Estimates how long the holders of a task's inputs are busy with copies for other workers than `ws`. */
+function secondsBehindOthers(m: SchedulerMachine, ts: TaskState, ws: WorkerState): number {
+  const { networkBytes, running } = ws.pool;
+  let nbytes = 0;
+  for (const dts of ts.dependencies.list) {
+    if (ws.hasWhat.has(dts)) continue;
+    // Nobody counts the fetches of one result. They can't exceed those of all results, nor one for each user.
+    const users = Math.min(dts.waiters.size, running.size) - 1;
+    nbytes += Math.min(networkBytes - ws.networkBytes, users * dts.size) / dts.whoHas.size;
+  }
+  return nbytes / m.bandwidth;
+}

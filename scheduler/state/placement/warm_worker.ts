@@ -1,0 +1,38 @@
+/**
+ * A task that comes alone, right after the end of another one, goes to the same worker.
+ *
+ * Its processor's caches are warm, its thread still waits for tasks, and V8 has compiled its code
+ * (`docs/decisions/0100-the-warm-worker.md`).
+ *
+ * @module
+ */
+
+import type { SchedulerMachine } from "../model/machine.ts";
+import type { Pool } from "../model/pool.ts";
+import type { TaskState } from "../model/task_state.ts";
+import type { WorkerState } from "../model/worker_state.ts";
+
+/** Seconds after its last result for which a worker counts as warm. */
+const WARM_SECONDS = 0.1;
+/** Bytes of a group's held results from which workers take turns at its tasks. */
+const KEPT_BYTES = 2 ** 20;
+
+/** Notes that a worker reports a result. Python's workers always take turns. */
+export function noteWarm(ws: WorkerState, { key }: TaskState): void { // hot: per task
+  const { pool } = ws;
+  if (pool.runtime === "python") return;
+  pool.warm = ws;
+  pool.warmKey = key;
+}
+
+/** Returns the warm worker if it is to get `ts`, which has no restrictions; else null. */
+// hot: per task
+export function warmWorker(m: SchedulerMachine, ts: TaskState, pool: Pool): WorkerState | null {
+  const ws = pool.warm;
+  if (ws === null || m.now - ws.progressAt > WARM_SECONDS) return null;
+  const isAlone = ts.dependencies.size === 0 && m.recommendations.depth === 0 && pool.queued.size === 0;
+  if (!isAlone || ws.processing.size > 0 || !pool.idle.has(ws) || ws.nthreads === 0) return null;
+  // Results that are kept must not pile up on one worker.
+  if (ts.group.heldBytes >= KEPT_BYTES) return null;
+  return m.tasks.get(pool.warmKey)?.whoHas.has(ws) === true ? null : ws;
+}

@@ -1,0 +1,163 @@
+/**
+ * Runs transitions (`distributed/scheduler.py`, `_transition`, `_transitions`).
+ *
+ * A transition changes one task, recommends transitions of other tasks, and puts messages into the outbox. A
+ * pair of states that is not in the table goes through `released`.
+ *
+ * @module
+ */
+
+import { assert, AssertionError } from "../../../internal/assert.ts";
+import { NO_STATE } from "../../../internal/machine/recommendations.ts";
+import { InvalidTransition, TRANSITION } from "../../../internal/machine/story.ts";
+import { TransitionTable } from "../../../internal/machine/transition_table.ts";
+import type { TaskFinished } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { SchedulerMachine } from "../model/machine.ts";
+import { mayOvertake } from "../placement/placement.ts";
+import type { Pool } from "../model/pool.ts";
+import { State, STATE_NAMES, stateName, type TaskState } from "../model/task_state.ts";
+import {
+  forget,
+  memoryReleased,
+  processingErred,
+  processingReleased,
+  releasedErred,
+  releasedWaiting,
+  unplacedReleased,
+} from "./transitions_down.ts";
+import { erredReleased, waitingReleased } from "./transitions_down.ts";
+import {
+  noWorkerProcessing,
+  processingMemory,
+  queuedProcessing,
+  waitingNoWorker,
+  waitingProcessing,
+  waitingQueued,
+} from "./transitions_up.ts";
+import { validateTask } from "./validate.ts";
+
+/**
+ * Makes one transition. `finished` is the worker's message about the result, only for the step to `memory`.
+ */
+export type Step = (m: SchedulerMachine, ts: TaskState, finished: TaskFinished | null) => void;
+
+/**
+ * All steps. Dask's table has a few more that are impossible here: results of tasks that were not sent to a
+ * worker, and failures of tasks that wait for a worker (when a dependency is lost, they wait for it again).
+ */
+export const TRANSITIONS: TransitionTable<State, Step> = new TransitionTable(STATE_NAMES.length, [
+  [State.RELEASED, State.WAITING, releasedWaiting],
+  [State.RELEASED, State.ERRED, releasedErred],
+  [State.RELEASED, State.FORGOTTEN, forget],
+  [State.WAITING, State.RELEASED, waitingReleased],
+  [State.WAITING, State.PROCESSING, waitingProcessing],
+  [State.WAITING, State.NO_WORKER, waitingNoWorker],
+  [State.WAITING, State.QUEUED, waitingQueued],
+  [State.QUEUED, State.RELEASED, unplacedReleased],
+  [State.QUEUED, State.PROCESSING, queuedProcessing],
+  [State.NO_WORKER, State.RELEASED, unplacedReleased],
+  [State.NO_WORKER, State.PROCESSING, noWorkerProcessing],
+  [State.PROCESSING, State.RELEASED, processingReleased],
+  [State.PROCESSING, State.MEMORY, processingMemory],
+  [State.PROCESSING, State.ERRED, processingErred],
+  [State.MEMORY, State.RELEASED, memoryReleased],
+  [State.MEMORY, State.FORGOTTEN, forget],
+  [State.ERRED, State.RELEASED, erredReleased],
+]);
+
+/** Makes the transition of one task. Transitions that follow from it are only recommended. */
+export function transition(
+  m: SchedulerMachine,
+  ts: TaskState,
+  finish: State,
+  finished: TaskFinished | null = null,
+): void { // hot: per transition
+  const start = ts.state;
+  if (start === finish || start === State.FORGOTTEN) return;
+  const step = TRANSITIONS.get(start, finish);
+  if (step !== undefined) {
+    const { depth } = m.recommendations;
+    step(m, ts, finished);
+    noteTransition(m, ts, start, finish, depth);
+  } else if (start !== State.RELEASED) {
+    assert(finish !== State.RELEASED, "A task can't be released");
+    transition(m, ts, State.RELEASED);
+    const instead = m.recommendations.take(ts);
+    transition(m, ts, instead === NO_STATE ? finish : instead);
+  } else {
+    const reason = `there is no such transition (${m.stimulusId})`;
+    const story = m.story.text(ts.key);
+    throw new InvalidTransition(ts.key, stateName(start), stateName(finish), reason, story);
+  }
+}
+
+/** Adds a transition to the story. `depth`: that of the recommendations before it. */
+function noteTransition(
+  m: SchedulerMachine,
+  ts: TaskState,
+  start: State,
+  recommended: State,
+  depth: number,
+): void { // hot: per transition
+  m.transitionCounter++;
+  if (m.transitionCounterMax > 0 && m.transitionCounter >= m.transitionCounterMax) {
+    throw new AssertionError(
+      `This scheduler made ${m.transitionCounterMax} transitions, which is all that it may make ` +
+        `(distributed.scheduler.transition-counter-max). If that is not many for its tasks, it runs in a circle. ` +
+        `The last was of "${ts.key}":\n${m.story.text(ts.key)}`,
+    );
+  }
+  const { story, stimulusId, now, recommendations } = m;
+  story.add(ts.key, start, recommended, ts.state, stimulusId, now, TRANSITION, depth, recommendations.depth);
+  if (m.validate) m.touched.add(ts);
+  if (m.watched.size > 0 && m.watched.has(ts)) m.extensions.taskChanged(m, ts);
+}
+
+/** Makes transitions until none is recommended. */
+export function runTransitions(m: SchedulerMachine): void {
+  for (;;) {
+    const ts = m.recommendations.pop();
+    if (m.postponed.areDueBefore(ts)) {
+      placePostponed(m);
+      if (ts === undefined) continue;
+    }
+    if (ts === undefined) break;
+    const finish = m.recommendations.take(ts);
+    if (finish !== NO_STATE) transition(m, ts, finish);
+  }
+  if (m.touched.size > 0) {
+    for (const ts of m.touched) validateTask(m, ts);
+    m.touched.clear();
+  }
+}
+
+function placePostponed(m: SchedulerMachine): void {
+  m.postponed.placeAll((ts) => {
+    transition(m, ts, State.PROCESSING);
+    // A task that was refused fails now: the failure of a sibling could replace the recommendation.
+    if (ts.recommended === State.ERRED) {
+      m.recommendations.take(ts);
+      transition(m, ts, State.ERRED);
+    }
+  });
+}
+
+/** Sends queued tasks to workers while a worker has room, the most urgent first. */
+export function fillSlots(m: SchedulerMachine): void {
+  for (const pool of m.pools) {
+    fillPool(m, pool);
+    if (pool.owingTurns.length > 0) pool.owingTurns.length = 0;
+  }
+}
+
+function fillPool(m: SchedulerMachine, pool: Pool): void {
+  const { notFull, queued, owingTurns } = pool;
+  for (;;) {
+    const ts = queued.peek();
+    if (ts === undefined || (notFull.size + owingTurns.length === 0 && !mayOvertake(ts, pool))) return;
+    assert(ts.state === State.QUEUED, "A task is in the queue, and does not wait there");
+    m.recommendations.add(ts, State.PROCESSING);
+    runTransitions(m);
+    if (ts.state === State.QUEUED) return;
+  }
+}

@@ -1,0 +1,253 @@
+/**
+ * Transitions that start, undo or end the work on a task.
+ *
+ * @module
+ */
+
+import { assert, assertTask } from "../../../internal/assert.ts";
+import { ActorLost } from "../model/errors.ts";
+import { takeBack, takeBackFollowers } from "../placement/followers.ts";
+import { reasonOfLoss } from "../model/losses.ts";
+import type { SchedulerMachine } from "../model/machine.ts";
+import { NONE } from "../../../internal/collections/members.ts";
+import { poolOf } from "../placement/placement.ts";
+import { exitProcessing, freeReplicas, needLess } from "../placement/replicas.ts";
+import { erredReport, tellWanters } from "../placement/reports.ts";
+import type { TaskFailure } from "../model/task_details.ts";
+import { State, type TaskState } from "../model/task_state.ts";
+
+/** Starts a task: its dependencies first. */
+export function releasedWaiting(m: SchedulerMachine, ts: TaskState): void {
+  if (ts.isData || ts.hasLostDependencies || hasErredDependency(ts)) {
+    m.recommendations.add(ts, ts.isData || ts.hasLostDependencies ? State.FORGOTTEN : State.ERRED);
+    return;
+  }
+  assert(ts.waitingOn.size === 0, "A task begins anew, and waits already");
+  assert(ts.whoHas.size === 0, "A task begins anew, and has a result already");
+  ts.setState(State.WAITING);
+  let released: TaskState[] | null = null;
+  for (const dts of ts.dependencies.list) {
+    if (dts.whoHas.size === 0) ts.addWaitingOn(dts);
+    // A released dependency gets its waiters when it becomes waiting itself.
+    if (dts.state !== State.RELEASED) dts.addWaiter(ts);
+    else if (released === null) released = [dts];
+    else released.push(dts);
+  }
+  // In Dask, their order is arbitrary, so the first ones that run can be those that are needed last.
+  if (released !== null) m.recommendAll(released, State.WAITING);
+  for (const dts of ts.dependents.list) {
+    if (dts.state === State.WAITING) ts.addWaiter(dts);
+  }
+  if (!ts.needed && !isAboutToBeNeeded(ts)) {
+    m.recommendations.add(ts, ts.dependents.size > 0 ? State.RELEASED : State.FORGOTTEN);
+  } else if (ts.waitingOn.size === 0) m.recommendations.add(ts, State.PROCESSING);
+}
+
+/**
+ * Whether a dependent will need the result. After a retry dependents run again, too. If none does, this task
+ * need not run; Dask runs it anyway.
+ */
+function isAboutToBeNeeded(ts: TaskState): boolean {
+  for (const dts of ts.dependents) if (dts.recommended === State.WAITING) return true;
+  return false;
+}
+
+/** Stops waiting for dependencies. */
+export function waitingReleased(m: SchedulerMachine, ts: TaskState): void {
+  takeBack(m, ts);
+  dropDependencies(m, ts);
+  ts.waitingOn = NONE;
+  ts.setState(State.RELEASED);
+  if (ts.hasLostDependencies) m.recommendations.add(ts, State.FORGOTTEN);
+  else if (ts.needed && !hasErredDependency(ts)) m.recommendations.add(ts, State.WAITING);
+  else ts.clearWaiters();
+}
+
+/** Takes a ready task out of the queue, or out of the tasks that no worker may run. */
+export function unplacedReleased(m: SchedulerMachine, ts: TaskState): void {
+  const pool = poolOf(ts);
+  const isThere = ts.state === State.QUEUED ? pool.queued.remove(ts) : pool.unrunnable.delete(ts);
+  assert(isThere, "A task leaves a queue that it is not in");
+  released(m, ts);
+}
+
+/** Takes a task away from its worker. */
+export function processingReleased(m: SchedulerMachine, ts: TaskState): void {
+  assert(ts.whoHas.size === 0, "A worker runs a task whose result is there");
+  takeBackFollowers(m, ts);
+  const ws = exitProcessing(m, ts);
+  if (ws !== null) m.outbox.freeKey(ws, ts.key, m.stimulusId);
+  released(m, ts);
+}
+
+/** `_propagate_released` */
+function released(m: SchedulerMachine, ts: TaskState): void {
+  assert(ts.processingOn === null, "A task is released while a worker has it");
+  ts.setState(State.RELEASED);
+  if (ts.hasLostDependencies) {
+    m.recommendations.add(ts, State.FORGOTTEN);
+  } else if (ts.needed) {
+    m.recommendations.add(ts, State.WAITING);
+    return;
+  }
+  for (const dts of ts.dependencies.list) {
+    dts.removeWaiter(ts);
+    if (!dts.needed) m.recommendations.add(dts, State.RELEASED);
+  }
+  ts.clearWaiters();
+}
+
+/**
+ * Removes the task from the waiters of its dependencies. A dependency that no other task needs is released.
+ */
+function dropDependencies(m: SchedulerMachine, ts: TaskState): void {
+  for (const dts of ts.dependencies.list) {
+    if (dts.removeWaiter(ts) && !dts.needed) m.recommendations.add(dts, State.RELEASED);
+  }
+}
+
+/** Frees a result, or notes that the last copy was lost. */
+export function memoryReleased(m: SchedulerMachine, ts: TaskState): void {
+  if (ts.waiters.size > 0) takeBackFollowers(m, ts);
+  freeReplicas(m, ts);
+  ts.setState(State.RELEASED);
+  if (ts.isActor && ts.needed) {
+    ts.failure = { culprit: ts.key, exception: m.encodeError(new ActorLost(ts.key)), traceback: null };
+    return releasedErred(m, ts);
+  }
+  const isData = ts.isData; // it can't be computed again
+  if (!isData) tellWanters(m, ts, { op: "lost-data", key: ts.key });
+  if (isData || ts.hasLostDependencies) m.recommendations.add(ts, State.FORGOTTEN);
+  // Dask does nothing if a dependency failed meanwhile, so clients that want the task would wait for ever.
+  else if (ts.needed) m.recommendations.add(ts, State.WAITING);
+  for (const dts of ts.waiters.list) {
+    if (dts.state === State.NO_WORKER || dts.state === State.PROCESSING || dts.state === State.QUEUED) {
+      m.recommendations.add(dts, State.WAITING);
+    } else if (dts.state === State.WAITING) {
+      dts.addWaitingOn(ts);
+    }
+  }
+}
+
+function hasErredDependency(ts: TaskState): boolean {
+  for (const dts of ts.dependencies.list) {
+    if (dts.state === State.ERRED) return true;
+  }
+  return false;
+}
+
+/**
+ * Fails a task because a dependency failed. Dask notes the culprit together with the recommendation; if the
+ * recommendation is replaced, a wrong note stays. So here the culprit is looked up.
+ */
+export function releasedErred(m: SchedulerMachine, ts: TaskState): void {
+  ts.failure ??= failureOfDependency(ts);
+  assertTask(ts.failure !== null, ts, "fails, and nothing is to blame");
+  assert(ts.whoHas.size === 0, "A task fails, and has a result");
+  ts.setState(State.ERRED);
+  m.failures.add(ts);
+  for (const dts of ts.dependents.list) {
+    if (dts.whoHas.size === 0) m.recommendations.add(dts, State.ERRED);
+  }
+  for (const dts of ts.dependencies.list) {
+    dts.removeWaiter(ts);
+    const isOut = dts.state === State.RELEASED || dts.state === State.ERRED;
+    if (!isOut && !dts.needed && !isAboutToBeNeeded(dts)) m.recommendations.add(dts, State.RELEASED);
+  }
+  if (ts.whoWants.size > 0) tellWanters(m, ts, erredReport(ts));
+}
+
+function failureOfDependency(ts: TaskState): TaskFailure | null {
+  for (const dts of ts.dependencies.list) {
+    if (dts.state === State.ERRED) return dts.failure;
+  }
+  return null;
+}
+
+/**
+ * Fails a task that was sent to a worker. Either its error is already set, or a dependency was lost and then
+ * failed.
+ */
+export function processingErred(m: SchedulerMachine, ts: TaskState): void {
+  takeBackFollowers(m, ts);
+  const ws = exitProcessing(m, ts);
+  if (ws !== null && ts.failure === null) m.outbox.freeKey(ws, ts.key, m.stimulusId);
+  ts.failure ??= failureOfDependency(ts);
+  assertTask(ts.failure !== null, ts, "fails, and nothing is to blame");
+  assert(ts.whoHas.size === 0, "A task fails on its worker, and has a result");
+  ts.setState(State.ERRED);
+  m.failures.add(ts);
+  m.turns.ended(ts);
+  for (const dts of ts.waiters.list) m.recommendations.add(dts, State.ERRED);
+  for (const dts of ts.dependencies.list) {
+    dts.removeWaiter(ts);
+    if (!dts.needed && dts.state !== State.ERRED) m.recommendations.add(dts, State.RELEASED);
+  }
+  ts.clearWaiters();
+  if (ts.whoWants.size > 0) tellWanters(m, ts, erredReport(ts));
+}
+
+/** Releases a failed task, so that it can run again. Tasks that failed because of it follow. */
+export function erredReleased(m: SchedulerMachine, ts: TaskState): void {
+  assert(ts.failure !== null, "A task that did not fail is tried again");
+  assert(ts.whoHas.size === 0, "A task failed, and has a result");
+  ts.failure = null;
+  for (const dts of ts.dependents.list) {
+    if (dts.state === State.ERRED) m.recommendations.add(dts, State.WAITING);
+  }
+  for (const address of ts.erredOn ?? []) {
+    const ws = m.workers.get(address);
+    if (ws !== undefined) m.outbox.freeKey(ws, ts.key, m.stimulusId);
+  }
+  ts.erredOn = null;
+  tellWanters(m, ts, { op: "task-retried", key: ts.key });
+  ts.setState(State.RELEASED);
+}
+
+/** Forgets a task, the dependents that lose an input, and the dependencies that are no longer needed. */
+export function forget(m: SchedulerMachine, ts: TaskState): void {
+  assertTask(
+    ts.isData || ts.hasLostDependencies || (!ts.needed && ts.dependents.size === 0),
+    ts,
+    "is to be forgotten, and is needed",
+  );
+  assert(ts.processingOn === null, "A task is forgotten while a worker has it");
+  assert(ts.heapIndex === -1, "A task is forgotten while it is in a queue");
+  ts.setState(State.FORGOTTEN);
+  const lost = ts.lost ?? { key: ts.key, worker: null };
+  for (const dts of ts.dependents.list) {
+    dts.lost ??= lost;
+    if (dts.processingOn !== null) needLess(ts, dts.processingOn);
+    dts.removeDependency(ts);
+    dts.removeWaitingOn(ts);
+    if (dts.state !== State.MEMORY && dts.state !== State.ERRED) m.recommendations.add(dts, State.FORGOTTEN);
+  }
+  ts.dependents = NONE;
+  ts.clearWaiters();
+  for (const dts of ts.dependencies.list) {
+    dts.removeDependent(ts);
+    dts.removeWaiter(ts);
+    if (dts.dependents.size === 0 && dts.whoWants.size === 0) m.recommendations.add(dts, State.FORGOTTEN);
+  }
+  ts.dependencies = NONE;
+  ts.waitingOn = NONE;
+  freeReplicas(m, ts);
+  removeTask(m, ts);
+}
+
+/** Removes a task (`_remove_key`), and tells the clients that still want it. */
+function removeTask(m: SchedulerMachine, ts: TaskState): void {
+  assert(ts.state === State.FORGOTTEN, "A task is removed that goes on");
+  if (ts.lost?.key === ts.key) m.lostValues.add(ts.lost);
+  for (const cs of ts.whoWants.list) {
+    assert(cs.wantsWhat.delete(ts), "A client wants a task, and does not know it");
+    m.outbox.cancelKey(cs, ts.key, reasonOfLoss(ts));
+  }
+  ts.clearWanters();
+  assertTask(m.tasks.delete(ts.key), ts, "is forgotten twice");
+  if (m.pauses.size > 0) m.pauses.remove(ts);
+  const { group } = ts;
+  if (group.taskCount > 0) return;
+  m.groups.drop(group);
+  m.extensions.groupEnded(m, group);
+}

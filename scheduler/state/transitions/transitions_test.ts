@@ -1,0 +1,19 @@
+import { assertEquals, assertThrows } from "@std/assert";
+import { InvalidTransition } from "../../../internal/machine/story.ts";
+import type { Key } from "../../../protocol/messages/types/common.ts";
+import { SchedulerMachine } from "../model/machine.ts";
+import { NO_DETAILS } from "../model/task_details.ts";
+import { State } from "../model/task_state.ts";
+import { transition } from "./transitions.ts";
+
+Deno.test("transition refuses a way that no row has and that does not lead by way of released", () => {
+  const m = new SchedulerMachine({}, []);
+  m.begin("mistake-1", 12);
+  const ts = m.addTask("x" as Key, null, m.groups.ofName("x" as Key), [0, 0, 0], NO_DETAILS);
+  const error = assertThrows(() => transition(m, ts, State.QUEUED), InvalidTransition);
+  assertEquals(
+    error.message,
+    `Cannot move task "x" from "released" to "queued": there is no such transition (mistake-1). Story:\n`,
+  );
+  assertEquals(ts.state, State.RELEASED);
+});

@@ -1,0 +1,126 @@
+/**
+ * Checks of what peers may do. A refusal has the form that the peer expects.
+ *
+ * @module
+ */
+
+import { isWildcard, parseAddress } from "../../comm/core/address.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { messageOf } from "../../internal/errors.ts";
+import { checkLink, type LinkOptions } from "../../comm/core/link_options.ts";
+import { PeerLog } from "../../comm/core/peer_log.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { hostOf } from "../../protocol/messages/types/address.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { MEMORY_RESTART_TOPIC } from "../../protocol/messages/requests/nanny_operations.ts";
+
+const peers = PeerLog.warnings(getLogger("distributed.scheduler"));
+
+/**
+ * Returns why a worker at `address` is refused: the address can't be dialled, belongs to another role, or
+ * needs plain text, which is forbidden.
+ *
+ * @param comm The link on which it registers.
+ * @param own The scheduler's address.
+ */
+export function contactRefusal(
+  address: Address,
+  comm: Comm,
+  own: Address,
+  links: LinkOptions,
+): string | undefined {
+  const parsed = parseAddress(address);
+  if (address === own) return `"${address}" is the scheduler's own address`;
+  if (parsed.scheme === "inproc" && parseAddress(comm.peerAddress).scheme !== "inproc") {
+    return `"${address}" is an address within one process, and the worker is in another`;
+  }
+  if (parsed.scheme !== "inproc" && isWildcard(parsed.host)) {
+    return `"${address}" is no address that can be dialled: name one by --host or --contact-address`;
+  }
+  if (parsed.scheme !== "tcp") return undefined;
+  try {
+    checkLink("connect to", address, parsed, links);
+    return undefined;
+  } catch (error) {
+    return messageOf(error);
+  }
+}
+
+/**
+ * Checks that a peer with the role of a worker speaks only for itself: its certificate must have the same
+ * names, subject and alternative names, as the certificate with which that worker registered. So a worker may
+ * renew its certificate while it runs, and workers that share one may speak for each other.
+ *
+ * @param address Address of the worker that the request names.
+ * @param registered The link on which that worker registered; undefined if it is unknown.
+ * @throws {Error} A `PermissionError`, if the names differ.
+ */
+export function checkSpeaksFor(
+  comm: Comm,
+  op: string,
+  address: string,
+  registered: Comm | undefined,
+  count: () => void,
+): void {
+  const [asks, is] = [comm.tls?.peer, registered?.tls?.peer];
+  if (asks?.grant?.role !== "worker" || is === undefined) return;
+  if (asks.identity === is.identity) return;
+  const reason =
+    `the certificate "${asks.name}" can't speak for the worker "${address}", which is "${is.name}"` +
+    (asks.name === is.name ? " with another subject or other alternative names" : "");
+  throw refusal(comm, op, reason, count);
+}
+
+/**
+ * Whether a nanny can be that of the worker that named it: it is on the same machine. Else a worker could
+ * have others replaced, by naming their nannies and falling silent.
+ *
+ * @param registered The link on which the worker registered.
+ */
+export function isOwnNanny(
+  nanny: Address,
+  worker: Address,
+  registered: Pick<Comm, "peerAddress" | "tls"> | undefined,
+): boolean {
+  if (registered?.tls?.peer.grant?.role !== "worker") return true; // it may do such things itself
+  const host = hostOf(nanny);
+  if (host === hostOf(worker) || host === hostOf(registered.peerAddress)) return true;
+  peers.about(
+    registered.peerAddress,
+    `Worker ${worker} can't have ${nanny} restart: that is on another machine`,
+  );
+  return false;
+}
+
+/**
+ * Checks that a peer may ask about all keys at once. A worker may ask only about keys that it names: it was
+ * told those that it needs, and could pretend to hold any other.
+ *
+ * @throws {Error} A `PermissionError`, if it may not.
+ */
+export function checkMayList(comm: Comm, op: string, count: () => void): void {
+  const peer = comm.tls?.peer;
+  if (peer?.grant?.role !== "worker") return;
+  const reason = `the certificate "${peer.name}" is that of a worker, which must name the keys`;
+  throw refusal(comm, op, reason, count);
+}
+
+/**
+ * Checks that a peer with the role of a worker logs only what nannies log. Workers log on their streams,
+ * where their address is added.
+ *
+ * @throws {Error} A `PermissionError`, if it names another topic.
+ */
+export function checkMayLog(comm: Comm, topics: readonly string[], count: () => void): void {
+  const peer = comm.tls?.peer;
+  if (peer?.grant?.role !== "worker" || topics.every((topic) => topic === MEMORY_RESTART_TOPIC)) return;
+  const reason = `the certificate "${peer.name}" is that of a worker, which logs on its stream`;
+  throw refusal(comm, "log_event", reason, count);
+}
+
+/** Logs and counts a refusal. Returns its error. */
+function refusal(comm: Comm, op: string, reason: string, count: () => void): Error {
+  count();
+  peers.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
+  return Object.assign(new Error(`The scheduler refuses "${op}": ${reason}`), { name: "PermissionError" });
+}

@@ -1,0 +1,155 @@
+/**
+ * Writes the events of a scheduler to its log, in the words of `distributed/scheduler.py`.
+ *
+ * @module
+ */
+
+import { addressHost } from "../../comm/core/address.ts";
+import { isLoopback } from "../../comm/core/host.ts";
+import { contactHost } from "../../comm/core/network_interfaces.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { unreachable } from "../../internal/assert.ts";
+import { runtime } from "../../internal/runtime.ts";
+import { FIRE_AND_FORGET } from "../../protocol/messages/streams/client_scheduler.ts";
+import type { Address, Key } from "../../protocol/messages/types/common.ts";
+import { keyText } from "../../protocol/msgpack/keys.ts";
+import type { SchedulerEvent } from "../state/model/effects.ts";
+import type { WorkerLoss } from "../state/model/effects.ts";
+
+const logger = getLogger("distributed.scheduler");
+
+/** Maximum number of keys in a log line. */
+const KEYS_LOGGED = 10;
+
+/** Writes an event to the log. */
+export function logEvent(event: SchedulerEvent): void {
+  switch (event.event) {
+    case "client-added":
+      return logger.info(`Receive client connection: ${event.client}`);
+    case "client-removed":
+      return logger.info(`Remove client ${event.client}`);
+    case "client-away":
+      return logger.warning(
+        `The link to client ${event.client} broke. What it wants is kept for ${event.seconds} s`,
+      );
+    case "client-back":
+      return logger.info(`Client ${event.client} is back`);
+    case "worker-added":
+      return logger.info(`Register worker addr: ${event.worker} name: ${event.name}`);
+    case "worker-removed":
+      logger.info(
+        `Remove worker addr: ${event.worker} name: ${event.name} (stimulus_id='${event.stimulusId}')`,
+      );
+      return logLoss(event.worker, event.loss, event.stimulusId);
+    case "worker-silent":
+      return logger.warning(
+        `Worker failed to heartbeat for ${event.seconds.toFixed(0)}s; ` +
+          `${event.nanny === null ? "removing" : "attempting restart"}: ${event.worker}`,
+      );
+    case "worker-unreachable":
+      return logger.warning(
+        `Results of worker ${event.worker} can't be fetched: ${event.reason}. Tasks that need them run elsewhere`,
+      );
+    case "worker-lacking":
+      return logger.warning(`Worker ${event.worker} lacks ${event.count} results that it should have`);
+    case "retire-begun":
+      return logger.info(
+        `Retire worker addresses (stimulus_id='${event.stimulusId}') ${event.workers.join(", ")}`,
+      );
+    case "worker-retiring":
+      return logger.info(`Retiring worker ${event.worker}; ${progress(event.unsafe)}`);
+    case "retire-refused":
+      return logger.warning(
+        `Tried retiring worker ${event.worker}, but ${event.stuck} tasks could not be moved as there are no ` +
+          `suitable workers to receive them${
+            event.reason === undefined ? "" : ` (${event.reason})`
+          }. The worker ` +
+          `will not be retired (stimulus_id='${event.stimulusId}')`,
+      );
+    case "worker-retired":
+      if (event.close) logger.info(`Closing worker ${event.worker}`);
+      return logger.info(`Retired worker ${event.worker} (stimulus_id='${event.stimulusId}')`);
+    case "client-waits":
+      return logger.warning(
+        event.client === FIRE_AND_FORGET
+          ? `Tasks that no client waits for (fireAndForget): ${event.text}`
+          : `Told ${event.client}: ${event.text}`,
+      );
+    case "task-redefined":
+      return logger.warning(
+        `Task ${keyText(event.key)} of ${event.client} was submitted before with another function or other ` +
+          `arguments, which count as long as a client needs the task: keys must be unique`,
+      );
+    case "semaphore-overbooked":
+      return logger.warning(
+        `Lock or semaphore ${
+          keyText(event.name)
+        } has more holders than it allows: lease ${event.lease} had ` +
+          `ended, but is still in use. Raise distributed.scheduler.locks.lease-timeout`,
+      );
+    case "idle":
+      return logger.info(`Scheduler closing after being idle for ${event.seconds} s`);
+    default:
+      return unreachable(event);
+  }
+}
+
+function progress(unsafe: number): string {
+  return unsafe === 0 ? "no unique keys need to be moved away." : `${unsafe} keys are being moved away.`;
+}
+
+function logLoss(address: Address, loss: WorkerLoss, stimulusId: string): void {
+  for (const { key, deaths } of loss.givenUp) {
+    logger.error(
+      `Task ${keyText(key)} marked as failed because ${deaths} workers died while trying to run it`,
+    );
+  }
+  if (loss.recomputed.length > 0) {
+    logger.warning(
+      `Removing worker '${address}' caused the cluster to lose already computed task(s), which will be ` +
+        `recomputed elsewhere: ${listed(loss.recomputed)} (stimulus_id='${stimulusId}')`,
+    );
+  }
+  if (loss.lost.length > 0) {
+    logger.error(
+      `Removing worker '${address}' caused the cluster to lose scattered data, which can't be recovered: ` +
+        `${listed(loss.lost)} (stimulus_id='${stimulusId}')`,
+    );
+  }
+  if (loss.cancelled.length > 0) {
+    logger.error(
+      `Removing worker '${address}' caused the cluster to lose already computed task(s), which can't be ` +
+        `recomputed, as scattered data that they need is lost: ${listed(loss.cancelled)} ` +
+        `(stimulus_id='${stimulusId}')`,
+    );
+  }
+}
+
+/** Returns the first keys and the number of all keys, as text. */
+function listed(keys: readonly Key[]): string {
+  const shown = keys.slice(0, KEYS_LOGGED).map(keyText).join(", ");
+  return keys.length <= KEYS_LOGGED ? `{${shown}}` : `{${shown}, … ${keys.length} in all}`;
+}
+
+const UNKNOWN_ADDRESS =
+  "The address above is for this machine only: its other addresses are not known without " +
+  "--allow-sys=networkInterfaces. Add that, or name one by --host, if workers or clients run elsewhere";
+
+const IPV6_ONLY =
+  "The address above is for this machine only: its other addresses are of IPv6, and the scheduler " +
+  "listens on IPv4. Add --host :: if workers or clients run elsewhere";
+
+/**
+ * Logs where a scheduler listens.
+ *
+ * @param isGuessed Whether nobody has named the contact address.
+ */
+export function announceAddress(listenAddress: Address, contactAddress: Address, isGuessed: boolean): void {
+  logger.info(`State start`);
+  logger.info(`  Scheduler at: ${contactAddress.padStart(26)}`);
+  if (listenAddress === contactAddress) return;
+  logger.info(`  Listening on: ${listenAddress.padStart(26)}`);
+  if (!isGuessed || !isLoopback(addressHost(contactAddress))) return;
+  if (runtime.addresses() === undefined) logger.warning(UNKNOWN_ADDRESS);
+  else if (!isLoopback(contactHost("::"))) logger.warning(IPV6_ONLY);
+}

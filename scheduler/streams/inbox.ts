@@ -1,0 +1,158 @@
+/**
+ * What a scheduler does with the messages on the streams of its clients and workers, before the state machine
+ * gets them: it parses them, and refuses those that are invalid or not allowed.
+ *
+ * @module
+ */
+
+import { isPython } from "../../comm/core/handshake.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import type { PeerLog } from "../../comm/core/peer_log.ts";
+import {
+  awaitedKeys,
+  CLIENT_STREAM,
+  type ClientStreamMessage,
+  keysOfInvalid,
+  parseClientStreamMessage,
+} from "../../protocol/messages/streams/client_scheduler.ts";
+import type { Address, ClientId, MessageError, RawMessage } from "../../protocol/messages/types/common.ts";
+import { mayUse, whyDenied } from "../../protocol/messages/types/operations.ts";
+import { isOfTasks, PYTHON_TOPICS } from "../../protocol/messages/streams/scheduler_worker.ts";
+import { parseWorkerStreamMessage } from "../../protocol/messages/streams/worker_scheduler.ts";
+import { type OnMessages, parseBatch } from "../../comm/rpc/stream.ts";
+import { checkFunctions } from "../driver/functions.ts";
+import type { ClientPeer, Peers, WorkerPeer } from "../driver/peers.ts";
+import type { Performer } from "../driver/performer.ts";
+import type { GraphQueue } from "../python/graph_queue.ts";
+import { tellSkipped } from "./stream_log.ts";
+
+/** A batch of a worker with more messages counts as long work. */
+const QUICK_MESSAGES = 32;
+
+/** What the handling of messages needs from the scheduler. */
+export interface InboxHost {
+  /** Notes what peers do wrong. */
+  readonly log: PeerLog;
+  /** Counts a message that its sender may not send. */
+  readonly countRefusal: () => void;
+  /** The registered peers: a stream can outlive the registration of its peer. */
+  readonly peers: Peers;
+  /** Takes messages of clients. */
+  readonly graphs: GraphQueue;
+  /** Takes messages of workers. */
+  readonly performer: Performer;
+  /** Time. */
+  readonly platform: Pick<Platform, "clock">;
+}
+
+/** Returns the handler of a client's batches. `onGoodbye` is called when the client signs off. */
+export function clientInbox(
+  client: ClientId,
+  peer: ClientPeer,
+  host: InboxHost,
+  onGoodbye: () => Promise<void>,
+): OnMessages {
+  const onSkipped = tellSkipped(host.log, peer.comm, `client ${client}`);
+  const onInvalid = (raw: RawMessage, error: MessageError) => answerInvalid(raw, error, peer, host.log);
+  return (batch) => {
+    const parsed = parseBatch(batch, parseClientStreamMessage, onSkipped, onInvalid);
+    const messages = permitted(parsed, peer, host);
+    checkFunctions(messages);
+    if (host.peers.clients.get(client) !== peer) return undefined;
+    peer.patience?.hear(messages);
+    const goodbye = messages.findIndex(({ op }) => op === "close-client");
+    host.graphs.receive(client, goodbye < 0 ? messages : messages.slice(0, goodbye));
+    return goodbye < 0 ? undefined : onGoodbye();
+  };
+}
+
+/** Returns the handler of a worker's batches. */
+export function workerInbox(address: Address, peer: WorkerPeer, host: InboxHost): OnMessages {
+  const onSkipped = tellSkipped(host.log, peer.comm, `worker ${address}`);
+  const handle = (batch: readonly RawMessage[]) => {
+    const messages = parseBatch(batch, parseWorkerStreamMessage, onSkipped);
+    if (host.peers.workers.get(address) === peer) host.performer.workerSays(address, messages);
+  };
+  return (batch) => {
+    // In a busy scheduler, heartbeats and requests would wait behind the batches of all workers.
+    const pause = batch.length > QUICK_MESSAGES ? peer.comm.pause() : undefined;
+    return pause === undefined ? handle(batch) : pause.then(() => handle(batch));
+  };
+}
+
+/**
+ * Answers a message that can't be parsed: what its sender waits for is cancelled, with the reason, and the
+ * stream goes on.
+ *
+ * @throws The error, if it is unknown what the sender waits for.
+ */
+function answerInvalid(
+  raw: RawMessage,
+  error: MessageError,
+  { comm, stream }: ClientPeer,
+  log: PeerLog,
+): void {
+  const keys = keysOfInvalid(raw);
+  if (keys === undefined) throw error;
+  const what = raw["op"] === "update-graph" ? "a graph" : "a message";
+  log.about(comm.peerAddress, `Refused ${what} of ${comm.peerAddress}: ${error.message}`);
+  confirm(raw, stream);
+  if (keys.length > 0) stream.send({ op: "cancelled-keys", keys, reason: error.message, msg: null });
+}
+
+/**
+ * Returns the messages that the client may send; without `authorization` all of them. A task that it may not
+ * run is cancelled, with the reason.
+ */
+function permitted(
+  messages: ClientStreamMessage[],
+  { comm, stream }: ClientPeer,
+  { log, countRefusal, platform: { clock } }: InboxHost,
+): ClientStreamMessage[] {
+  const peer = comm.tls?.peer;
+  const grant = peer?.grant;
+  if (peer === undefined || grant === undefined || grant.access === "administer") return messages;
+  return messages.filter((message) => {
+    const op = ruleFor(message);
+    if (mayUse(CLIENT_STREAM[op].access, grant)) return true;
+    // Python's clients subscribe to these by themselves. Nobody asked, so nobody needs a reason.
+    const isUnasked = message.op === "subscribe-topic" && PYTHON_TOPICS.includes(message.topic);
+    if (isUnasked && isPython(comm.peerInfo)) return false;
+    countRefusal();
+    const reason = whyDenied(CLIENT_STREAM[op].access, peer.name, grant);
+    log.about(comm.peerAddress, `Refused "${op}" of ${comm.peerAddress}: ${reason}`);
+    if (message.op === "subscribe-topic") { // before the confirmation, which the client takes for a yes
+      const event = [clock.time(), `Not subscribed: ${reason}`] as const;
+      stream.send({
+        op: "event",
+        topic: message.topic,
+        event,
+        ...!isPython(comm.peerInfo) && { refused: true },
+      });
+    }
+    confirm(message, stream);
+    const keys = awaitedKeys(message);
+    if (keys.length > 0) stream.send({ op: "cancelled-keys", keys, reason, msg: null });
+    return false;
+  });
+}
+
+/** The operation that says who may send a message. */
+function ruleFor(message: ClientStreamMessage): keyof typeof CLIENT_STREAM {
+  switch (message.op) {
+    case "pickled-graph":
+      return "update-graph";
+    case "fire-and-forget":
+      return "client-desires-keys";
+    case "subscribe-topic": // what tasks print is for those who may have their results
+      return isOfTasks(message.topic) ? "client-desires-keys" : message.op;
+    default:
+      return message.op;
+  }
+}
+
+/** Tells the client that its message was handled, if that has a number: what follows is about it. */
+function confirm(message: object, stream: ClientPeer["stream"]): void {
+  const { number } = message as { readonly number?: unknown };
+  if (typeof number === "number" && Number.isSafeInteger(number)) stream.send({ op: "heard", number });
+}

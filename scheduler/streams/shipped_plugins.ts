@@ -1,0 +1,143 @@
+/**
+ * Plugins that clients give to workers and nannies, those that are there and those that join later. The
+ * scheduler runs none of them.
+ *
+ * @module
+ */
+
+import { orAborted } from "../../internal/async/deadline.ts";
+import type { RawMessage } from "../../protocol/messages/types/common.ts";
+import type { ByWorker, ERRANDS } from "../../protocol/messages/requests/errands.ts";
+import type { Named } from "../../protocol/messages/types/operations.ts";
+import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
+import type { Handlers } from "../../comm/rpc/handlers.ts";
+import type { Broadcast } from "../driver/broadcast.ts";
+import { isNeedless, SHUFFLE_PLUGIN } from "../python/plugins.ts";
+
+type PluginOperation =
+  | "register_worker_plugin"
+  | "unregister_worker_plugin"
+  | "register_nanny_plugin"
+  | "unregister_nanny_plugin"
+  | "register_scheduler_plugin"
+  | "unregister_scheduler_plugin";
+
+/** Plugins by name: pickles, or what clients of this package send. */
+export type PluginBytes = Readonly<Record<string, Uint8Array>>;
+
+/** The plugins of one kind of peers, which the scheduler does not read. */
+class PluginStore {
+  readonly #bytes: Map<string, Uint8Array>;
+
+  /** Begins with some. */
+  constructor(plugins: PluginBytes = {}) {
+    this.#bytes = new Map(Object.entries(plugins));
+  }
+
+  /** Whether there is one of this name. */
+  has(name: string): boolean {
+    return this.#bytes.has(name);
+  }
+
+  /** Adds or replaces one. */
+  set(name: string, bytes: Uint8Array): void {
+    this.#bytes.set(name, bytes.slice()); // a view would keep the whole message
+  }
+
+  /** Removes one. Returns false if there is none. */
+  delete(name: string): boolean {
+    return this.#bytes.delete(name);
+  }
+
+  /** All of them, for a peer that joins. */
+  all(): PluginBytes {
+    return Object.fromEntries(this.#bytes);
+  }
+}
+
+/** Plugins of workers or of nannies, by the runtime that can run them. */
+type Stores = Readonly<Record<Runtime, PluginStore>>;
+
+/** The plugins that clients gave to a cluster. */
+export class ShippedPlugins {
+  readonly #broadcast: Broadcast;
+  readonly #workers: Stores = {
+    python: new PluginStore({ shuffle: SHUFFLE_PLUGIN }),
+    deno: new PluginStore(),
+  };
+  readonly #nannies: Stores = { python: new PluginStore(), deno: new PluginStore() };
+
+  /** Nannies whose link is open: they start, and may have got their plugins already. */
+  readonly #starting = new Set<object>();
+  #started = Promise.withResolvers<void>();
+
+  constructor(broadcast: Broadcast) {
+    this.#broadcast = broadcast;
+  }
+
+  /** A nanny starts, until the result is disposed of. */
+  nannyStarts(): Disposable {
+    const nanny = {};
+    this.#starting.add(nanny);
+    return {
+      [Symbol.dispose]: () => {
+        this.#starting.delete(nanny);
+        this.#started.resolve();
+        this.#started = Promise.withResolvers();
+      },
+    };
+  }
+
+  /** Plugins for a worker that joins. */
+  forWorker(runtime: Runtime): PluginBytes {
+    return this.#workers[runtime].all();
+  }
+
+  /** Plugins for a nanny that joins. */
+  forNanny(runtime: Runtime): PluginBytes {
+    return this.#nannies[runtime].all();
+  }
+
+  /** Handlers of requests, by operation. */
+  readonly handlers: Pick<Handlers<Named<typeof ERRANDS>>, PluginOperation> = {
+    register_worker_plugin: async ({ plugin, name, idempotent, runtime }, _comm, signal) => {
+      const store = this.#workers[runtime];
+      if (store.has(name) && idempotent) return {};
+      store.set(name, plugin);
+      return await this.#ask({ op: "plugin-add", plugin, name }, runtime, false, signal);
+    },
+    unregister_worker_plugin: async ({ name, runtime }, _comm, signal) => {
+      if (!this.#workers[runtime].delete(name)) throw missing("worker", name);
+      return await this.#ask({ op: "plugin-remove", name }, runtime, false, signal);
+    },
+    register_nanny_plugin: async ({ plugin, name, idempotent, runtime }, _comm, signal) => {
+      const store = this.#nannies[runtime];
+      if (store.has(name) && idempotent) return {};
+      store.set(name, plugin);
+      while (this.#starting.size > 0) await orAborted(this.#started.promise, signal);
+      return await this.#ask({ op: "plugin_add", plugin, name }, runtime, true, signal);
+    },
+    unregister_nanny_plugin: async ({ name, runtime }, _comm, signal) => {
+      if (!this.#nannies[runtime].delete(name)) throw missing("nanny", name);
+      return await this.#ask({ op: "plugin_remove", name }, runtime, true, signal);
+    },
+    register_scheduler_plugin: ({ plugin, name }) => {
+      if (isNeedless(plugin)) return null;
+      throw Object.assign(
+        new Error(`Scheduler plugin "${name}" can't be used: this scheduler runs no Python`),
+        { name: "NotImplementedError" },
+      );
+    },
+    unregister_scheduler_plugin: ({ name }) => {
+      throw missing("scheduler", name);
+    },
+  };
+
+  #ask(request: RawMessage, runtime: Runtime, isNanny: boolean, signal: AbortSignal): Promise<ByWorker> {
+    return this.#broadcast.askAll(request, this.#broadcast.ofRuntime(runtime, isNanny), "raise", signal);
+  }
+}
+
+function missing(kind: string, name: string): Error {
+  return Object.assign(new Error(`The ${kind} plugin ${name} does not exist`), { name: "ValueError" });
+}

@@ -1,0 +1,34 @@
+/**
+ * Logs messages that a scheduler does not understand.
+ *
+ * @module
+ */
+
+import type { Comm } from "../../comm/core/comm.ts";
+import type { PeerLog } from "../../comm/core/peer_log.ts";
+import { faultOf } from "../../comm/rpc/breaks.ts";
+import type { StreamEnd } from "../../comm/rpc/stream.ts";
+
+/** Maximum number of unknown operations that are logged for each stream. */
+const SKIPPED_TOLD = 10;
+
+/** Returns a function that logs, once for each, the operations of a stream that this scheduler lacks. */
+export function tellSkipped(log: PeerLog, comm: Comm, who: string): (op: string) => void {
+  const told = new Set<string>();
+  return (op) => {
+    if (told.has(op) || told.size === SKIPPED_TOLD) return;
+    told.add(op);
+    const text = `Passed over "${op}" of ${who}: this scheduler does not have it yet`;
+    log.about(comm.peerAddress, text);
+  };
+}
+
+/** Logs why a stream ended, if a message of the peer was the reason. */
+export function tellUnreadable(log: PeerLog, { error }: StreamEnd, comm: Comm, who: string): void {
+  const cause = faultOf(error);
+  if (cause === undefined) return;
+  log.about(
+    comm.peerAddress,
+    `Dropped ${who}: ${cause.message} (what is allowed: distributed.comm.limits)`,
+  );
+}

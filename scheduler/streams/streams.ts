@@ -1,0 +1,317 @@
+/**
+ * The streams of clients and workers, from the registration to the end.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { addressHost } from "../../comm/core/address.ts";
+import type { Comm } from "../../comm/core/comm.ts";
+import { isPython } from "../../comm/core/handshake.ts";
+import { hostGroup } from "../../comm/core/limits/admission.ts";
+import { resolveAddress } from "../../comm/core/host.ts";
+import type { LinkOptions } from "../../comm/core/link_options.ts";
+import type { Platform } from "../../comm/core/platform.ts";
+import { clientStreamParts } from "../../protocol/messages/streams/client_scheduler.ts";
+import { type Address, type ClientId, MessageError } from "../../protocol/messages/types/common.ts";
+import type { Versions } from "../../protocol/messages/types/facts.ts";
+import type {
+  RegisterClient,
+  RegisterWorker,
+  RegisterWorkerReply,
+  StreamStart,
+} from "../../protocol/messages/requests/membership.ts";
+import { PART_SIZE } from "../../protocol/messages/types/parts.ts";
+import type { Runtime } from "../../protocol/messages/types/run_spec.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { workerStreamParts } from "../../protocol/messages/streams/worker_scheduler.ts";
+import { isBreak } from "../../comm/rpc/breaks.ts";
+import type { Backlogs } from "../../comm/rpc/fairness/backlog.ts";
+import { handleStream } from "../../comm/rpc/stream.ts";
+import { contactRefusal } from "./access.ts";
+import { contactFailure } from "../driver/contact.ts";
+import { clientInbox, type InboxHost, workerInbox } from "./inbox.ts";
+import { mayOnlyLook } from "../driver/onlookers.ts";
+import type { PeerWatch } from "./peer_watch.ts";
+import { type ClientPeer, clientPeer, runtimeOfPeer, type WorkerPeer, workerPeer } from "../driver/peers.ts";
+import { mismatchedVersions, tooOld } from "../python/versions.ts";
+import type { PluginBytes } from "./shipped_plugins.ts";
+import type { SchedulerState } from "../state/scheduler_state.ts";
+import { tellUnreadable } from "./stream_log.ts";
+
+/** What streams need from their scheduler. */
+export interface StreamsHost extends InboxHost {
+  /** The state machine, which is only read. */
+  readonly state: SchedulerState;
+  /** Notices peers that vanish. */
+  readonly watch: PeerWatch;
+  /** Counts what waits for slow clients. */
+  readonly backlogs: Backlogs;
+  /** Time, ids and links. */
+  readonly platform: Platform;
+  /** Options of links to workers. */
+  readonly links: LinkOptions;
+  /** Whether workers are refused that can't be reached at their address. */
+  readonly verifiesContact: boolean;
+  /** `Scheduler-<uuid>`. */
+  readonly id: string;
+  /** Seconds for which clients are waited for whose links broke. */
+  readonly clientTtl: number;
+  /** The scheduler's address. */
+  address(): Address;
+  /** Plugins for a worker that joins. */
+  workerPlugins(runtime: Runtime): PluginBytes;
+}
+
+/** A client that has left, and stays registered until its `fire-and-forget` is delivered. */
+interface DepartedClient {
+  /** Identity of its certificate; null without TLS. */
+  readonly owner: string | null;
+  /** Resolves when it is no longer registered. */
+  readonly removed: Promise<void>;
+}
+
+/** Serves the streams of a scheduler. */
+export class Streams {
+  readonly #host: StreamsHost;
+  readonly #departed = new Map<ClientId, DepartedClient>();
+
+  constructor(host: StreamsHost) {
+    this.#host = host;
+  }
+
+  /**
+   * Registers a client, or lets one go on whose link broke, and serves its stream until that ends. If it ends
+   * without a goodbye, what the client wants is kept for a while.
+   */
+  async serveClient(request: RegisterClient, comm: Comm): Promise<void> {
+    const { client, versions } = request;
+    const { peers, graphs, backlogs, platform: { clock, ids }, log } = this.#host;
+    const unfit = tooOld(versions);
+    if (unfit !== undefined) throw new MessageError(unfit);
+    const departed = this.#departed.get(client);
+    if (departed?.owner === ownerOf(comm)) {
+      // Python's clients come back under their name, and give up if they are refused or have to wait.
+      graphs.forget(client);
+      await departed.removed;
+    }
+    const seconds = Math.min(request.reconnect ?? 0, this.#host.clientTtl);
+    const mayReturn = seconds > 0 && comm.receivedBytes !== undefined; // a link within a process can't break
+    const peer = clientPeer(comm, clock, backlogs, ids.uuid(), mayReturn);
+    let [isRegistered, isBroken] = [false, false];
+    try {
+      const refusal = request.session === undefined
+        ? this.#addClient(request, peer, seconds)
+        : this.#resumeClient(request, request.session, peer);
+      if (refusal !== undefined) return await this.#refuseClient(comm, refusal);
+      isRegistered = true;
+      const inbox = clientInbox(client, peer, this.#host, () => this.#removeClient(client, comm, true));
+      const end = await handleStream(comm, inbox, clientStreamParts);
+      isBroken = isBreak(end.error);
+      tellUnreadable(log, end, comm, `client ${client}`);
+    } finally {
+      if (peers.clients.get(client) === peer) {
+        if (isBroken && mayReturn) this.#suspendClient(client);
+        else await this.#removeClient(client, comm);
+      }
+      if (isRegistered) await Promise.all([peer.stream.close(), this.#departed.get(client)?.removed]);
+    }
+  }
+
+  /** Returns why a client was refused; undefined if it was registered, and told so. */
+  #addClient(
+    { client, versions, task }: RegisterClient,
+    peer: ClientPeer,
+    seconds: number,
+  ): string | undefined {
+    const { performer, platform: { ids } } = this.#host;
+    const secret = ids.uuid();
+    const session = {
+      proof: proofOf(secret),
+      owner: ownerOf(peer.comm),
+      host: hostGroupOf(peer.comm),
+      seconds,
+    };
+    const question = {
+      op: "add-client",
+      client,
+      ...peer.mayReturn && { session },
+      ...task !== undefined && { task },
+      ...mayOnlyLook(peer.comm) && { mayOnlyLook: true },
+    } as const;
+    return performer.ask<"add-client">(question, ({ refusal }) => {
+      if (refusal === undefined) {
+        this.#welcomeClient(client, versions, peer, { heard: 0, ...peer.mayReturn && { session: secret } });
+      }
+    }).refusal;
+  }
+
+  /** The same for a client that is back. Its old link may still be up: the client knows better. */
+  #resumeClient(
+    { client, versions }: RegisterClient,
+    secret: string,
+    peer: ClientPeer,
+  ): string | undefined {
+    const { performer, peers } = this.#host;
+    const question = {
+      client,
+      proof: proofOf(secret),
+      owner: ownerOf(peer.comm),
+      ...mayOnlyLook(peer.comm) && { mayOnlyLook: true },
+    };
+    return performer.ask<"resume-client">({ op: "resume-client", ...question }, ({ refusal, heard }) => {
+      if (refusal !== undefined) return;
+      const before = peers.clients.get(client);
+      this.#welcomeClient(client, versions, peer, { heard });
+      before?.stream.abort();
+      before?.pulse?.abort();
+    }).refusal;
+  }
+
+  #welcomeClient(
+    client: ClientId,
+    versions: Versions,
+    peer: ClientPeer,
+    terms: Pick<StreamStart, "heard" | "session">,
+  ): void {
+    const { peers, watch, state, id, verifiesContact } = this.#host;
+    peers.clients.set(client, peer);
+    const warning = mismatchedVersions(versions, "Client", state.versionsOf("python"));
+    const start = { op: "stream-start", warning, error: "" } as const;
+    const more = { id, relays: verifiesContact, ...terms, ...watch.addClient(client, peer) };
+    peer.stream.send(isPython(peer.comm.peerInfo) ? start : { ...start, ...more });
+  }
+
+  /** Tells the client the id of this scheduler, too: one that was started again knows no clients. */
+  async #refuseClient(comm: Comm, error: string): Promise<void> {
+    this.#host.log.about(comm.peerAddress, error);
+    await comm.write([{ op: "stream-start", error, id: this.#host.id } satisfies StreamStart]);
+  }
+
+  /**
+   * A client has left. Tasks that it fired may still wait for their graphs, and need what it wants: it is
+   * then released after them. Its link does not wait for that.
+   */
+  async #removeClient(client: ClientId, comm: Comm, saidGoodbye = false): Promise<void> {
+    const { peers, graphs, performer } = this.#host;
+    peers.clients.delete(client);
+    const delivered = performer.isStopped ? undefined : graphs.whenFiredAreDelivered(client);
+    if (delivered === undefined) return await this.#releaseClient(client, comm, saidGoodbye);
+    const removed = delivered.then(async () => {
+      await this.#releaseClient(client, comm, saidGoodbye);
+      this.#departed.delete(client);
+    });
+    this.#departed.set(client, { owner: ownerOf(comm), removed });
+  }
+
+  /** Releases what a client wanted, bit by bit if it is much, then forgets the client. */
+  async #releaseClient(client: ClientId, comm: Comm, saidGoodbye: boolean): Promise<void> {
+    const { graphs, performer, state } = this.#host;
+    graphs.forget(client);
+    const wanted = () => performer.isStopped ? [] : state.wantedBy(client, PART_SIZE);
+    for (let keys = wanted(); keys.length === PART_SIZE; keys = wanted()) {
+      performer.clientSays(client, [{ op: "client-releases-keys", keys }]);
+      await comm.pause();
+    }
+    performer.handle([{ op: "remove-client", client, saidGoodbye }]);
+  }
+
+  /** The link of a client broke: it may come back. */
+  #suspendClient(client: ClientId): void {
+    const { peers, performer } = this.#host;
+    peers.clients.delete(client);
+    performer.handle([{ op: "client-away", client }]);
+  }
+
+  /** Registers a worker, and serves its stream until it ends. */
+  async serveWorker(registration: RegisterWorker, comm: Comm, signal: AbortSignal): Promise<void> {
+    const { performer, peers, log, platform: { clock } } = this.#host;
+    const address = await resolveAddress(registration.address);
+    const first = comm.read(); // the worker may go while its address is tried
+    first.catch(() => {}); // seen there, or by the stream
+    const unfit = tooOld(registration.versions) ??
+      contactRefusal(address, comm, this.#host.address(), this.#host.links) ??
+      await this.#contactFailure(address, registration, comm, first, signal);
+    if (unfit !== undefined) return await this.#refuseWorker(address, comm, unfit);
+    const peer = workerPeer(comm, clock, ({ key, run_id: runId }, reason) => {
+      performer.handle([{ op: "unsendable", worker: address, key, runId, reason }]);
+    });
+    const name = registration.name === registration.address ? address : registration.name;
+    const runtime = runtimeOfPeer(comm);
+    const worker = { ...registration, address, name, runtime, owner: ownerOf(comm) } as const;
+    let reply: Promise<unknown> | undefined;
+    try {
+      const { refusal } = performer.ask<"add-worker">({ op: "add-worker", worker }, (answer) => {
+        // The reply is a single message and must be sent first; the stream begins after it.
+        if (answer.refusal === undefined) reply = this.#welcome(worker, peer);
+      });
+      if (refusal !== undefined) return await this.#refuseWorker(address, comm, refusal);
+      await reply;
+      const inbox = workerInbox(address, peer, this.#host);
+      const end = await handleStream(comm, inbox, workerStreamParts, first);
+      tellUnreadable(log, end, comm, `worker ${address}`);
+    } finally {
+      // Another worker may have registered with the same address by now.
+      if (peers.workers.get(address) === peer) {
+        const stimulusId = `handle-worker-cleanup-${clock.time()}`;
+        performer.handle([{ op: "remove-worker", worker: address, stimulusId }]);
+        peers.workers.delete(address);
+      }
+      if (reply !== undefined) await peer.stream.close();
+    }
+  }
+
+  /** Notes a worker that was registered. Returns when it was told. */
+  #welcome(
+    { address, runtime, versions, server_id: id }: RegisterWorker & { readonly runtime: Runtime },
+    peer: WorkerPeer,
+  ): Promise<unknown> {
+    const { peers, watch, graphs, state, platform: { clock }, verifiesContact } = this.#host;
+    const reply = peer.comm.write(
+      {
+        status: "OK",
+        time: clock.time(),
+        "heartbeat-interval": state.heartbeatInterval,
+        "worker-plugins": this.#host.workerPlugins(runtime),
+        warning: mismatchedVersions(versions, id, state.versionsOf("python")),
+      } satisfies RegisterWorkerReply,
+    );
+    peers.workers.set(address, peer);
+    watch.addWorker(address, peer, verifiesContact);
+    if (runtime === "python") graphs.workerJoined();
+    return reply;
+  }
+
+  /** Returns why others can't reach a worker. Other workers are served meanwhile. */
+  async #contactFailure(
+    address: Address,
+    registration: RegisterWorker,
+    comm: Comm,
+    link: Promise<unknown>,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const { verifiesContact, state, links, platform } = this.#host;
+    if (!verifiesContact || address.startsWith("inproc:") || state.hasWorker(address)) return undefined;
+    return await contactFailure(address, registration, comm.tls?.peer, links, platform, link, signal);
+  }
+
+  async #refuseWorker(address: Address, comm: Comm, reason: string): Promise<void> {
+    const { log, platform: { clock } } = this.#host;
+    log.about(comm.peerAddress, `Refused worker ${address}: ${reason}`);
+    await comm.write(SCHEDULER_OPERATIONS["register-worker"].refusal(reason, clock.time()));
+  }
+}
+
+/** Hash of a client's secret. */
+function proofOf(secret: string): string {
+  return createHash("sha256").update(secret).digest("hex");
+}
+
+/** Identity of a peer by its certificate, which a renewed one keeps; null without TLS. */
+function ownerOf(comm: Comm): string | null {
+  return comm.tls?.peer.identity ?? null;
+}
+
+function hostGroupOf(comm: Comm): string {
+  return hostGroup(addressHost(comm.peerAddress));
+}

@@ -1,0 +1,91 @@
+/**
+ * What the network of a test cluster is like: nothing gets lost, but links can be slow, and ways cut.
+ *
+ * @module
+ */
+
+import { isRecord } from "../protocol/messages/types/common.ts";
+import { briefly, isBatch } from "./world/record.ts";
+import type { Role } from "./world/role.ts";
+import type { VirtualComm } from "./world/virtual_comm.ts";
+import type { Faults } from "./world/virtual_network.ts";
+import type { World } from "./world/world.ts";
+
+/** How good a way between two machines is. */
+export interface Way {
+  /** Mean seconds that a message takes. */
+  readonly latency: number;
+  /** Bytes per second. */
+  readonly bandwidth: number;
+}
+
+/** What the network is like at the moment. */
+export class Conditions implements Faults {
+  readonly world: World;
+  readonly #normal: Way;
+  readonly #slow: Map<string, Way> = new Map();
+  readonly #cut: Set<string> = new Set();
+
+  /** A good network. */
+  constructor(world: World, normal: Way) {
+    this.world = world;
+    this.#normal = normal;
+  }
+
+  /** Sets what the way between two roles is like; undefined if as others. */
+  setWay(one: string, other: string, way: Way | undefined): void {
+    if (way === undefined) this.#slow.delete(pair(one, other));
+    else this.#slow.set(pair(one, other), way);
+  }
+
+  /** Lets nothing pass between two roles. */
+  cut(one: string, other: string): void {
+    this.#cut.add(pair(one, other));
+  }
+
+  /** Lets everything pass again between two roles. */
+  mend(one: string, other: string): void {
+    this.#cut.delete(pair(one, other));
+  }
+
+  /** All ways are as at the start. */
+  heal(): void {
+    this.#cut.clear();
+    this.#slow.clear();
+  }
+
+  delay(from: Role, to: Role | undefined, bytes: number): number {
+    const way = to === undefined ? this.#normal : this.#slow.get(pair(from.name, to.name)) ?? this.#normal;
+    return this.world.delay(way.latency) + bytes / way.bandwidth;
+  }
+
+  isCut(from: Role, to: Role): boolean {
+    return this.#cut.size > 0 && this.#cut.has(pair(from.name, to.name));
+  }
+
+  dial(from: Role, to: Role): "works" | "is not answered" {
+    return this.isCut(from, to) ? "is not answered" : "works";
+  }
+
+  isSlow(): boolean {
+    return false;
+  }
+
+  alter(_from: VirtualComm, message: unknown): unknown {
+    return message;
+  }
+
+  arrived({ role, peerRole }: VirtualComm, message: unknown): void {
+    const way = `${peerRole.name} > ${role.name}`;
+    if (isBatch(message)) this.world.note(`${way}: ${message.map(briefly).join("; ")}`);
+    else if (isRecord(message) && "op" in message) this.world.note(`${way}: asks ${briefly(message)}`);
+  }
+
+  losesEnd(): boolean {
+    return false;
+  }
+}
+
+function pair(one: string, other: string): string {
+  return one < other ? `${one}\n${other}` : `${other}\n${one}`;
+}

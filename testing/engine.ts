@@ -1,0 +1,325 @@
+/**
+ * What a test cluster is made of: the real scheduler, workers and clients, each with a clock, a network and
+ * an executor of its own that belong to one virtual world.
+ *
+ * @module
+ */
+
+import { type Client, clientOf, onceClosed } from "../client/client.ts";
+import type { SessionOptions } from "../client/session/opening.ts";
+import { Session } from "../client/session/session.ts";
+import type { Config } from "../runtime/config/config.ts";
+import { DistributedError } from "../internal/errors.ts";
+import type { Address } from "../protocol/messages/types/common.ts";
+import { SchedulerShell } from "../scheduler/shell.ts";
+import { standardState } from "../scheduler/driver/standard_state.ts";
+import type { SchedulerState } from "../scheduler/state/scheduler_state.ts";
+import { MemoryStore } from "../worker/memory/memory_store.ts";
+import { RejoiningWorker } from "../worker/rejoining.ts";
+import { Conditions, type Way } from "./conditions.ts";
+import { Outside } from "./outside.ts";
+import { runIn, type Surroundings, Timers } from "./program_time.ts";
+import { Pump } from "./pump.ts";
+import { TaskRunner } from "./task_runner.ts";
+import { Role, type RoleKind } from "./world/role.ts";
+import { VirtualNetwork } from "./world/virtual_network.ts";
+import { World } from "./world/world.ts";
+
+/** Name of the scheduler. */
+const SCHEDULER = "scheduler";
+const SCHEDULER_HOST = "10.0.0.1";
+const SCHEDULER_PORT = 8786;
+/** Where it is reached. */
+export const SCHEDULER_ADDRESS: Address = `tcp://${SCHEDULER_HOST}:${SCHEDULER_PORT}` as Address;
+/** Port of each worker on its machine. */
+const WORKER_PORT = 9000;
+/** Seconds since the epoch when virtual time begins: 2026-01-01. */
+const EPOCH = Date.UTC(2026, 0, 1) / 1000;
+/** Milliseconds for which a worker looks for a scheduler. */
+const SEARCH_MS = 3_600_000;
+/** Times that a worker is started … */
+const TRIES_MAX = 100;
+/** … and milliseconds between them. */
+const PAUSE_MS = 5000;
+/** Tasks that are named when nothing goes on. */
+const NAMED_MAX = 5;
+
+/** What a cluster is made with. */
+export interface EngineOptions {
+  /** Decides everything that is left to chance. */
+  readonly seed: number;
+  /** Configuration of all roles. */
+  readonly config: Config;
+  /** What the network is like. */
+  readonly way: Way;
+  /** Mean milliseconds that a task takes. */
+  readonly taskMs: number;
+  /** Real milliseconds for which time stands still while a task waits for the outside. */
+  readonly outsideMs: number;
+  /** Virtual seconds without a step of the program or of a task, after which it hangs. */
+  readonly limit: number;
+}
+
+/** How a worker is made. */
+export interface WorkerSpec {
+  /** Unique in the cluster. */
+  readonly name: string;
+  /** Tasks at once. */
+  readonly nthreads: number;
+  /** Abstract resources. */
+  readonly resources: Readonly<Record<string, number>>;
+}
+
+interface RunningScheduler {
+  readonly role: Role;
+  state: SchedulerState | undefined;
+}
+
+/** A worker, from its start to its death. */
+interface Member {
+  readonly spec: WorkerSpec;
+  readonly role: Role;
+  readonly runners: Set<TaskRunner>;
+  worker: RejoiningWorker | undefined;
+}
+
+/** The parts of one cluster. */
+export class Engine {
+  /** Time, and the record. */
+  readonly world: World;
+  /** The network. */
+  readonly conditions: Conditions;
+  /** Lets time pass. */
+  readonly pump: Pump;
+  /** What was done to the cluster, with its time. */
+  readonly happenings: string[] = [];
+  readonly #options: EngineOptions;
+  readonly #network: VirtualNetwork;
+  readonly #outside: Outside;
+  readonly #members = new Map<string, Member>();
+  readonly #clients = new Map<Client, { readonly session: Session; readonly role: Role }>();
+  readonly #programs = new Set<Surroundings>();
+  /** Rejects when nothing goes on any more. */
+  readonly #stalled = Promise.withResolvers<never>();
+  #scheduler: RunningScheduler | undefined;
+  #roles = 0;
+  #machines = 0;
+  #calls = 0;
+
+  /** A world without anybody. */
+  constructor(options: EngineOptions) {
+    this.#options = options;
+    this.world = new World(options.seed);
+    this.conditions = new Conditions(this.world, options.way);
+    this.#network = new VirtualNetwork(this.conditions);
+    this.#outside = new Outside(options.outsideMs);
+    this.#stalled.promise.catch(() => {}); // programs that run see it
+    this.pump = new Pump({
+      world: this.world,
+      outside: this.#outside,
+      limit: options.limit,
+      isWanted: () => this.#isWanted(),
+      onStall: () => this.#stall(),
+    });
+  }
+
+  /** Workers that run, by name. */
+  get workers(): ReadonlyMap<string, Address> {
+    const running = new Map<string, Address>();
+    for (const [name, { worker }] of this.#members) {
+      if (worker !== undefined) running.set(name, worker.shell.address);
+    }
+    return running;
+  }
+
+  /** Names of all who are there. */
+  get names(): readonly string[] {
+    const clients = Array.from(this.#clients.values(), ({ role }) => role.name);
+    return [SCHEDULER, ...clients, ...this.#members.keys()];
+  }
+
+  /** Workers by the keys of the tasks that they run. */
+  get running(): ReadonlyMap<string, string> {
+    const found = new Map<string, string>();
+    for (const [name, { runners }] of this.#members) {
+      for (const runner of runners) for (const key of runner.keys) found.set(key, name);
+    }
+    return found;
+  }
+
+  /** Notes what was done to the cluster. */
+  note(what: string): void {
+    this.happenings.push(`${this.world.now.toFixed(3)} s: ${what}`);
+    this.world.note(what);
+  }
+
+  /** Starts a scheduler, which knows nothing yet. */
+  async startScheduler(): Promise<void> {
+    const role = this.#makeRole("scheduler", SCHEDULER, SCHEDULER_HOST);
+    const started: RunningScheduler = this.#scheduler = { role, state: undefined };
+    const { config } = this.#options;
+    const options = { host: SCHEDULER_HOST, port: SCHEDULER_PORT, protocol: "tcp", config } as const;
+    await this.pump.during(SchedulerShell.start(options, {
+      platform: role.platform,
+      makeState: (given) => started.state = standardState(given),
+    }));
+  }
+
+  /** Kills the scheduler. */
+  killScheduler(): void {
+    if (this.#scheduler !== undefined) this.#kill(this.#scheduler.role, false);
+  }
+
+  /**
+   * Starts a worker, and resolves when it is registered. As with a supervisor, it is tried again: the
+   * scheduler may not have noticed yet that another one of its name is gone.
+   */
+  async startWorker(spec: WorkerSpec): Promise<void> {
+    const machine = ++this.#machines;
+    const host = `10.1.${machine >> 8}.${machine & 255}`;
+    for (let tries = 1;; tries++) {
+      try {
+        return await this.#startWorker(spec, host);
+      } catch (error) {
+        if (tries === TRIES_MAX) throw error;
+        await this.pump.pass(PAUSE_MS);
+      }
+    }
+  }
+
+  async #startWorker(spec: WorkerSpec, host: string): Promise<void> {
+    const { name, nthreads, resources } = spec;
+    const role = this.#makeRole("worker", name, host);
+    const member: Member = { spec, role, runners: new Set(), worker: undefined };
+    this.#members.set(name, member);
+    const { config, taskMs } = this.#options;
+    const setting = {
+      random: this.world.random,
+      taskMs,
+      outside: this.#outside,
+      onStep: () => this.pump.step(),
+    };
+    const options = { name, nthreads, resources, host, port: WORKER_PORT, protocol: "tcp", config } as const;
+    const starting = RejoiningWorker.start(SCHEDULER_ADDRESS, { ...options, deathTimeout: SEARCH_MS }, {
+      platform: role.platform,
+      makeStore: () => new MemoryStore(),
+      startExecutor: (given) => {
+        const runner = new TaskRunner(role, setting, given, () => member.runners.delete(runner));
+        member.runners.add(runner);
+        return Promise.resolve(runner);
+      },
+      usage: () => ({ memory: 0, cpuSeconds: 0 }),
+    });
+    const worker = await this.pump.during(Promise.race([starting, role.killed]));
+    if (worker === undefined) return; // it was killed
+    member.worker = worker;
+    const onEnd = () => void (this.#members.get(name) === member && this.#members.delete(name));
+    worker.finished.then(onEnd, onEnd);
+  }
+
+  /** Kills a worker, which must be there. Returns how it was made. */
+  killWorker(name: string, isMachineGone: boolean): WorkerSpec {
+    const { role, spec } = this.#member(name);
+    this.#members.delete(name);
+    this.#kill(role, isMachineGone);
+    return spec;
+  }
+
+  /** Halts a worker, or lets it go on. */
+  setHalted(name: string, isHalted: boolean): void {
+    const { role } = this.#member(name);
+    if (isHalted) role.halt();
+    else role.resume();
+  }
+
+  /** The ways that were cut are open: what was sent meanwhile goes on. */
+  sendAgain(): void {
+    const roles = [
+      ...this.#scheduler === undefined ? [] : [this.#scheduler.role],
+      ...Array.from(this.#members.values(), ({ role }) => role),
+      ...Array.from(this.#clients.values(), ({ role }) => role),
+    ];
+    for (const { comms } of roles) for (const comm of comms) comm.sendAgain();
+  }
+
+  /** Connects a program. */
+  async connect(options: SessionOptions): Promise<Client> {
+    const count = ++this.#calls;
+    const role = this.#makeRole("client", count === 1 ? "client" : `client-${count}`, `10.0.2.${count}`);
+    const { config } = this.#options;
+    const given = { config, ...options, hasPulse: false };
+    const session = await this.pump.during(Session.open(SCHEDULER_ADDRESS, given, role.platform));
+    session.use.onWait = () => this.pump.wake();
+    const client = clientOf(session);
+    this.#clients.set(client, { session, role });
+    onceClosed(client, () => this.#clients.delete(client));
+    return client;
+  }
+
+  /** Calls `program`, to which time is virtual. */
+  async run<T>(program: () => T | Promise<T>): Promise<T> {
+    const role = this.#makeRole("client", "program", "10.0.3.1");
+    const timers = new Timers(role.platform.clock, () => this.pump.step(), () => this.pump.wake());
+    const around: Surroundings = { timers, random: () => this.world.random.next() };
+    this.#programs.add(around);
+    this.pump.step();
+    try {
+      return await Promise.race([runIn(around, async () => await program()), this.#stalled.promise]);
+    } finally {
+      timers.stop();
+      this.#programs.delete(around);
+    }
+  }
+
+  /** Lets time pass until something holds. */
+  async until(holds: () => boolean): Promise<void> {
+    await Promise.race([this.pump.until(holds), this.#stalled.promise]);
+  }
+
+  /** Ends everything. */
+  async close(): Promise<void> {
+    await this.pump.during(Promise.all(Array.from(this.#clients.keys(), (client) => client.close())));
+    this.pump.stop();
+    for (const { role } of this.#members.values()) role.kill(false);
+    this.#scheduler?.role.kill(false);
+  }
+
+  #makeRole(kind: RoleKind, name: string, host: string): Role {
+    return new Role(this.world, this.#network, { kind, number: ++this.#roles, name, host, epoch: EPOCH });
+  }
+
+  #kill(role: Role, isMachineGone: boolean): void {
+    this.#network.drop(role, isMachineGone);
+    role.kill(isMachineGone);
+  }
+
+  #member(name: string): Member {
+    const member = this.#members.get(name);
+    if (member !== undefined) return member;
+    const there = [...this.#members.keys()].join(", ") || "none";
+    throw new DistributedError(
+      "NO_WORKER",
+      `There is no worker "${name}" in the test cluster; there are: ${there}`,
+    );
+  }
+
+  #isWanted(): boolean {
+    for (const { session } of this.#clients.values()) if (session.use.isAwaited) return true;
+    for (const { timers } of this.#programs) if (timers.areRunning) return true;
+    return false;
+  }
+
+  /** Nothing goes on, and somebody waits. */
+  #stall(): void {
+    const tasks = this.#scheduler?.state?.snapshot().tasks ?? [];
+    const waiting = tasks.filter(({ state }) => state !== "memory" && state !== "erred");
+    const named = waiting.slice(0, NAMED_MAX).map(({ key, state }) => `"${key}" is ${state}`);
+    if (waiting.length > NAMED_MAX) named.push(`and ${waiting.length - NAMED_MAX} more`);
+    const text =
+      `The program waits, and nothing has gone on for ${this.#options.limit} s of the cluster's time` +
+      (named.length === 0 ? "" : `: ${named.join(", ")}`) +
+      `. Workers: ${[...this.workers.keys()].join(", ") || "none"}. The option "patience" allows more`;
+    this.#stalled.reject(new DistributedError("STALLED", text));
+    for (const { session } of this.#clients.values()) void session.close(text);
+  }
+}

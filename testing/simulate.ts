@@ -1,0 +1,145 @@
+/**
+ * Runs a program on many test clusters, each with faults of its own, and finds the few that it can't stand.
+ *
+ * @module
+ */
+
+import { DistributedError, keepErrorClasses } from "../internal/errors.ts";
+import { FUNCTION, whole } from "../internal/options/kinds.ts";
+import { checkArgument, checkOptions, type Kinds } from "../internal/options/options.ts";
+import { type Fault, FAULT_WORDS } from "./faults.ts";
+import { TEST_CLUSTER_OPTIONS, TestCluster, type TestClusterOptions } from "./test_cluster.ts";
+
+/** Options of {@linkcode simulate}. */
+export interface SimulateOptions extends TestClusterOptions {
+  /** Number of runs, with the seeds from `seed` on. @default {100} */
+  runs?: number;
+}
+
+const SIMULATE_OPTIONS: Kinds<SimulateOptions> = { ...TEST_CLUSTER_OPTIONS, runs: whole(1, 1_000_000) };
+
+/** Runs that look for fewer faults. */
+const SHRINKING_MAX = 60;
+
+/**
+ * A program failed on a test cluster. The message has the faults that are enough, and the call that repeats
+ * it; the cause is what the program threw.
+ *
+ * ```ts
+ * import { simulate, SimulationError } from "jsr:@dask/distributed/testing";
+ *
+ * const careless = async () => {
+ *   await new Promise((resolve) => setTimeout(resolve, 1000));
+ *   throw new Error("I always fail");
+ * };
+ * const error = await simulate(careless).catch((reason: unknown) => reason);
+ * if (error instanceof SimulationError) console.log(error.seed, error.faults.length); // 1 0
+ * ```
+ */
+export class SimulationError extends DistributedError {
+  /** Seed of the run. */
+  readonly seed: number;
+  /** Faults with which the program fails. It does not with one of them less, as far as that was tried. */
+  readonly faults: readonly Fault[];
+
+  /** Made by {@linkcode simulate}. */
+  constructor(seed: number, faults: readonly Fault[], options: SimulateOptions, cause: unknown) {
+    const what = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
+    const { config: _, silenceLogs: __, ...shown } = options;
+    const again = sourceOf({ ...shown, seed, runs: 1, faults });
+    const text = `The program fails with seed ${seed}: ${what}\n${
+      describe(faults)
+    }\nAgain: simulate(program, ${again})`;
+    super("SIMULATION", text, { cause });
+    this.seed = seed;
+    this.faults = faults;
+  }
+}
+
+keepErrorClasses([SimulationError, "SIMULATION"]);
+
+/**
+ * Calls `program` with one test cluster after the other. Each has another seed, and another few faults at
+ * other moments: workers are killed and come back, freeze, are cut off, or slow. In the program, time is that
+ * of the cluster, as in {@linkcode TestCluster.run}.
+ *
+ * If it throws, the run is repeated with fewer faults, and the error tells which ones are enough.
+ *
+ * ```ts
+ * import { simulate } from "jsr:@dask/distributed/testing";
+ *
+ * let runs = 0;
+ * await simulate(async ({ client }) => {
+ *   const squares = client.map((x: number) => x * x, [1, 2, 3, 4, 5]);
+ *   const total = await client.submit((xs: number[]) => xs.reduce((a, b) => a + b), squares).result();
+ *   if (total !== 55) throw new Error(`The total is ${total}`);
+ *   runs++;
+ * }, { runs: 20 });
+ * console.log(runs); // 20
+ * ```
+ *
+ * @throws {SimulationError} If the program throws.
+ */
+export async function simulate(
+  program: (cluster: TestCluster) => unknown,
+  options: SimulateOptions = {},
+): Promise<void> {
+  checkArgument("simulate", "program", program, FUNCTION);
+  checkOptions("simulate", options, SIMULATE_OPTIONS);
+  const { runs = 100, seed: first = 1, faults = {}, ...others } = options;
+  for (let seed = first; seed < first + runs; seed++) {
+    const failure = await runOnce(program, { ...others, seed, faults });
+    if (failure === undefined) continue;
+    const { faults: enough, error } = await withFewest(program, { ...others, seed }, failure);
+    throw new SimulationError(seed, enough, options, error);
+  }
+}
+
+interface Failure {
+  readonly faults: readonly Fault[];
+  readonly error: unknown;
+}
+
+async function runOnce(
+  program: (cluster: TestCluster) => unknown,
+  options: TestClusterOptions,
+): Promise<Failure | undefined> {
+  await using cluster = await TestCluster.start(options);
+  try {
+    await cluster.run(() => program(cluster));
+    return undefined;
+  } catch (error) {
+    return { faults: [...cluster.faults], error };
+  }
+}
+
+/** Leaves out one fault after the other, the last one first, as long as the program still fails. */
+async function withFewest(
+  program: (cluster: TestCluster) => unknown,
+  options: TestClusterOptions,
+  failure: Failure,
+): Promise<Failure> {
+  let least = await runOnce(program, { ...options, faults: [] }) ?? failure;
+  for (let i = least.faults.length - 1, runs = 0; i >= 0 && runs < SHRINKING_MAX; i--, runs++) {
+    const failed = await runOnce(program, { ...options, faults: least.faults.toSpliced(i, 1) });
+    if (failed === undefined) continue;
+    least = failed;
+    i = Math.min(i, least.faults.length);
+  }
+  return least;
+}
+
+function describe(faults: readonly Fault[]): string {
+  if (faults.length === 0) return "No fault is needed for that";
+  const happened = faults.map(({ kind, worker, at }) =>
+    `worker "${worker}" ${FAULT_WORDS[kind]} at ${at} ms`
+  );
+  return `Enough for that: ${happened.join(", ")}`;
+}
+
+/** An object as a program has it. */
+function sourceOf(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(sourceOf).join(", ")}]`;
+  if (typeof value !== "object" || value === null) return JSON.stringify(value) ?? "undefined";
+  return `{ ${Object.entries(value).map(([name, one]) => `${name}: ${sourceOf(one)}`).join(", ")} }`;
+}

@@ -1,0 +1,270 @@
+/**
+ * An executor that runs tasks in this program: their functions are called for real, and take virtual time.
+ *
+ * @module
+ */
+
+import { isPromiseLike } from "../internal/async/promise_like.ts";
+import type { ActorReplies } from "../protocol/messages/requests/actors.ts";
+import type { FunctionHash, Key } from "../protocol/messages/types/common.ts";
+import type { ActorAt } from "../protocol/pickle/clone_format.ts";
+import { isolated } from "../protocol/framing/payload_copies.ts";
+import { encodeError, exceptionText, tracebackText } from "../protocol/values/remote_error.ts";
+import {
+  deserializeArguments,
+  deserializeValue,
+  serializeValue,
+  typenameOf,
+} from "../protocol/values/values.ts";
+import { ActorPlace } from "../worker/executor/guest/loading/actor.ts";
+import { loadFunction, type TaskFunction } from "../worker/executor/guest/loading/load_function.ts";
+import { cleanStack } from "../worker/executor/guest/loading/positions.ts";
+import { placeCarried, placeInputs } from "../worker/executor/guest/loading/references.ts";
+import { TaskActors } from "../worker/executor/guest/task_actors.ts";
+import { rulesOf } from "../worker/executor/channel/task_rules.ts";
+import type {
+  ExecutionOutcome,
+  ExecutionRequest,
+  Executor,
+  ExecutorOptions,
+  StopReason,
+} from "../worker/executor/executor.ts";
+import { isReschedule } from "../worker/executor/reschedule.ts";
+import { cancelledError, timeoutError } from "../worker/executor/stop_errors.ts";
+import { runIn } from "./program_time.ts";
+import { currentRun, type RunSetting, TaskRun } from "./task_run.ts";
+import type { Role } from "./world/role.ts";
+
+interface Loaded {
+  readonly body: Uint8Array;
+  fn: TaskFunction | undefined;
+}
+
+/** The threads of one worker, or one of its actors. */
+export class TaskRunner implements Executor {
+  readonly nthreads: number;
+  readonly #options: ExecutorOptions;
+  readonly #role: Role;
+  readonly #setting: RunSetting;
+  readonly #onClosed: () => void;
+  readonly #actor = new ActorPlace();
+  readonly #closed = new AbortController();
+  readonly #called = new TaskActors({
+    send: (request, onPart) => {
+      const calls = request.calls.map((args) => isolated(args));
+      const dropped = new AbortController();
+      const signal = AbortSignal.any([dropped.signal, this.#closed.signal]);
+      const take = (part: ActorReplies) => {
+        if (!signal.aborted && !onPart(part) && part.hasMore) dropped.abort();
+      };
+      this.#later(0, () => this.#options.callActor?.({ ...request, calls }, take, signal));
+    },
+    stopOfCaller: () => currentRun()?.stopped,
+  });
+  readonly #waits = new Set([() => this.#called.isBusy]);
+  readonly #functions = new Map<FunctionHash, Loaded>();
+  #queue: ExecutionRequest[] = [];
+  readonly #running = new Map<Key, TaskRun>();
+
+  /** Idle threads of the worker `role`. */
+  constructor(role: Role, setting: RunSetting, options: ExecutorOptions, onClosed: () => void) {
+    this.#onClosed = onClosed;
+    this.nthreads = options.nthreads;
+    this.#options = options;
+    this.#role = role;
+    this.#setting = setting;
+  }
+
+  /** Keys of the tasks that run. */
+  get keys(): Iterable<Key> {
+    return this.#running.keys();
+  }
+
+  addFunction(hash: FunctionHash, body: Uint8Array): void {
+    this.#functions.set(hash, { body: body.slice(), fn: undefined });
+  }
+
+  functionBody(hash: FunctionHash): Uint8Array | undefined {
+    return this.#functions.get(hash)?.body;
+  }
+
+  removeFunctions(hashes: readonly FunctionHash[]): void {
+    for (const hash of hashes) this.#functions.delete(hash);
+  }
+
+  collectGarbage(): void {} // the program's memory is not the worker's
+
+  execute(batch: readonly ExecutionRequest[]): void {
+    for (const request of batch) this.#queue.push(request);
+    this.#later(0, () => this.#begin());
+  }
+
+  withdraw(keys: readonly Key[]): void {
+    for (const key of keys) {
+      const index = this.#queue.findIndex((request) => request.key === key);
+      const [request] = index < 0 ? [] : this.#queue.splice(index, 1);
+      if (request !== undefined) this.#tell({ kind: "withdrawn", key, runId: request.runId });
+    }
+  }
+
+  runningFor(key: Key): number | undefined {
+    return this.#running.get(key)?.seconds;
+  }
+
+  interrupt(key: Key, reason: StopReason): void {
+    const run = this.#running.get(key);
+    if (run === undefined) return this.withdraw([key]);
+    run.stopReason ??= reason;
+    run.stop(this.#stopError(run));
+    // Where it would be in a loop of its own, a check ends it at once.
+    if (!run.isAwaiting) return this.#end(run, this.#stopped(run));
+    const rules = rulesOf(this.#options);
+    if (!rules.isIrreplaceable) return;
+    run.timers.clock.timer(rules.grace, () => this.#isRunning(run) && this.abandon(key));
+  }
+
+  abandon(key: Key): void {
+    const run = this.#running.get(key);
+    if (run !== undefined) this.#end(run, this.#stopped(run));
+  }
+
+  close(): Promise<void> {
+    this.#closed.abort();
+    this.#queue = [];
+    for (const run of this.#running.values()) run.end();
+    this.#running.clear();
+    this.#actor.dropAll();
+    this.#onClosed();
+    return Promise.resolve();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #later(milliseconds: number, run: () => void): void {
+    this.#role.platform.clock.timer(milliseconds, () => {
+      if (!this.#closed.signal.aborted) run();
+    });
+  }
+
+  /** Outcomes come after the call that causes them. */
+  #tell(outcome: ExecutionOutcome): void {
+    this.#later(0, () => this.#options.onOutcomes([outcome]));
+  }
+
+  get #places(): number {
+    return this.nthreads * (this.#options.tasksPerThread ?? 1);
+  }
+
+  #begin(): void {
+    const busy = () => this.#running.values().filter(({ hasSeceded }) => !hasSeceded).toArray().length;
+    while (busy() < this.#places) {
+      const request = this.#queue.shift();
+      if (request === undefined) return;
+      const run = new TaskRun(request, this.#role, this.#setting, {
+        worker: this.#options.address,
+        scheduler: this.#options.scheduler,
+        actors: this.#actor,
+        waits: this.#waits,
+        onSecede: (seconds) => {
+          this.#options.onSecede?.(request.key, seconds);
+          this.#begin();
+        },
+      });
+      this.#running.set(request.key, run);
+      this.#setting.onStep();
+      // The call is a moment, and may be anywhere in the time that it takes: a worker can be lost before it
+      // and after it.
+      const { random, taskMs } = this.#setting;
+      const milliseconds = 2 * taskMs * random.next();
+      const before = milliseconds * random.next();
+      run.timers.clock.timer(before, () => {
+        if (this.#isRunning(run)) void this.#call(run, milliseconds - before);
+      });
+    }
+  }
+
+  #isRunning(run: TaskRun): boolean {
+    return !this.#closed.signal.aborted && this.#running.get(run.key) === run;
+  }
+
+  async #call(run: TaskRun, after: number): Promise<void> {
+    let outcome: ExecutionOutcome;
+    try {
+      const value = runIn(
+        run,
+        () => this.#functionOf(run.request)(...argumentsOf(run.request, this.#called.at)),
+      );
+      outcome = this.#success(run, isPromiseLike(value) ? await run.wait(value) : value);
+    } catch (error) {
+      outcome = this.#failure(run, error);
+    }
+    if (!this.#isRunning(run)) return; // its worker is lost, or it was given up
+    if (run.stopReason !== undefined) return this.#end(run, this.#stopped(run));
+    run.timers.clock.timer(after, () => {
+      const { clock } = this.#role.platform;
+      if (this.#isRunning(run)) this.#end(run, { ...outcome, stop: clock.time() } as ExecutionOutcome);
+    });
+  }
+
+  #end(run: TaskRun, outcome: ExecutionOutcome): void {
+    this.#running.delete(run.key);
+    run.end();
+    this.#setting.onStep();
+    this.#tell(outcome);
+    this.#begin();
+  }
+
+  #functionOf({ key, functionHash }: ExecutionRequest): TaskFunction {
+    const loaded = this.#functions.get(functionHash);
+    if (loaded !== undefined) return loaded.fn ??= loadFunction(loaded.body, undefined, this.#actor);
+    throw new Error(`Cannot run task "${key}": this worker was not given its function ${functionHash}`);
+  }
+
+  /** The value as it is now: the task may go on to change it. */
+  #success(run: TaskRun, value: unknown): ExecutionOutcome {
+    const result = isolated(serializeValue(value, "result"));
+    return { kind: "success", ...this.#facts(run), result, typename: typenameOf(value) };
+  }
+
+  #failure(run: TaskRun, error: unknown): ExecutionOutcome {
+    if (isReschedule(error)) return { kind: "rescheduled", key: run.key, runId: run.request.runId };
+    return {
+      kind: "failure",
+      ...this.#facts(run),
+      error: encodeError(error, cleanStack),
+      exceptionText: exceptionText(error),
+      tracebackText: tracebackText(error, cleanStack),
+    };
+  }
+
+  #stopped(run: TaskRun): ExecutionOutcome {
+    if (run.stopReason === "timeout") return this.#failure(run, this.#stopError(run));
+    return { kind: "withdrawn", key: run.key, runId: run.request.runId };
+  }
+
+  #stopError({ key, stopReason, request }: TaskRun): Error {
+    return stopReason === "timeout" ? timeoutError(key, request.timeout ?? Infinity) : cancelledError(key);
+  }
+
+  #facts({ key, request, start }: TaskRun) {
+    return { key, runId: request.runId, start, stop: this.#role.platform.clock.time(), thread: 1 };
+  }
+}
+
+/** The arguments of a task. Each has its own copy of what it is given, as on a worker. */
+function argumentsOf(
+  { key, args, references, dependencies, carried }: ExecutionRequest,
+  actorAt: ActorAt,
+): unknown[] {
+  const values = deserializeArguments(isolated(args), actorAt);
+  if (carried !== undefined) placeCarried(values, carried);
+  const results = new Map(dependencies);
+  placeInputs(values, references, (name) => {
+    const result = results.get(name);
+    if (result !== undefined) return deserializeValue(isolated(result));
+    throw new ReferenceError(`Cannot run task "${key}": the result of task "${name}" was not given`);
+  });
+  return values;
+}

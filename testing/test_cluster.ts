@@ -1,0 +1,468 @@
+/**
+ * A cluster for tests, with a time of its own.
+ *
+ * @module
+ */
+
+import type { Client } from "../client/client.ts";
+import { CLIENT_OPTIONS, type ClientOptions } from "../client/session/client_options.ts";
+import { CONFIG, Config } from "../runtime/config/config.ts";
+import { type LogLevel, silenceLogs } from "../runtime/config/logging.ts";
+import { SILENCE } from "../launcher/options.ts";
+import { timeoutMs } from "../internal/async/deadline.ts";
+import { DistributedError, wrongArgument } from "../internal/errors.ts";
+import { showAs } from "../internal/inspect.ts";
+import { either, FUNCTION, type Kind, listOf, TIMEOUT, whole } from "../internal/options/kinds.ts";
+import { checkArgument, checkOptions, type Kinds } from "../internal/options/options.ts";
+import { needsDeno } from "../internal/runtime.ts";
+import { parseBytes } from "../internal/units.ts";
+import type { Address } from "../protocol/messages/types/common.ts";
+import { NAME, RESOURCES } from "../protocol/messages/types/names.ts";
+import { THREADS } from "../worker/driver/options.ts";
+import type { Way } from "./conditions.ts";
+import { Engine, SCHEDULER_ADDRESS } from "./engine.ts";
+import { type Fault, FAULTS, faultsOf, type RandomFaults } from "./faults.ts";
+import { watchGlobals } from "./program_time.ts";
+import { announceRuns } from "./task_run.ts";
+import { Trouble } from "./trouble.ts";
+
+/** Options of a worker of a test cluster. */
+export interface TestWorkerOptions {
+  /** Unique in the cluster. @default {"w1", "w2" and so on} */
+  name?: string;
+  /** Tasks at once. @default {1} */
+  nthreads?: number;
+  /** Abstract resources, such as `{ GPU: 1 }`, for tasks that need some. @default {none} */
+  resources?: Readonly<Record<string, number>>;
+}
+
+/** Options of {@linkcode TestCluster.start}. Times are milliseconds, or texts such as `"2s"`. */
+export interface TestClusterOptions {
+  /** Number of workers at the start; they are called `"w1"`, `"w2"` and so on. @default {2} */
+  nWorkers?: number;
+  /** Tasks at once per worker. @default {1} */
+  threadsPerWorker?: number;
+  /**
+   * Decides all that is left to chance: how long tasks and messages take, where the scheduler has a choice,
+   * and `Math.random()` of tasks. The same seed makes the same run. For that, Futures are not released when
+   * they are garbage collected. @default {1}
+   */
+  seed?: number;
+  /** What goes wrong: a list, or faults by chance. @default {Nothing} */
+  faults?: readonly Fault[] | RandomFaults;
+  /**
+   * Mean time of the cluster that a task takes, beside what it waits for itself. @default {"100ms"}
+   */
+  taskDuration?: number | string;
+  /** Mean time that a message takes. @default {"1ms"} */
+  latency?: number | string;
+  /**
+   * Real time for which the cluster's clock stands still while a task waits for something that is not of the
+   * cluster, such as a file. @default {"1s"}
+   */
+  realWait?: number | string;
+  /**
+   * Time of the cluster after which a wait is given up if no task and no timer goes on meanwhile. The error
+   * says what it waits for. @default {"1h"}
+   */
+  patience?: number | string;
+  /**
+   * Lowest level of log lines of scheduler, workers and clients that are printed; `false` for no change.
+   * @default {"critical"}
+   */
+  silenceLogs?: LogLevel | false;
+  /** Configuration. Files and variables are not read. @default {new Config()} */
+  config?: Config;
+}
+
+/** How slow a way is. */
+export interface SlowWay {
+  /** Mean time that a message takes. @default {"1ms"} */
+  latency?: number | string;
+  /** Bytes per second, as a number or a text such as `"1 MB"`. @default {"1 GB"} */
+  bandwidth?: number | string;
+}
+
+/** How a worker is killed. */
+export interface KillOptions {
+  /**
+   * Whether its machine goes with it, so that its peers are not told and only notice its silence.
+   * @default {false}
+   */
+  silently?: boolean;
+}
+
+const SEED = whole(0, 2 ** 32 - 1);
+const BANDWIDTH: Kind = {
+  wanted: 'bytes per second, as a number above 0 or a text such as "1 MB"',
+  accepts: (value) => {
+    try {
+      return parseBytes(value as string) > 0;
+    } catch {
+      return false;
+    }
+  },
+};
+/** A time that ends. */
+const TIME: Kind = {
+  wanted: 'milliseconds from 0 up, or a text such as "30s"',
+  accepts: (value) => TIMEOUT.accepts(value) && timeoutMs(value as number) < Infinity,
+  isNumber: true,
+};
+/** Members: one name, or several. */
+const WHO: Kind = either(NAME, listOf("names", NAME, 1, 1000));
+
+/** What {@linkcode TestClusterOptions} must be. */
+export const TEST_CLUSTER_OPTIONS: Kinds<TestClusterOptions> = {
+  nWorkers: whole(0, 1000),
+  threadsPerWorker: THREADS,
+  seed: SEED,
+  faults: FAULTS,
+  taskDuration: TIMEOUT,
+  latency: TIMEOUT,
+  realWait: TIMEOUT,
+  patience: TIMEOUT,
+  silenceLogs: SILENCE,
+  config: CONFIG,
+};
+const WORKER_OPTIONS: Kinds<TestWorkerOptions> = { name: NAME, nthreads: THREADS, resources: RESOURCES };
+const SLOW_WAY: Kinds<SlowWay> = { latency: TIMEOUT, bandwidth: BANDWIDTH };
+const KILL_OPTIONS: Kinds<KillOptions> = {
+  silently: { wanted: "true or false", accepts: (value) => typeof value === "boolean" },
+};
+/** There is no other scheduler, and no certificate. */
+const { security: _, schedulerFile: __, config: ___, ...CONNECT_OPTIONS } = CLIENT_OPTIONS;
+
+const BANDWIDTH_NORMAL = 1e9;
+
+interface Made {
+  readonly seed: number;
+  readonly engine: Engine;
+  readonly trouble: Trouble;
+  readonly way: Way;
+  readonly nthreads: number;
+  readonly nWorkers: number;
+  readonly client: Client;
+  readonly resources: DisposableStack;
+}
+
+/**
+ * A cluster in memory, for tests of programs that use one. Its scheduler, workers and clients are the real
+ * ones. They have a clock and a network of their own, and a seed decides all that is left to chance. So a
+ * time-out of an hour passes in no time, workers die exactly when a test wants it, and each run is the same.
+ *
+ * Tasks run in the program itself. The clock goes on while the program waits for the cluster, and stands
+ * still otherwise.
+ *
+ * ```ts
+ * import { TestCluster } from "jsr:@dask/distributed/testing";
+ *
+ * await using cluster = await TestCluster.start({ nWorkers: 3 });
+ * const { client } = cluster;
+ * const squares = client.map((x: number) => x * x, [1, 2, 3, 4]);
+ * await client.gather(squares);
+ * cluster.killWorker("w2"); // what it had is computed again
+ * console.log(await client.gather(squares)); // [ 1, 4, 9, 16 ]
+ * ```
+ */
+export class TestCluster implements AsyncDisposable {
+  /** Decides all that is left to chance. */
+  readonly seed: number;
+  readonly #engine: Engine;
+  readonly #trouble: Trouble;
+  readonly #way: Way;
+  readonly #threadsPerWorker: number;
+  readonly #resources: DisposableStack;
+  readonly #client: Client;
+  #names: number;
+  #closing: Promise<void> | undefined;
+
+  private constructor(made: Made) {
+    this.seed = made.seed;
+    this.#engine = made.engine;
+    this.#trouble = made.trouble;
+    this.#way = made.way;
+    this.#threadsPerWorker = made.nthreads;
+    this.#resources = made.resources;
+    this.#client = made.client;
+    this.#names = made.nWorkers;
+  }
+
+  /**
+   * Starts a scheduler and workers, and connects a client. Needs no permission.
+   *
+   * @throws {TypeError} If an option is unknown or has a wrong value; the message names it.
+   */
+  static async start(options: TestClusterOptions = {}): Promise<TestCluster> {
+    checkOptions("TestCluster.start", options, TEST_CLUSTER_OPTIONS);
+    needsDeno("TestCluster.start");
+    const { seed = 1, nWorkers = 2, threadsPerWorker: nthreads = 1, faults = [] } = options;
+    const way = { latency: timeoutMs(options.latency ?? 1) / 1000, bandwidth: BANDWIDTH_NORMAL };
+    const names = Array.from({ length: nWorkers }, (_, i) => `w${i + 1}`);
+    const planned = faultsOf(faults, seed, names);
+    using stack = new DisposableStack();
+    const level = options.silenceLogs ?? "critical";
+    if (level !== false) stack.use(silenceLogs(level));
+    stack.use(watchGlobals());
+    announceRuns();
+    const engine = new Engine({
+      seed,
+      config: options.config ?? new Config(),
+      way,
+      taskMs: timeoutMs(options.taskDuration ?? 100),
+      outsideMs: timeoutMs(options.realWait ?? 1000),
+      limit: timeoutMs(options.patience ?? "1h") / 1000,
+    });
+    stack.defer(() => engine.pump.stop());
+    await engine.startScheduler();
+    await Promise.all(names.map((name) => engine.startWorker({ name, nthreads, resources: {} })));
+    const client = await engine.connect({});
+    const trouble = new Trouble(engine, planned, way);
+    const resources = stack.move();
+    return new TestCluster({ seed, engine, trouble, way, nthreads, nWorkers, client, resources });
+  }
+
+  /** A client of this cluster, as programs have it. */
+  get client(): Client {
+    return this.#client;
+  }
+
+  /** Address of the scheduler. Only clients of this cluster can reach it. */
+  get schedulerAddress(): Address {
+    return SCHEDULER_ADDRESS;
+  }
+
+  /** Addresses of the workers by their names, without those that start or are frozen out. */
+  get workers(): ReadonlyMap<string, Address> {
+    return this.#engine.workers;
+  }
+
+  /** Tasks that run, by their keys, with the name of their worker. */
+  get running(): ReadonlyMap<string, string> {
+    return this.#engine.running;
+  }
+
+  /** Milliseconds since the cluster's time began. */
+  get now(): number {
+    return this.#engine.world.now * 1000;
+  }
+
+  /** Faults that have happened. Given to another cluster, they happen there at the same times. */
+  get faults(): readonly Fault[] {
+    return this.#trouble.happened;
+  }
+
+  /** What happened lately, with its time: faults, requests and messages. */
+  get log(): readonly string[] {
+    return this.#engine.world.lines;
+  }
+
+  /** Connects another client. It is closed with the cluster, if not before. */
+  async connectClient(
+    options: Omit<ClientOptions, "security" | "schedulerFile" | "config"> = {},
+  ): Promise<Client> {
+    checkOptions("TestCluster.connectClient", options, CONNECT_OPTIONS);
+    this.#checkOpen();
+    return await this.#engine.connect(options);
+  }
+
+  /** Starts a worker, and waits until it is registered. Returns its name. */
+  async addWorker(options: TestWorkerOptions = {}): Promise<string> {
+    checkOptions("TestCluster.addWorker", options, WORKER_OPTIONS);
+    this.#checkOpen();
+    const { name = `w${++this.#names}`, nthreads = this.#threadsPerWorker, resources = {} } = options;
+    if (this.#engine.names.includes(name)) {
+      throw wrongArgument(`The name "${name}" is taken in the test cluster`);
+    }
+    this.#engine.note(`worker "${name}" is added`);
+    await this.#engine.startWorker({ name, nthreads, resources });
+    return name;
+  }
+
+  /**
+   * Kills a worker, with all that it holds. What its tasks have done outside of the cluster is done, and they
+   * run again elsewhere.
+   *
+   * @throws {DistributedError} With code `"NO_WORKER"`, if it is not there.
+   */
+  killWorker(name: string, options: KillOptions = {}): void {
+    checkOptions("TestCluster.killWorker", options, KILL_OPTIONS);
+    this.#engine.killWorker(name, options.silently ?? false);
+    this.#engine.note(`worker "${name}" is killed`);
+  }
+
+  /**
+   * Kills a worker, and starts another one under the same name. Resolves when that is registered.
+   *
+   * @throws {DistributedError} With code `"NO_WORKER"`, if it is not there.
+   */
+  async restartWorker(name: string): Promise<void> {
+    const spec = this.#engine.killWorker(name, false);
+    this.#engine.note(`worker "${name}" is restarted`);
+    await this.#engine.startWorker(spec);
+  }
+
+  /**
+   * Halts a worker, as SIGSTOP does: it says nothing, and its machine still answers.
+   *
+   * @throws {DistributedError} With code `"NO_WORKER"`, if it is not there.
+   */
+  freezeWorker(name: string): void {
+    this.#engine.setHalted(name, true);
+    this.#engine.note(`worker "${name}" is frozen`);
+  }
+
+  /**
+   * Lets a frozen worker go on, with all that it has missed.
+   *
+   * @throws {DistributedError} With code `"NO_WORKER"`, if it is not there.
+   */
+  thawWorker(name: string): void {
+    this.#engine.setHalted(name, false);
+    this.#engine.note(`worker "${name}" goes on`);
+  }
+
+  /**
+   * Kills the scheduler, with all that it knows, and starts another one at its address. Workers register
+   * there again; clients have lost their Futures, as with real ones.
+   */
+  async restartScheduler(): Promise<void> {
+    this.#checkOpen();
+    this.#engine.killScheduler();
+    this.#engine.note("the scheduler is restarted");
+    await this.#engine.startScheduler();
+  }
+
+  /**
+   * Lets no message pass between some members and the others, until {@linkcode TestCluster.heal}. They are
+   * not told. Members are the workers by their names, `"scheduler"`, `"client"`, and further clients as
+   * `"client-2"` and so on.
+   *
+   * @param others Default: all others that are there.
+   */
+  partition(some: string | readonly string[], others?: string | readonly string[]): void {
+    const ways = this.#ways("partition", some, others);
+    for (const [one, other] of ways) this.#engine.conditions.cut(one, other);
+    this.#engine.note(`a partition: ${ways.map((way) => way.join(" | ")).join(", ")}`);
+  }
+
+  /**
+   * Makes the ways between some members and the others slow, until {@linkcode TestCluster.heal}. Members are
+   * named as in {@linkcode TestCluster.partition}.
+   *
+   * @param others Default: all others that are there.
+   */
+  slowDown(some: string | readonly string[], way: SlowWay, others?: string | readonly string[]): void {
+    checkOptions("TestCluster.slowDown", way, SLOW_WAY);
+    const latency = way.latency === undefined ? this.#way.latency : timeoutMs(way.latency) / 1000;
+    const bandwidth = way.bandwidth === undefined ? this.#way.bandwidth : parseBytes(way.bandwidth);
+    const ways = this.#ways("slowDown", some, others);
+    for (const [one, other] of ways) this.#engine.conditions.setWay(one, other, { latency, bandwidth });
+    this.#engine.note(`slow ways: ${ways.map((names) => names.join(" - ")).join(", ")}`);
+  }
+
+  /** Ends all partitions, and all ways are as fast as at the start. What was sent meanwhile arrives. */
+  heal(): void {
+    this.#engine.conditions.heal();
+    this.#engine.sendAgain();
+    this.#engine.note("the network is whole");
+  }
+
+  /** Lets that much of the cluster's time pass: milliseconds, or a text such as `"10s"`. */
+  async advance(time: number | string): Promise<void> {
+    checkArgument("TestCluster.advance", "time", time, TIME);
+    this.#checkOpen();
+    await this.#engine.pump.pass(timeoutMs(time));
+  }
+
+  /**
+   * Lets time pass until `holds` returns true, which is asked after each thing that happens.
+   *
+   * ```ts
+   * import { TestCluster } from "jsr:@dask/distributed/testing";
+   *
+   * await using cluster = await TestCluster.start();
+   * const task = cluster.client.submit((x: number) => x + 1, 1);
+   * await cluster.until(() => cluster.running.has(task.key));
+   * cluster.killWorker(cluster.running.get(task.key) ?? ""); // while it runs
+   * console.log(await task.result(), cluster.workers.size); // 2 1
+   * ```
+   */
+  async until(holds: () => boolean): Promise<void> {
+    checkArgument("TestCluster.until", "holds", holds, FUNCTION);
+    this.#checkOpen();
+    await this.#engine.until(holds);
+  }
+
+  /**
+   * Calls `program` and returns its result. In it, and in all that it calls and awaits, the time is that of
+   * the cluster: `setTimeout`, `setInterval`, `AbortSignal.timeout`, `Date` and `performance.now()`; and
+   * `Math.random()` is decided by the seed. Use it for programs that have timers of their own.
+   *
+   * ```ts
+   * import { TestCluster } from "jsr:@dask/distributed/testing";
+   *
+   * await using cluster = await TestCluster.start();
+   * const minutes = await cluster.run(async () => {
+   *   const start = Date.now();
+   *   await new Promise((resolve) => setTimeout(resolve, 3_600_000)); // returns at once
+   *   return Math.floor((Date.now() - start) / 60_000);
+   * });
+   * console.log(minutes); // 60
+   * ```
+   */
+  async run<T>(program: () => T | Promise<T>): Promise<T> {
+    checkArgument("TestCluster.run", "program", program, FUNCTION);
+    this.#checkOpen();
+    return await this.#engine.run(program);
+  }
+
+  /** Closes all clients, and ends the cluster. Idempotent. */
+  close(): Promise<void> {
+    return this.#closing ??= this.#close();
+  }
+
+  /** Same as {@linkcode TestCluster.close}. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #close(): Promise<void> {
+    try {
+      this.heal();
+      await this.#engine.close();
+    } finally {
+      this.#resources.dispose();
+    }
+  }
+
+  #checkOpen(): void {
+    if (this.#closing !== undefined) throw new DistributedError("CLOSED", "This test cluster is closed");
+  }
+
+  /** All pairs of one of `some` and one of `others`. */
+  #ways(
+    what: string,
+    some: string | readonly string[],
+    others: string | readonly string[] | undefined,
+  ): [string, string][] {
+    const { names } = this.#engine;
+    const listOf = (name: string, who: string | readonly string[]): readonly string[] => {
+      checkArgument(`TestCluster.${what}`, name, who, WHO);
+      const list = typeof who === "string" ? [who] : who;
+      const unknown = list.find((one) => !names.includes(one));
+      if (unknown === undefined) return list;
+      throw new DistributedError(
+        "NO_MEMBER",
+        `There is no "${unknown}" in the test cluster; there are: ${names.join(", ")}`,
+      );
+    };
+    const left = listOf("some", some);
+    const right = others === undefined
+      ? names.filter((name) => !left.includes(name))
+      : listOf("others", others);
+    return left.flatMap((one) => right.map((other): [string, string] => [one, other]));
+  }
+}
+
+showAs(TestCluster.prototype, ({ seed, workers, now }) => ({ seed, workers: workers.size, now }));

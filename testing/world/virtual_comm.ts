@@ -1,0 +1,401 @@
+/**
+ * Links of a simulated cluster. Messages become bytes when they are written, arrive in order and at random
+ * times, and are read from those bytes. A link may be cut, may be dead without anybody being told, or slow.
+ *
+ * @module
+ */
+
+import type { Comm, HandshakeInfo } from "../../comm/core/comm.ts";
+import { CommClosed } from "../../comm/core/errors.ts";
+import { handshakeInfo, WIRE_VERSION } from "../../comm/core/handshake.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { SHORT_FORMS } from "../../protocol/messages/streams/short_forms.ts";
+import { decodeLimits, decodeMessage, encodeMessage } from "../../protocol/framing/message.ts";
+import { UNLIMITED } from "../../protocol/framing/message_limits.ts";
+import { isBatch } from "./record.ts";
+import type { Role } from "./role.ts";
+import type { World } from "./world.ts";
+
+/** Bytes that a dead link takes before writes wait. */
+const BUFFER = 65_536;
+/** Seconds after which the kernel ends a dead link of a role of Python's, which asks for that … */
+const KERNEL_SECONDS = 2;
+/** … and the other end of it, for which it sends data again and again: 15 minutes on Linux. */
+const KERNEL_SECONDS_MOST = 20;
+/** Probes of this package's roles without an answer, after which it does. */
+const PROBES = 10;
+
+const LIMITS = decodeLimits({ forms: SHORT_FORMS });
+
+/** What happens to what is sent. */
+export interface Traffic {
+  /** Time and chance. */
+  readonly world: World;
+  /** Returns the seconds that a message of `bytes` bytes takes to arrive. */
+  delay(from: Role, to: Role | undefined, bytes: number): number;
+  /** Whether nothing passes between two roles at the moment. What is sent waits, as TCP sends it again. */
+  isCut(from: Role, to: Role): boolean;
+  /** What becomes of a message; nothing if it gets lost. */
+  alter(from: VirtualComm, message: unknown): unknown;
+  /** A message arrived. */
+  arrived(at: VirtualComm, message: unknown): void;
+  /** Whether the peer of a link that ends is not told. */
+  losesEnd(comm: VirtualComm): boolean;
+}
+
+/** Something on its way. */
+interface Parcel {
+  readonly at: number;
+  /** Nothing if it is the end of the link. */
+  readonly frames: readonly Uint8Array[] | null;
+}
+
+/** One end of a link. */
+export class VirtualComm implements Comm {
+  readonly localAddress: Address;
+  readonly peerAddress: Address;
+  readonly peerInfo: HandshakeInfo;
+  readonly peerLimits = UNLIMITED;
+  /** Whose end it is. */
+  readonly role: Role;
+  readonly #traffic: Traffic;
+  /** Whether writes wait until their message has arrived. */
+  readonly #isSlow: boolean;
+  /** The other end. */
+  #peer: VirtualComm = this;
+  /** On the way to this end. */
+  #coming: Parcel[] = [];
+  #lastAt = 0;
+  /** Sent to this end, and held up as the way is cut. */
+  #held: (readonly Uint8Array[] | null)[] = [];
+  /** Arrived, and not read. Errors are of messages that can't be read. */
+  #inbox: unknown[] = [];
+  #reader: PromiseWithResolvers<unknown> | undefined;
+  #ended: CommClosed | undefined;
+  /** Nothing more arrives: what has can still be read. */
+  #isOver = false;
+  /** Nothing that is sent arrives, and nobody is told. */
+  #isMute = false;
+  #isStream = false;
+  #writesStream = false;
+  /** Probes that got no answer. */
+  #probes = 0;
+  #queued = 0;
+  #sent = 0;
+  #received = 0;
+  readonly #writes: Set<PromiseWithResolvers<void>> = new Set();
+
+  private constructor(
+    traffic: Traffic,
+    role: Role,
+    peer: Role,
+    localAddress: Address,
+    peerAddress: Address,
+    isSlow: boolean,
+    silence: number | undefined,
+  ) {
+    this.#traffic = traffic;
+    this.role = role;
+    this.localAddress = localAddress;
+    this.peerAddress = peerAddress;
+    this.peerInfo = infoOf(
+      role,
+      peer,
+      handshakeInfo(peerAddress, localAddress, null, { ...silence !== undefined && { silence } }),
+    );
+    this.#isSlow = isSlow;
+    role.comms.add(this);
+  }
+
+  /** Both ends of a new link: the dialling one, and the one that was dialled at `address`. */
+  static pair(
+    traffic: Traffic,
+    dialler: Role,
+    from: Address,
+    listener: Role,
+    address: Address,
+    isSlow: boolean,
+    silence: number | undefined,
+  ): readonly [VirtualComm, VirtualComm] {
+    const ours = new VirtualComm(traffic, dialler, listener, from, address, isSlow, silence);
+    const theirs = new VirtualComm(traffic, listener, dialler, address, from, isSlow, silence);
+    ours.#peer = theirs;
+    theirs.#peer = ours;
+    return [ours, theirs];
+  }
+
+  get closed(): boolean {
+    return this.#ended !== undefined;
+  }
+
+  get queuedBytes(): number {
+    return this.#queued;
+  }
+
+  get sentBytes(): number {
+    return this.#sent;
+  }
+
+  get receivedBytes(): number {
+    return this.#received;
+  }
+
+  /** Whether batches of messages came here: it is a stream, not a link for requests. */
+  get isStream(): boolean {
+    return this.#isStream;
+  }
+
+  /** Whether it leads nowhere, and this end has not noticed. */
+  get isBroken(): boolean {
+    return this.#ended === undefined && (this.#isMute || this.#peer.closed || this.#peer.role.isDead);
+  }
+
+  /** The other end. */
+  get other(): VirtualComm {
+    return this.#peer;
+  }
+
+  /** Whose the other end is. */
+  get peerRole(): Role {
+    return this.#peer.role;
+  }
+
+  read(): Promise<unknown> {
+    if (this.role.isDead) return new Promise(() => {});
+    if (this.#ended !== undefined) return Promise.reject(this.#ended);
+    if (this.#reader !== undefined) {
+      return Promise.reject(new TypeError(`Cannot read from "${this.peerAddress}": another read is pending`));
+    }
+    if (this.#inbox.length > 0) {
+      const message = this.#inbox.shift();
+      return message instanceof Error ? Promise.reject(message) : Promise.resolve(message);
+    }
+    if (this.#isOver) return Promise.reject(this.#fail("was closed by the peer"));
+    this.#reader = Promise.withResolvers();
+    return this.#reader.promise;
+  }
+
+  write(message: unknown): Promise<void> {
+    if (!this.role.isDead && this.#ended !== undefined) return Promise.reject(this.#ended);
+    try {
+      return this.prepare(message)();
+    } catch (error) {
+      return Promise.reject(error); // nothing was sent: the link stays
+    }
+  }
+
+  prepare(message: unknown): () => Promise<void> {
+    if (this.role.isDead) return () => new Promise(() => {});
+    const said = this.role.speech === undefined ? message : this.role.speech.says(this, message);
+    const altered = said === undefined ? undefined : this.#traffic.alter(this, said);
+    if (altered === undefined) return () => Promise.resolve();
+    const isOurs = this.role.speech === undefined && this.peerRole.speech === undefined;
+    const forms = isOurs && this.#writesStream ? SHORT_FORMS : undefined;
+    const frames = encodeMessage(altered, { compression: null, forms }).map((frame) => frame.slice());
+    return () => this.#ended === undefined ? this.#send(frames) : Promise.reject(this.#ended);
+  }
+
+  #send(frames: readonly Uint8Array[]): Promise<void> {
+    const bytes = frames.reduce((sum, frame) => sum + frame.byteLength, 0);
+    if (!this.#isMute) this.#peer.#expect(frames);
+    const isTaken = this.#isMute ? this.#queued + bytes < BUFFER : !this.#isSlow;
+    if (isTaken) {
+      this.#sent += bytes;
+      return Promise.resolve();
+    }
+    const written = Promise.withResolvers<void>();
+    this.#writes.add(written);
+    this.#queued += bytes;
+    if (!this.#isMute) {
+      this.#later(this.#peer.#untilLast, () => this.#written(written, bytes));
+    }
+    return written.promise;
+  }
+
+  #written(written: PromiseWithResolvers<void>, bytes: number): void {
+    if (this.#isMute || !this.#writes.delete(written)) return;
+    this.#queued -= bytes;
+    this.#sent += bytes;
+    written.resolve();
+  }
+
+  /** Virtual time does not pass while a process is busy. */
+  pause(): undefined {}
+
+  becomeStream(): void {
+    this.#writesStream = true;
+  }
+
+  close(): Promise<void> {
+    if (this.#ended !== undefined || this.role.isDead) return Promise.resolve();
+    this.#end("was closed by this side", Infinity);
+    return Promise.resolve();
+  }
+
+  abort(reason?: CommClosed): void {
+    if (this.#ended !== undefined || this.role.isDead) return;
+    const onTheWay = this.#peer.#coming.length;
+    this.#end("was aborted by this side", this.#traffic.world.random.below(onTheWay + 1), reason);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  /** The network ends the link: a part of what is under way arrives, then both ends are told. */
+  cut(): void {
+    if (this.#ended !== undefined || this.role.isDead) return;
+    this.#traffic.world.note(`${this.#name()} is cut`);
+    const { random } = this.#traffic.world;
+    for (const end of [this, this.#peer]) end.#expectEnd(random.below(end.#coming.length + 1));
+  }
+
+  /** Nothing arrives any more, in either direction, and neither end is told. */
+  goMute(): void {
+    if (this.#isMute || this.#ended !== undefined) return;
+    this.#traffic.world.note(`${this.#name()} is dead, and nobody is told`);
+    for (const end of [this, this.#peer]) end.#becomeMute();
+  }
+
+  /** This end's process is gone. */
+  die(isMachineGone: boolean): void {
+    const peer = this.#peer;
+    if (isMachineGone) peer.#becomeMute();
+    else peer.#expectEnd(this.#traffic.world.random.below(peer.#coming.length + 1));
+    this.#coming = [];
+  }
+
+  #becomeMute(): void {
+    if (this.#isMute || this.#ended !== undefined) return;
+    this.#isMute = true;
+    this.#coming = [];
+    if (this.role.speech !== undefined) this.#later(KERNEL_SECONDS, () => this.#fail("timed out"));
+    else if (this.peerRole.speech !== undefined) {
+      this.#later(KERNEL_SECONDS_MOST, () => this.#fail("timed out"));
+    }
+  }
+
+  /** The kernel sends probes, and ends the link if the last of them gets no answer. */
+  askMachine(): void {
+    const isSilent = this.#isMute || this.#traffic.isCut(this.role, this.peerRole);
+    if (isSilent && ++this.#probes === PROBES) this.#fail("timed out");
+  }
+
+  /** Something is sent to this end. */
+  #expect(frames: readonly Uint8Array[] | null): void {
+    if (this.#isMute || this.#ended !== undefined) return;
+    if (this.#traffic.isCut(this.peerRole, this.role)) {
+      this.#held.push(frames);
+      return;
+    }
+    const { world } = this.#traffic;
+    const bytes = frames?.reduce((sum, frame) => sum + frame.byteLength, 0) ?? 0;
+    const at = Math.max(this.#lastAt, world.now + this.#traffic.delay(this.peerRole, this.role, bytes));
+    this.#lastAt = at;
+    this.#coming.push({ at, frames });
+    this.#later(at - world.now, () => this.#arrive());
+  }
+
+  /** The way to this end is open again: what was held up goes on. */
+  sendAgain(): void {
+    const held = this.#held;
+    this.#held = [];
+    for (const frames of held) this.#expect(frames);
+  }
+
+  /** Seconds until the last of what is on its way to this end arrives. */
+  get #untilLast(): number {
+    return Math.max(this.#lastAt - this.#traffic.world.now, 0);
+  }
+
+  /** The first `count` of what is on its way arrive, then the end. */
+  #expectEnd(count: number): void {
+    if (this.#isMute || this.#ended !== undefined || this.#isOver) return;
+    const heldArrive = Math.max(count - this.#coming.length, 0);
+    if (this.#held.length > heldArrive) this.#held.length = heldArrive;
+    if (this.#coming.length > count) this.#coming.length = count;
+    this.#expect(null);
+  }
+
+  #later(seconds: number, run: () => void): void {
+    this.#traffic.world.schedule(seconds, () => {
+      this.role.whenAwake(() => {
+        if (this.#ended === undefined) run();
+      });
+    });
+  }
+
+  #arrive(): void {
+    const { world } = this.#traffic;
+    while ((this.#coming[0]?.at ?? Infinity) <= world.now && this.#ended === undefined) {
+      const parcel = this.#coming.shift();
+      if (parcel !== undefined) this.#take(parcel.frames);
+    }
+  }
+
+  #take(frames: readonly Uint8Array[] | null): void {
+    if (frames === null) {
+      this.#isOver = true;
+      this.#coming = [];
+      if (this.#reader !== undefined) this.#fail("was closed by the peer");
+      return;
+    }
+    this.#received += frames.reduce((sum, frame) => sum + frame.byteLength, 0);
+    const message = decoded(frames);
+    if (isBatch(message)) this.#isStream = true;
+    this.#traffic.arrived(this, message);
+    const { speech } = this.role;
+    const heard = speech === undefined || message instanceof Error ? message : speech.hears(this, message);
+    if (heard === undefined) return;
+    const reader = this.#reader;
+    this.#reader = undefined;
+    if (reader === undefined) this.#inbox.push(heard);
+    else if (heard instanceof Error) reader.reject(heard);
+    else reader.resolve(heard);
+  }
+
+  /** Ends this side; the peer is told behind the first `count` messages that are on their way. */
+  #end(how: string, count: number, reason?: CommClosed): void {
+    this.#fail(how, reason);
+    const peer = this.#peer;
+    if (this.#traffic.losesEnd(this)) peer.#becomeMute();
+    else peer.#expectEnd(count);
+  }
+
+  #fail(how: string, reason?: CommClosed): CommClosed {
+    this.#ended ??= reason ?? new CommClosed(this.peerAddress, `Link to "${this.peerAddress}" ${how}`);
+    const ended = this.#ended;
+    this.role.comms.delete(this);
+    this.#inbox = [];
+    this.#coming = [];
+    this.#held = [];
+    this.#reader?.reject(ended);
+    this.#reader = undefined;
+    for (const written of this.#writes) written.reject(ended);
+    this.#writes.clear();
+    this.#queued = 0;
+    return ended;
+  }
+
+  #name(): string {
+    return `${this.role.name}-${this.#peer.role.name}`;
+  }
+}
+
+/** A message, or why it can't be read. */
+function decoded(frames: readonly Uint8Array[]): unknown {
+  try {
+    return decodeMessage(frames, LIMITS);
+  } catch (error) {
+    return error;
+  }
+}
+
+/** What `role` is told by `peer`: nothing of this package, if one of them is Python's. */
+function infoOf(role: Role, peer: Role, ours: HandshakeInfo): HandshakeInfo {
+  if (role.speech === undefined && peer.speech === undefined) return ours;
+  const { javascript: _, ...info } = ours;
+  // The shell of a worker registers with a scheduler of this package alone.
+  const isOurs = role.kind === "worker" && peer.kind === "scheduler";
+  return isOurs ? { ...info, javascript: { protocol: 1, wire: WIRE_VERSION } } : info;
+}

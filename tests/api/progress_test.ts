@@ -1,0 +1,129 @@
+/** `progress` and `progressOf` on a cluster. */
+
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { progress, progressOf, type ProgressReport, workerClient } from "../../mod.ts";
+import { TestCluster } from "../../testing.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+import { LogWatch } from "../support/logs.ts";
+
+const sum = (xs: number[]) => xs.reduce((a, b) => a + b, 0);
+const square = (x: number) => x * x;
+
+Deno.test("progressOf counts the tasks and all that they need, by function, until the last is done", async () => {
+  await using cluster = await startCluster({ nWorkers: 1 });
+  const { client } = cluster;
+  const parts = client.map(square, Array(10).keys());
+  const total = client.submit(sum, parts);
+  const reports = await Array.fromAsync(progressOf([total], { interval: "10ms" }));
+  const last = reports.at(-1);
+  assertEquals(last, {
+    all: 11,
+    done: 11,
+    byName: { square: { all: 10, done: 10 }, sum: { all: 1, done: 1 } },
+    status: "finished",
+  });
+  const counts = reports.map(({ done }) => done);
+  assertEquals(counts, counts.toSorted((a, b) => a - b));
+  assertEquals(await Array.fromAsync(progressOf([total])), [last], "also if they have ended before");
+  assertEquals(await Array.fromAsync(progressOf([])), []);
+});
+
+Deno.test("progressOf ends with the first task that failed, or was cancelled before", async () => {
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  const { client } = cluster;
+  const failing = client.submit(() => {
+    throw new Error("no");
+  });
+  const last = async (futures: Parameters<typeof progressOf>[0]): Promise<ProgressReport | undefined> =>
+    (await Array.fromAsync(progressOf(futures, { interval: "10ms" }))).at(-1);
+  const report = await last([failing]);
+  assertEquals([report?.status, report?.failed], ["error", failing.key]);
+  const cancelled = client.submit(() => new Promise<number>(() => {}));
+  await cancelled.cancel();
+  assertEquals((await last([cancelled]))?.status, "error");
+  await using other = await cluster.connect();
+  await assertRejects(() => last([failing, other.submit(square, 1)]), TypeError, "another client");
+});
+
+Deno.test("progress draws bars that replace each other in a terminal, and lines elsewhere", async () => {
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  const futures = cluster.client.map(square, Array(4).keys());
+  await cluster.client.gather(futures);
+  using log = new LogWatch();
+  await progress(futures, { terminal: true });
+  await progress(futures);
+  const [bar = "", line = ""] = log.lines.filter((text) => text.includes("square"));
+  assertMatch(bar, /^square {2}\[#{40}\] 4 of 4 {2}\d\.\d s$/);
+  assertMatch(line, /^square 4 of 4 {2}\d\.\d s$/);
+  assert(!log.lines.join("").includes("\x1b"), "nothing was there to be replaced");
+});
+
+Deno.test("progressOf ends with its tasks, where it would next report in an hour", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const { client } = cluster;
+  const stuck = client.with({ workers: ["absent"] }).submit(square, 1);
+  // Of more than 50,000 the scheduler is not asked.
+  for (
+    const [count, end] of [[1, "finished"], [1, "error"], [50_001, "finished"], [50_001, "error"]] as const
+  ) {
+    const name = `${count} ${end}`;
+    const task = client.submit(async (name: string) => {
+      await (await workerClient()).event(name).wait();
+      if (name.endsWith("error")) throw new Error(name);
+    }, name);
+    const futures = Array(count).fill(task).concat(end === "error" ? [stuck] : []);
+    const reports = progressOf(futures, { interval: "1h", timeout: "30s" });
+    assertEquals((await reports.next()).value?.status, "running");
+    const [rest] = await Promise.all([Array.fromAsync(reports), client.event(name).set()]);
+    assertEquals(rest.map(({ status }) => status), [end]);
+  }
+});
+
+Deno.test("progressOf opens no link for each of very many calls, which count only their own tasks then", async () => {
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  const { client } = cluster;
+  const total = client.submit(sum, client.map(square, [1, 2]));
+  const counted = async () => (await Array.fromAsync(progressOf([total]))).at(-1)?.all;
+  const counts = await Promise.all(Array.from({ length: 34 }, counted));
+  assertEquals(counts, [...Array(32).fill(3), 1, 1]);
+  assertEquals(await counted(), 3);
+});
+
+Deno.test("progressOf ignores the failure of an input that is no longer needed", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const { client } = cluster;
+  await cluster.addWorker({ name: "stays" });
+  const input = client.with({ workers: ["w1", "again"] }).submit(() => {
+    if (Reflect.has(globalThis, "inputWasRead")) throw new Error("it can be read once");
+    return Number(Reflect.set(globalThis, "inputWasRead", true));
+  });
+  const first = client.with({ workers: ["stays"] }).submit(square, input);
+  const total = client.with({ workers: ["last"] }).submit(sum, [first]);
+  await first.result();
+  await cluster.advance("10s"); // the memory manager drops the copy of the input
+  const during = progressOf([total]);
+  await during.next();
+  cluster.killWorker("w1");
+  await cluster.addWorker({ name: "again" });
+  await cluster.until(() => input.status === "error");
+  await cluster.addWorker({ name: "last" });
+  assertEquals((await Array.fromAsync(during)).at(-1)?.status, "finished");
+  assertEquals((await Array.fromAsync(progressOf([total]))).at(-1)?.status, "finished");
+});
+
+Deno.test("progressOf names an input that was done, and fails when it is needed again", async () => {
+  await using cluster = await TestCluster.start({ nWorkers: 1 });
+  const { client } = cluster;
+  const input = client.submit(() => {
+    if (Reflect.has(globalThis, "inputWasNeeded")) throw new Error("it can be read once");
+    return Number(Reflect.set(globalThis, "inputWasNeeded", true));
+  });
+  const total = client.submit(sum, [client.with({ workers: ["never"] }).submit(square, input)]);
+  await input.result();
+  const reports = progressOf([total]);
+  await reports.next();
+  cluster.killWorker("w1");
+  await cluster.addWorker();
+  const last = (await Array.fromAsync(reports)).at(-1);
+  assertEquals([last?.status, last?.failed], ["error", input.key]);
+});

@@ -1,0 +1,44 @@
+/** How `mapStream` fetches results that are too large to come with their reports. */
+
+import { assert, assertEquals } from "@std/assert";
+import { ownerOf } from "../../client/futures/future.ts";
+import type { Session } from "../../client/session/session.ts";
+import { wait } from "../../mod.ts";
+import { startCluster } from "../support/clusters/cluster.ts";
+
+/** Streams results that are ready. Counts the requests, and the most results that were fetched and unread. */
+async function stream(count: number, nbytes: number, ordered: boolean) {
+  await using cluster = await startCluster({ nWorkers: 1, protocol: "tcp" });
+  const { client } = cluster;
+  const make = ({ i, length }: { i: number; length: number }) => new Uint32Array(length).fill(i);
+  const elements = Array.from({ length: count }, (_, i) => ({ i, length: nbytes / 4 }));
+  const ready = client.map(make, elements);
+  await wait(ready);
+  const { pool } = ownerOf(client.submit(() => 0)) as Session;
+  const call = pool.call.bind(pool);
+  let [requests, asked, read, ahead] = [0, 0, 0, 0];
+  pool.call = (address, operation, request, ...rest) => {
+    if (operation.op === "get_data") {
+      requests++;
+      asked += (request as unknown as { keys: string[] }).keys.length;
+      ahead = Math.max(ahead, asked - read);
+    }
+    return call(address, operation, request, ...rest);
+  };
+  for await (const value of client.mapStream(make, elements, { ordered })) assertEquals(value[0], read++);
+  assertEquals([read, asked], [ready.length, ready.length]);
+  return { requests, ahead };
+}
+
+Deno.test("Client.mapStream fetches small results together", async () => {
+  for (const ordered of [true, false]) {
+    const { requests } = await stream(500, 4000, ordered);
+    assert(requests <= 50, `${requests} requests`);
+  }
+});
+
+Deno.test("Client.mapStream fetches large results one by one, and few ahead", async () => {
+  const { requests, ahead } = await stream(30, 1_000_000, true);
+  assertEquals(requests, 30);
+  assert(ahead <= 8 + 1, `${ahead} results, with the one that the loop is about to get`);
+});

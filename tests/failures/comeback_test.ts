@@ -1,0 +1,169 @@
+/** Clients whose links break, and that go on with the same scheduler. */
+
+import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
+import { connect } from "../../comm/core/connect.ts";
+import { linkOptions } from "../../comm/core/secure.ts";
+import type { ClientId } from "../../protocol/messages/types/common.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import {
+  Client,
+  Config,
+  fireAndForget,
+  Scheduler,
+  SchedulerClosed,
+  type Security,
+  Worker,
+  workerClient,
+} from "../../mod.ts";
+import { call } from "../../comm/rpc/call.ts";
+import { LogWatch } from "../support/logs.ts";
+import { TestCa } from "../support/pki/pki.ts";
+import { SilentProxy } from "../support/silent_proxy.ts";
+
+interface Cluster extends AsyncDisposable {
+  readonly scheduler: Scheduler;
+  readonly proxy: SilentProxy;
+  readonly security: Security;
+}
+
+/** A scheduler with a worker, and a proxy for clients. */
+async function start(settings: Readonly<Record<string, string>> = {}): Promise<Cluster> {
+  await using cleanup = new AsyncDisposableStack();
+  const stack = cleanup.use(new AsyncDisposableStack());
+  const security = await (await TestCa.make("comeback")).security();
+  const config = new Config().with(settings, "a test");
+  const scheduler = stack.use(
+    await Scheduler.start({ host: "127.0.0.1", port: 0, security, config, validate: true }),
+  );
+  stack.use(await Worker.start(scheduler.address, { nthreads: 1, security }));
+  const proxy = stack.use(new SilentProxy(scheduler.address));
+  cleanup.move();
+  return { scheduler, proxy, security, [Symbol.asyncDispose]: () => stack.disposeAsync() };
+}
+
+Deno.test("A client whose link breaks keeps its Futures; no task is lost or runs twice", async () => {
+  using log = new LogWatch();
+  await using cluster = await start();
+  const { proxy, security } = cluster;
+  await using client = await Client.connect(proxy.address, { security });
+  const counted = client.with({ pure: false });
+  const count = async (i: number) => {
+    const runs = (globalThis as { runs?: number[] }).runs ??= [];
+    runs.push(i);
+    await new Promise((resolve) => setTimeout(resolve, 10));
+    return i;
+  };
+  const before = counted.map(count, [-3, -2, -1]);
+  assertEquals(await client.gather(before), [-3, -2, -1]);
+  const running = counted.map(count, Array(30).keys());
+  await running[0]?.result();
+  proxy.cut();
+  const late = counted.map(count, [30, 31]); // said while the link is broken, or just before that is known
+  await log.line(/WARNING - The link to the scheduler at "tls:.*" broke: .*Futures are kept.* for 30 s/);
+  assertEquals(await client.gather([...running, ...late]), [...Array(32).keys()]);
+  await log.line(/WARNING - Connected again to the scheduler/);
+  const runs = await client.submit(() => (globalThis as { runs?: number[] }).runs).result();
+  assertEquals(runs?.toSorted((a, b) => a - b), [-3, -2, -1, ...Array(32).keys()], "each ran once");
+  assertEquals(before.map(({ status }) => status), ["finished", "finished", "finished"]);
+});
+
+Deno.test("A client is not taken up with a wrong secret, nor with another certificate", async () => {
+  using log = new LogWatch();
+  const ca = await TestCa.make("comeback");
+  const security = await ca.security();
+  await using scheduler = await Scheduler.start({ host: "127.0.0.1", port: 0, security, validate: true });
+  const register = async (own: Security, session?: string) => {
+    const comm = await connect(scheduler.address, await linkOptions(own, "client", new Config()));
+    const request = { client: "Client-victim" as ClientId, versions: { host: {}, packages: {} } };
+    const terms = { ...request, reconnect: 30, ...session !== undefined && { session } };
+    const [first] = await call(comm, SCHEDULER_OPERATIONS["register-client"], terms);
+    return { comm, first };
+  };
+  const victim = await register(security);
+  const { session = "" } = victim.first;
+  assert(session !== "");
+  victim.comm.abort();
+  await log.line(/The link to client Client-victim broke/);
+  const other = await ca.issue("somebody else");
+  const stranger: Security = { ...security, tlsClientCert: other.cert, tlsClientKey: other.key };
+  for (const [own, secret] of [[security, `${session}x`], [stranger, session]] as const) {
+    const { comm, first } = await register(own, secret);
+    assertMatch(
+      first.error ?? "",
+      /^Cannot take up client "Client-victim": it is not known, or was given up/,
+    );
+    assertEquals(first.session, undefined);
+    comm.abort();
+  }
+  const back = await register(security, session);
+  assertEquals([back.first.error, back.first.id], ["", victim.first.id]);
+  back.comm.abort();
+});
+
+Deno.test("A client tells that its scheduler was started again", async () => {
+  await using cluster = await start();
+  const { security } = cluster;
+  const options = { host: "127.0.0.1", security };
+  const first = await Scheduler.start({ ...options, port: 0 });
+  await using proxy = new SilentProxy(first.address);
+  await using client = await Client.connect(proxy.address, { security });
+  const future = client.submit(() => 1);
+  proxy.turnTo(cluster.scheduler.address);
+  proxy.cut();
+  const error = await assertRejects(() => future.result(), SchedulerClosed);
+  assertMatch(error.message, /was started again, and knows nothing of the tasks of this client/);
+  await first.close();
+});
+
+Deno.test("A client gives up after its time, and the scheduler lets go of what it wanted", async () => {
+  using log = new LogWatch();
+  await using cluster = await start({ "distributed.scheduler.client-ttl": "0.2s" });
+  const { security, scheduler } = cluster;
+  const proxy = new SilentProxy(scheduler.address);
+  const client = await Client.connect(proxy.address, { security, reconnect: "0.5s" });
+  const future = client.submit(() => new Promise<number>(() => {}));
+  await client.schedulerInfo();
+  await proxy[Symbol.asyncDispose]();
+  const error = await assertRejects(() => future.result(), SchedulerClosed);
+  assertMatch(error.message, /^Lost the scheduler at "tls:.*within 0\.5 s/);
+  await log.line(new RegExp(`Remove client ${client.id}`));
+  assertEquals(scheduler.identity().nWorkers, 1);
+  await client.close();
+});
+
+Deno.test("A client that closes while its link is broken first hands over what was fired and forgotten", async () => {
+  await using cluster = await start();
+  const { proxy, security, scheduler } = cluster;
+  await using client = await Client.connect(proxy.address, { security });
+  proxy.cut();
+  fireAndForget(client.submit(async () => await (await workerClient()).event("ran").set()));
+  await client.close();
+  await using other = await Client.connect(scheduler.address, { security });
+  await other.event("ran").wait({ timeout: "20s" });
+});
+
+Deno.test("A client that closes does not look for a scheduler that has all that was fired", async () => {
+  using log = new LogWatch();
+  await using cluster = await start();
+  const { proxy, security } = cluster;
+  await using client = await Client.connect(proxy.address, { security, reconnect: "1h" });
+  const future = client.submit(() => 1);
+  fireAndForget(future);
+  await future.result();
+  proxy.turnTo("tls://127.0.0.1:9");
+  proxy.cut();
+  await log.line(/The link to the scheduler .* broke/);
+  await client.close();
+});
+
+Deno.test("A client that closes says that fired tasks may be lost if it finds no scheduler", async () => {
+  using log = new LogWatch();
+  await using cluster = await start();
+  const { proxy, security } = cluster;
+  await using client = await Client.connect(proxy.address, { security, reconnect: 500 });
+  proxy.turnTo("tls://127.0.0.1:9");
+  proxy.cut();
+  fireAndForget(client.submit(() => 1));
+  await client.close();
+  await log.line(/The last tasks of fireAndForget may be lost/);
+});

@@ -1,0 +1,64 @@
+import type { Faults } from "./fault.ts";
+
+/** Links, and peers that vanish. */
+export const LINKS: Faults = {
+  L1: {
+    what: "A peer that vanished without ending its links was never missed, whatever the time-out said.",
+    tests: [
+      ["tests/failures/lost_packets_test.ts", "notice that the network between them is gone"],
+      ["tests/failures/lost_packets_test.ts", "a worker that stands still are not taken for gone"],
+      ["tests/failures/silent_links_test.ts", "An idle client and its scheduler notice"],
+      ["tests/failures/silent_links_test.ts", "A client that waits for a result is told"],
+      ["tests/failures/silent_links_test.ts", "A worker and its scheduler notice"],
+      ["tests/failures/silent_links_test.ts", "A worker that waits for a result of another one"],
+      ["comm/rpc/liveness_test.ts", "LivenessMonitor gives a peer up within the limit"],
+    ],
+  },
+  L2: {
+    what: "What was on a worker whose address leads nowhere was waited for, in silence and for ever.",
+    tests: [
+      ["tests/cluster/unreachable_test.ts", "A worker that can't be reached at its address is refused"],
+      [
+        "tests/cluster/unreachable_test.ts",
+        "What is on a worker that nobody can reach is computed elsewhere",
+      ],
+      ["tests/cluster/unreachable_test.ts", "Scattered values on a worker that others can't reach any more"],
+      ["scheduler/state/placement/detour_test.ts", "retire of a worker that others can't reach"],
+    ],
+  },
+  L3: {
+    what: "Workers that refuse each other's certificates tried again for ever, with a log line each time.",
+    tests: [["tests/cluster/unreachable_test.ts", "Workers that refuse each other's certificates"]],
+  },
+  L4: {
+    what: "A stale scheduler file was read once, and the cause of a failed connection was lost.",
+    tests: [
+      ["tests/failures/exit_codes_test.ts", "finds the next scheduler by the same file"],
+      ["comm/core/scheduler_search_test.ts", "leaves a stale scheduler file's address"],
+      ["comm/core/scheduler_search_test.ts", "says what is wrong with a scheduler file that ${what}"],
+      ["comm/core/retry_test.ts", "keeps the cause that it met in place of a last try without time"],
+    ],
+  },
+  L5: {
+    what: "A worker that lost its scheduler ended with 0, so that supervisors did not start it again.",
+    tests: [
+      ["tests/failures/exit_codes_test.ts", "does not find its lost scheduler again ends with 3"],
+      ["tests/failures/exit_codes_test.ts", "registers again with a scheduler that comes back"],
+      ["tests/failures/exit_codes_test.ts", "Worker.finished rejects with SCHEDULER_LOST"],
+      [
+        "tests/failures/dying_scheduler_test.ts",
+        "whose scheduler dies while it registers finds the next one",
+      ],
+    ],
+  },
+  L6: {
+    what: "A task that needs lost scattered data did not say so, and the log promised to compute it again.",
+    tests: [
+      [
+        "scheduler/state/handlers/data_test.ts",
+        "a value that is lost is cancelled, with all that waits for it",
+      ],
+      ["scheduler/state/handlers/membership_test.ts", "takes results with it that can't be computed again"],
+    ],
+  },
+};

@@ -1,0 +1,142 @@
+import type { Faults } from "./fault.ts";
+
+/** Hostile peers, certificates, plain text. */
+export const SECURITY: Faults = {
+  S1: {
+    what: "A message of 72 KB ended a scheduler or a worker: it referred to one header again and again.",
+    tests: [
+      ["protocol/framing/message_test.ts", "decodeMessage gives each frame to one payload"],
+      ["protocol/framing/message_test.ts", "decodeMessage counts the values in headers of payloads"],
+      [
+        "protocol/framing/message_test.ts",
+        "decodeMessage takes little memory for maps whose keys are numbers as text",
+      ],
+      ["protocol/values/hostile_values_test.ts", "deserializeValue refuses what says one thing many times"],
+      ["tests/security/hostile_messages_test.ts", "bear messages that say far more than their bytes"],
+    ],
+  },
+  S2: {
+    what: "An observer could fill a scheduler's memory by what it wrote beside a request, and keep it busy.",
+    tests: [
+      ["comm/core/message_limits_test.ts", "messageLimitsFor lets observers say little"],
+      [
+        "protocol/messages/types/metrics_test.ts",
+        "Registrations keep little of what a peer says about itself",
+      ],
+      ["tests/security/hostile_messages_test.ts", "keeps nothing of a registration that it does not use"],
+      ["protocol/messages/types/common_test.ts", "checkNames names each worker once"],
+      ["scheduler/state/scenarios/readers_test.ts", "SchedulerState lists what a worker has once"],
+      ["scheduler/state/scenarios/readers_test.ts", "keeps names that a peer chose to collide as others"],
+      ["comm/rpc/turns_test.ts", "handleStream lets others have their turn in the middle of a large message"],
+      ["comm/rpc/turns_test.ts", "answers others while it writes an answer about very many things"],
+      ["tests/fuzz/fairness_test.ts", "a modest peer between the expensive questions of another one"],
+    ],
+  },
+  S3: {
+    what: "The certificate of one worker could retire another whose certificate has the same subject.",
+    tests: [
+      ["security/x509/identity_test.ts", "identityOf differs where any name differs"],
+      ["tests/security/authorization_test.ts", "authorization tells workers apart by ${what}"],
+    ],
+  },
+  S4: {
+    what:
+      "A stranger's certificate of 57 KB took 17 ms, most of it to word the log line, and counted as a small one.",
+    tests: [
+      [
+        "comm/transport/tls/refusal_test.ts",
+        "nodeTls.listen does not read a stranger's certificate of 57 KB",
+      ],
+      ["comm/transport/tls/refusal_test.ts", "nodeTls.listen counts the time in which TLS looks for a way"],
+      ["comm/core/limits/admission_test.ts", "Admission gives a host whose refusals take long no more time"],
+      ["security/x509/diagnosis_test.ts", "diagnose checks few signatures for a stranger"],
+    ],
+  },
+  S5: {
+    what:
+      "The key usage of a role's certificate was not looked at, so that one for signing documents would do.",
+    tests: [
+      [
+        "tests/tls/usages_test.ts",
+        "findPath judges usages of a ${purpose}'s certificate and its CAs as OpenSSL does",
+      ],
+      ["tests/support/matrix/expected.ts", "key usage without digitalSignature"],
+    ],
+  },
+  S6: {
+    what: "A worker was believed to hold results that it never made or fetched, and could list all keys.",
+    tests: [
+      ["tests/security/false_claims_test.ts", "claims results which it was not to make or fetch"],
+      [
+        "tests/security/false_claims_test.ts",
+        "gets answers about the keys that it names, and no list of all",
+      ],
+      [
+        "scheduler/state/handlers/worker_stimuli_test.ts",
+        "is not believed of a worker that was not to make it",
+      ],
+      ["tests/cluster/silent_holder_test.ts", "from the next holder if the first does not answer"],
+      ["tests/cluster/silent_holder_test.ts", "A worker whose only source does not answer"],
+    ],
+  },
+  S7: {
+    what: "A worker could be named by the address of another one, and got the tasks that were meant for it.",
+    tests: [["scheduler/state/handlers/membership_test.ts", "is refused whose name is an address of others"]],
+  },
+  S8: {
+    what: "One worker's metrics, nested 509 deep, kept all clients from asking for the workers.",
+    tests: [
+      ["protocol/messages/types/metrics_test.ts", "metricsOf keeps nothing nested"],
+      ["tests/security/hostile_messages_test.ts", "A worker's metrics can't keep others from asking"],
+    ],
+  },
+  S9: {
+    what:
+      "`require-encryption: false` in a file let workers in over plain text beside TLS flags, without a word.",
+    tests: [[
+      "comm/core/secure_test.ts",
+      "linkOptions warns once where a setting allows plain text beside certificates",
+    ]],
+  },
+  S10: {
+    what: "A peer with a copied certificate and another key was refused with reasons of which none was true.",
+    tests: [
+      [
+        "comm/transport/tls/refusal_test.ts",
+        "nodeTls says of a peer without the key of its certificate that it has not",
+      ],
+      [
+        "tests/cli/check_test.ts",
+        "checkLink names the certificate that a server shows without having its key",
+      ],
+      ["security/live/context_test.ts", "loadTlsContext refuses a key of another certificate"],
+    ],
+  },
+  S11: {
+    what:
+      "A scheduler without certificates served all interfaces in plain text, although nobody had said so.",
+    tests: [
+      ["tests/cli/plain_text_test.ts", "scheduler.ts without certificates serves this machine only"],
+      ["tests/cli/plain_text_test.ts", "ends with 2, and says both ways"],
+      ["tests/cli/plain_text_test.ts", "refuse it with the code PLAIN_TEXT"],
+      ["comm/core/plain_text_test.ts", "plain text that nobody asked for is for this machine only"],
+    ],
+  },
+  S12: {
+    what:
+      "A CA ended with its pairs, text of peers could turn a terminal's line, and NaN was `a number, got a number`.",
+    tests: [
+      [
+        "tests/cli/create_test.ts",
+        "security/create makes a CA that outlives its pairs and signs no other CA",
+      ],
+      ["tests/cli/create_test.ts", "security/create prints a configuration that works as it is pasted"],
+      [
+        "internal/printable_test.ts",
+        "printable shows all that can't be seen, or turns the direction of writing",
+      ],
+      ["cli/status_test.ts", "statusText lets no name of a peer steer the terminal"],
+      ["protocol/messages/messages_test.ts", "checkNumber shows what it refuses"],
+    ],
+  },
+};

@@ -1,0 +1,29 @@
+import type { Faults } from "./fault.ts";
+
+/** PEM, hosts, flags and settings. */
+export const SETTINGS: Faults = {
+  P1: {
+    what: "PEM that Python and OpenSSL load was refused, or started a role whose links all failed.",
+    tests: [
+      ["tests/tls/pem_test.ts", 'loadTlsContext reads PEM of "${FIELDS[kind]}" as OpenSSL does'],
+      ["tests/tls/pem_test.ts", "Links are made with PEM that Deno itself does not read"],
+    ],
+  },
+  P2: {
+    what: "Hosts that Dask takes, such as `tls://[::1]`, were refused.",
+    tests: [
+      ["comm/core/plain_text_test.ts", 'listenPlace takes the host "${host}" as Dask does'],
+      ["tests/cli/plain_text_test.ts", "listen on hosts with scheme, port and IPv6 address"],
+    ],
+  },
+  P3: {
+    what:
+      "Flags that ask for what is so were refused, values were not shown as given, and filters were ignored.",
+    tests: [
+      ["cli/dask_flags_test.ts", "is accepted, or refused by name with the reason"],
+      ["cli/worker_test.ts", "shows what it can't use as it was given"],
+      ["runtime/config/config_test.ts", "Booleans in files are those of PyYAML"],
+      ["tests/cluster/operations_test.ts", "answer for the workers that a request names"],
+    ],
+  },
+};

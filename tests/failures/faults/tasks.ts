@@ -1,0 +1,113 @@
+import type { Faults } from "./fault.ts";
+
+/** Tasks: cancelled, failed, in the wrong order. */
+export const TASKS: Faults = {
+  T1: {
+    what: "A cancelled task that does not end made its worker a black hole, with idle workers beside it.",
+    tests: [
+      ["tests/cluster/endless_tasks_test.ts", "for ever and is not wanted any more"],
+      ["tests/cluster/endless_tasks_test.ts", "Scheduler moves tasks away from behind one"],
+      ["worker/state/cancelled_runs_test.ts", "is abandoned after its grace"],
+      ["scheduler/state/stealing/stealing_test.ts", "move to an idle worker"],
+    ],
+  },
+  T2: {
+    what: "After a cancellation, tasks that were submitted again were cancelled with the old ones.",
+    tests: [
+      ["tests/simulation/programs_test.ts", "are cancelled only by what came after they were submitted"],
+      ["tests/simulation/programs_test.ts", "random programs end as they must on the state machines"],
+      ["tests/simulation/programs_test.ts", "random programs end as they must on a cluster"],
+    ],
+  },
+  T3: {
+    what:
+      "Equal tasks did not begin in the order of submission, and urgent ones waited for what was fed ahead.",
+    tests: [
+      [
+        "tests/cluster/order_test.ts",
+        "Tasks begin in the order of their submission if each is submitted in a turn of its own",
+      ],
+      [
+        "tests/cluster/order_test.ts",
+        "Tasks begin in the order of their submission if the thread is fed ahead",
+      ],
+      [
+        "tests/cluster/order_test.ts",
+        "A chain of higher priority overtakes tasks that a thread was given before",
+      ],
+    ],
+  },
+  T4: {
+    what: "A task that changed JavaScript's built-ins broke its thread, and the next task never settled.",
+    tests: [
+      ["worker/executor/threads/unruly_tasks_test.ts", "after one that changed what JavaScript has built in"],
+      ["worker/executor/threads/unruly_tasks_test.ts", "after one that turned on its thread"],
+      ["worker/executor/threads/unruly_tasks_test.ts", "a timer that a task left behind blocks its thread"],
+    ],
+  },
+  T5: {
+    what:
+      "Failed and retried tasks left no line in any log, and nobody heard of failures that were not looked at.",
+    tests: [
+      ["tests/cluster/failure_log_test.ts", "Worker logs each failed run of a task"],
+      ["tests/cluster/failure_log_test.ts", "The failure of a forgotten Future is logged"],
+    ],
+  },
+  T6: {
+    what: "The error of a dependent task did not name the task that failed.",
+    tests: [[
+      "tests/cluster/task_errors_test.ts",
+      "A task's error names the task that raised it, its worker",
+    ]],
+  },
+  T7: {
+    what: "Stacks had wrong lines, and frames of this package in place of the program's.",
+    tests: [["tests/cluster/task_errors_test.ts", "A task's stack has the lines of the program's files"]],
+  },
+  T8: {
+    what: "Most classes of errors, their own fields, and thrown values that are no errors were lost.",
+    tests: [
+      ["tests/cluster/task_errors_test.ts", "A task's error is an instance of the remote class"],
+      ["tests/cluster/task_errors_test.ts", "A task's error keeps code, own fields, causes and errors"],
+    ],
+  },
+  T9: {
+    what: "After a change of a module, one job ran old and new code; a mended mistake came and went.",
+    tests: [
+      [
+        "tests/cluster/remote_module_test.ts",
+        "after a change of an imported module, all workers run the new",
+      ],
+      ["tests/cluster/remote_module_test.ts", "a worker refuses a version that it does not have"],
+    ],
+  },
+  T10: {
+    what:
+      "The console of tasks went to the worker's stdout, and a full heap was told with a flag that is none.",
+    tests: [
+      ["worker/executor/threads/unruly_tasks_test.ts", "writes what tasks print to the log"],
+      ["worker/executor/threads/unruly_tasks_test.ts", "names the task that ran out of memory"],
+    ],
+  },
+  T11: {
+    what:
+      "Random functions ran once for many calls, and options of a known key had no effect, both in silence.",
+    tests: [
+      [
+        "tests/api/warnings_test.ts",
+        "Client.submit warns once of a function that depends on time or chance",
+      ],
+      [
+        "tests/api/warnings_test.ts",
+        "Client.with warns once of options, functions and arguments that a known key ignores",
+      ],
+    ],
+  },
+  T12: {
+    what: "Names that a module imports were resolved by the import map of the worker, not of the program.",
+    tests: [
+      ["client/functions/module_graph_test.ts", "readModuleGraph resolves names by the program's import map"],
+      ["client/functions/module_graph_test.ts", "readModuleGraph names what the import map does not have"],
+    ],
+  },
+};

@@ -1,0 +1,29 @@
+import type { Faults } from "./fault.ts";
+
+/** What users missed. */
+export const USE: Faults = {
+  U1: {
+    what: "How to run programs from a clone was not documented, and the narrow permissions failed there.",
+    tests: [["tests/jsr_test.ts", "README.md's command for a clone runs a program of another folder"]],
+  },
+  U2: {
+    what:
+      "A client said nothing for 30 s while it looked for a scheduler, nor why a program that was done did not end.",
+    tests: [
+      ["tests/cluster/failure_log_test.ts", "A program that is done and does not end is told"],
+      ["comm/core/scheduler_search_test.ts", "SchedulerSearch logs after 3 s, then rarely"],
+      ["tests/api/large_arguments_test.ts", "Arguments that are large only together are warned about once"],
+    ],
+  },
+  U3: {
+    what: "Errors had several bases, types were lost without annotations, internals were exported.",
+    tests: [
+      ["tests/cluster/first_look_test.ts", "Every error of this package is a DistributedError with a code"],
+      ["tests/api/types/api_test.ts", "_infers"],
+    ],
+  },
+  U4: {
+    what: "The demo ended with a long table, and its results scrolled away.",
+    tests: [["tests/demo_test.ts", "draw a band of the picture"]],
+  },
+};

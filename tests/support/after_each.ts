@@ -1,0 +1,17 @@
+/**
+ * Runs after each test when all tests run, before Deno looks for what a test left open.
+ *
+ * @module
+ */
+
+import { lookAtSockets } from "../../internal/async/turns.ts";
+
+/** Milliseconds that longer timers must have ended before. */
+const SHORT_MS = 3;
+
+// Links ask by timers of one millisecond whether this process is busy (`internal/async/turns.ts`). Nobody
+// waits for their ends. On a busy machine a pause may still be going on, and sets such a timer when it ends.
+Deno.test.afterEach(async () => {
+  await new Promise<void>((resolve) => lookAtSockets(resolve));
+  await new Promise<void>((resolve) => setTimeout(resolve, SHORT_MS));
+});

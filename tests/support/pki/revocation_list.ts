@@ -1,0 +1,42 @@
+/**
+ * Makes revocation lists.
+ *
+ * @module
+ */
+
+import { fromHex } from "../../../internal/bytes.ts";
+import { der, derInteger, Tag } from "../../../security/x509/der.ts";
+import { derName, derTime, type Issuer, SIGNATURE_ALGORITHM, signed } from "../../../security/x509/issue.ts";
+
+/** Contents of a revocation list. */
+export interface RevocationListContent {
+  /** The signer. */
+  readonly issuer: Issuer;
+  /** When it is made. */
+  readonly thisUpdate: Date;
+  /** When there will be another. */
+  readonly nextUpdate: Date;
+  /** Serial numbers, hexadecimal. */
+  readonly serials: readonly string[];
+}
+
+/** A signed revocation list, DER. */
+export async function makeRevocationList(content: RevocationListContent): Promise<Uint8Array<ArrayBuffer>> {
+  const entries = content.serials.map((serial) =>
+    der(
+      Tag.sequence,
+      derInteger(fromHex(serial.padStart(serial.length + serial.length % 2, "0"))),
+      derTime(content.thisUpdate),
+    )
+  );
+  const tbs = der(
+    Tag.sequence,
+    derInteger(Uint8Array.of(1)),
+    SIGNATURE_ALGORITHM,
+    derName(content.issuer.name),
+    derTime(content.thisUpdate),
+    derTime(content.nextUpdate),
+    ...entries.length > 0 ? [der(Tag.sequence, ...entries)] : [],
+  );
+  return await signed(tbs, content.issuer);
+}

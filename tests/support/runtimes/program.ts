@@ -1,0 +1,97 @@
+/**
+ * One program for Deno, Node and Bun: what a client does, printed so that it is the same everywhere. Takes
+ * the scheduler's address, and for `tls://` the folder of the certificates.
+ *
+ * @module
+ */
+
+import { asCompleted, Client, delayed, remoteModule, type Security, TaskError } from "../../../mod.ts";
+import process from "node:process";
+
+const [address = "", folder = ""] = process.argv.slice(2);
+
+function say(...values: readonly unknown[]): void {
+  process.stdout.write(`${values.map((value) => JSON.stringify(value)).join(" ")}\n`);
+}
+
+const security: Security = {
+  tlsCaFile: `${folder}/ca.pem`,
+  tlsClientCert: `${folder}/client.pem`,
+  tlsClientKey: `${folder}/client.key`,
+};
+
+{
+  await using client = await Client.connect(address, folder === "" ? {} : { security });
+
+  const squares = client.map((x: number): number => x * x, [1, 2, 3]);
+  const total = client.submit((all: readonly number[]): number => all.reduce((a, b) => a + b, 0), squares);
+  say("gather", await client.gather(squares), await total.result());
+
+  let done = 0;
+  for await (const one of asCompleted(squares)) done += await one.result();
+  say("asCompleted", done);
+
+  const numbers = await client.scatter(new Float64Array([1.5, 2.5]));
+  const values = client.submit(
+    async (given: Float64Array, more: Map<string, bigint>) => {
+      await Promise.resolve();
+      return {
+        doubled: given.map((x) => 2 * x),
+        more,
+        when: new Date(0),
+        bytes: new Uint8Array(100_000).fill(7),
+      };
+    },
+    numbers,
+    new Map([["big", 2n ** 70n]]),
+  );
+  const { doubled, more, when, bytes } = await values.result();
+  say("values", [...doubled], String(more.get("big")), when.toISOString(), bytes.length, bytes.at(-1));
+
+  const large = client.submit(
+    (length: number) => Uint8Array.from({ length }, (_, i) => i % 251),
+    3_000_000,
+  );
+  const read = await large.result();
+  say("large", read.length, read.every((byte, i) => byte === i % 251));
+  const given = await client.scatter(new Uint8Array(20_000_000).fill(7));
+  say(
+    "scatter",
+    await client.submit((bytes: Uint8Array) => bytes.length * Number(bytes.at(-1)), given).result(),
+  );
+
+  const rows = Array.from({ length: 1000 }, (_, id) => ({ id, name: `n${id}` })); // they go by columns
+  const reverse = delayed((all: typeof rows) => all.toReversed());
+  const append = delayed((all: typeof rows, more: typeof rows) => [...all, ...more]);
+  const joined = client.compute(append(reverse(rows), rows), { fuse: true });
+  say("fused", joined.key.slice(0, 5), (await joined.result()).slice(999, 1001));
+
+  const basename = client.submit(
+    remoteModule<typeof import("node:path")>("node:path").basename,
+    "/data/log.txt",
+  );
+  say("remoteModule", await basename.result());
+
+  const failing = client.submit((drink: string): string => {
+    const wanted = drink.toUpperCase();
+    throw new RangeError(`no more ${wanted}`); // the line of the error
+  }, "tea");
+  const error = await failing.exception();
+  say("error", error instanceof RangeError, error instanceof TaskError, error?.message);
+  say("stack", error?.stack?.split("\n")[1]?.trim());
+
+  const factor = 3;
+  try {
+    client.submit((x: number) => x * factor, 14);
+    say("a variable of the program was sent");
+  } catch (reason) {
+    say("refused", reason instanceof Error && reason.name);
+  }
+
+  const lock = client.lock("program");
+  const lease = await lock.acquire();
+  await lease.release();
+  const links = await client.links();
+  say("tls", links[0]?.tls?.protocol ?? "none");
+}
+say("closed");

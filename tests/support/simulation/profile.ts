@@ -1,0 +1,162 @@
+/**
+ * How bad things are in a run.
+ *
+ * @module
+ */
+
+import { Config } from "../../../runtime/config/config.ts";
+import { Random } from "../../../internal/random.ts";
+
+/** How bad things are in a run. Chances are between 0 and 1. */
+export interface Profile {
+  /** Mean seconds of a message's way. */
+  readonly latency: number;
+  /** Share of tasks that fail, for ever or at first. */
+  readonly failureShare: number;
+  /** Transfers of data that a worker serves at once. */
+  readonly transfersMax: number;
+  /** Chance that a dial to a worker fails, or a request for results meets an error. */
+  readonly gatherFailures: number;
+  /** Share of links on which a write waits until it has arrived. */
+  readonly slowLinks: number;
+  /** Chance that the end of a link is noticed late by the other side. */
+  readonly lostEnds: number;
+  /** How often links break, compared to what clients do. */
+  readonly linkFaults: number;
+  /** How often workers die, leave and join, compared to what clients do. */
+  readonly churn: number;
+  /** How often workers pause, and are retired. */
+  readonly pauses: number;
+  /** How often clients cancel. */
+  readonly cancels: number;
+  /** Share of cancellations that are for everybody. */
+  readonly forced: number;
+  /** Share of submissions that are tasks which don't end. */
+  readonly endless: number;
+  /** How often clients are lost. */
+  readonly clientLosses: number;
+  /** See `SchedulerStateOptions`. */
+  readonly allowedFailures: number;
+  /** See `SchedulerStateOptions`. */
+  readonly workerSaturation: number;
+  /** See `SchedulerStateOptions`. */
+  readonly manyInputs: number;
+  /** See `WorkerStateOptions`. */
+  readonly transferMessageBytesLimit: number;
+  /** See `WorkerStateOptions`. */
+  readonly transferIncomingBytesLimit: number;
+  /** Share of workers that only the scheduler can reach, or that never give a result, also in peace. */
+  readonly aloof: number;
+  /** Share of workers, programs and tasks that are Python's. */
+  readonly pythonShare: number;
+  /** Chance that a Python worker can't turn graphs into tasks. */
+  readonly graphFailures: number;
+  /** How often programs use locks, queues, variables and events, compared to tasks. */
+  readonly sharing: number;
+  /** Seconds after which a silent peer is given up. */
+  readonly silence: number;
+  /** How many times more tasks are in graphs that can run at a time. */
+  readonly breadth: number;
+  /** Share of results that are so large that the scheduler avoids to copy them. They make a run slow. */
+  readonly largeShare: number;
+}
+
+/**
+ * A profile by lot: every kind of trouble is absent in many runs, so that the others are seen alone.
+ *
+ * @param changes What is not left to chance.
+ */
+export function makeProfile(random: Random, changes: Partial<Profile>): Profile {
+  const profile = { ...profileByLot(random), ...changes };
+  // As in Dask, Python's roles wait for ever for who does not answer.
+  return profile.pythonShare > 0 ? { ...profile, aloof: 0 } : profile;
+}
+
+/** Reads changes to a profile, such as `"churn=1,latency=0.03"`. */
+export function parseProfile(text: string): Partial<Profile> {
+  const names = Object.keys(profileByLot(new Random(0)));
+  return Object.fromEntries(
+    text.split(",").filter(Boolean).map((pair) => {
+      const [name = "", value] = pair.split("=");
+      if (names.includes(name) && value !== "" && Number(value) >= 0) return [name, Number(value)];
+      throw new RangeError(
+        `Cannot read "${pair}" of a profile: write NAME=NUMBER, with one of ${names.join(", ")}`,
+      );
+    }),
+  );
+}
+
+function profileByLot(random: Random): Profile {
+  const sometimes = (share: number, most: number) => random.chance(share) ? most * random.next() : 0;
+  return {
+    latency: random.pick([0.0003, 0.002, 0.01]),
+    failureShare: sometimes(0.5, 0.3),
+    transfersMax: random.pick([1, 1, 2, 10]),
+    gatherFailures: sometimes(0.4, 0.7),
+    slowLinks: sometimes(0.3, 1),
+    lostEnds: sometimes(0.2, 0.5),
+    linkFaults: sometimes(0.4, 0.4),
+    churn: sometimes(0.7, 1),
+    pauses: sometimes(0.4, 0.7),
+    cancels: sometimes(0.5, 0.8),
+    forced: sometimes(0.4, 0.5),
+    endless: sometimes(0.3, 0.3),
+    clientLosses: sometimes(0.3, 0.3),
+    allowedFailures: random.chance(0.2) ? random.below(2) : 1000,
+    workerSaturation: random.pick([1.1, 1.1, 2, Infinity]),
+    transferMessageBytesLimit: random.pick([50_000_000, 50_000_000, 2000]),
+    transferIncomingBytesLimit: random.pick([Infinity, Infinity, 3000]),
+    aloof: sometimes(0.2, 0.7),
+    pythonShare: sometimes(0.5, 1),
+    graphFailures: sometimes(0.3, 0.5),
+    sharing: sometimes(0.4, 0.5),
+    silence: 2,
+    breadth: random.pick([1, 1, 4]),
+    manyInputs: random.pick([1, 2, 4, 32]),
+    largeShare: 0,
+  };
+}
+
+/**
+ * What is different with many workers: there is work for all, and their signs of life are rarer. So it would
+ * take too long to find out who never answers.
+ */
+export function profileFor(workers: number): Partial<Profile> {
+  return { silence: 30, breadth: Math.max(4, Math.ceil(workers / 10)), aloof: 0 };
+}
+
+/**
+ * Seconds for which a client whose links broke is waited for: each end notices that at another time. The
+ * client looks for its scheduler for as long.
+ */
+export function absenceOf({ silence }: Profile): number {
+  return 4 * silence;
+}
+
+/** What the roles of a run are configured with. */
+export function configOf(profile: Profile): Config {
+  return new Config().with({
+    "distributed.client.heartbeat": "1s",
+    "distributed.client.reconnect": `${absenceOf(profile)}s`,
+    "distributed.scheduler.client-ttl": `${absenceOf(profile)}s`,
+    "distributed.comm.timeouts.connect": "5s",
+    "distributed.comm.timeouts.tcp": `${profile.silence}s`,
+    "distributed.scheduler.allowed-failures": profile.allowedFailures,
+    "distributed.scheduler.many-inputs": profile.manyInputs,
+    "distributed.scheduler.worker-saturation": profile.workerSaturation === Infinity
+      ? "inf"
+      : profile.workerSaturation,
+    "distributed.scheduler.worker-ttl": `${3 * profile.silence}s`,
+    "distributed.worker.connections.incoming": profile.transfersMax,
+    "distributed.worker.transfer.message-bytes-limit": profile.transferMessageBytesLimit,
+  }, "the simulation");
+}
+
+/**
+ * The same for Python's roles: they leave it to the kernel to find dead links, and clients that lost theirs
+ * are not used any more.
+ */
+export function pythonConfigOf(profile: Profile): Config {
+  const changes = { "distributed.comm.timeouts.tcp": null, "distributed.client.reconnect": 0 };
+  return configOf(profile).with(changes, "the simulation");
+}

@@ -1,0 +1,28 @@
+/**
+ * How a client of Python's differs from those of this package: neither end has what `docs/wire.md` adds.
+ *
+ * @module
+ */
+
+import { isRecord } from "../../../protocol/messages/types/common.ts";
+import { isBatch } from "../../../testing/world/record.ts";
+import { checkFields, readByPython, type StreamMessage } from "./speech.ts";
+import type { VirtualComm } from "../../../testing/world/virtual_comm.ts";
+import type { Speech } from "../../../testing/world/speech.ts";
+
+/** What a Python client says and hears. */
+export class PythonClientSpeech implements Speech {
+  says(_comm: VirtualComm, message: unknown): unknown {
+    if (!isRecord(message) || message["op"] !== "register-client") return message;
+    return { ...message, versions: { host: {}, packages: { distributed: "2026.8.0" } } };
+  }
+
+  hears(_comm: VirtualComm, message: unknown): unknown {
+    if (!isBatch(message)) return readByPython(message);
+    return (message as readonly StreamMessage[]).map((one) => {
+      if (one.op === "stream-start") return { op: one.op, warning: one["warning"], error: one["error"] };
+      checkFields("client", one);
+      return one;
+    });
+  }
+}

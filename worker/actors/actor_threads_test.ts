@@ -1,0 +1,90 @@
+import { assertEquals, assertMatch, assertNotStrictEquals, assertStrictEquals } from "@std/assert";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Key } from "../../protocol/messages/types/common.ts";
+import { captureLog } from "../../tests/support/logs.ts";
+import { ManualClock } from "../../tests/support/manual_clock.ts";
+import { ACTORS_PER_THREAD, ActorThreads, ownThreadsBeside } from "./actor_threads.ts";
+import type { ExecutionRequest, Executor } from "../executor/executor.ts";
+
+/** Threads that run nothing. `counts.open` of them are not closed. */
+function threadsWith(ownThreads: number, failures = 0) {
+  const clock = new ManualClock();
+  const counts = { open: 0 };
+  const executor = { execute: () => {}, close: () => Promise.resolve(void counts.open--) };
+  const start = () => {
+    if (failures-- > 0) return Promise.reject(new Error("no thread"));
+    counts.open++;
+    return Promise.resolve(executor as unknown as Executor);
+  };
+  const threads = new ActorThreads({ clock, start, ownThreads, onSecede: () => {} });
+  const join = (key: string, more = {}) => threads.join(request(key, more));
+  return { threads, join, clock, counts };
+}
+
+function request(key: string, more = {}): ExecutionRequest {
+  return { key, ...more } as ExecutionRequest;
+}
+
+Deno.test("ActorThreads gives the first actors a thread each, and says once when others share", () => {
+  const { threads, join } = threadsWith(2);
+  const [a, b] = [join("a"), join("b")];
+  const lines = captureLog(() => assertStrictEquals(join("c"), join("d")));
+  assertEquals([a.isShared, b.isShared, a === b, lines.length], [false, false, false, 1]);
+  assertMatch(lines[0] ?? "", /"c" and further ones share .*actor-threads/);
+  threads.leave(a);
+  assertEquals([join("e").isShared, join("f").isShared], [false, true]);
+});
+
+Deno.test("ActorThreads starts another shared thread when one is full", () => {
+  const { join, counts } = threadsWith(0);
+  for (let i = 0; i < ACTORS_PER_THREAD; i++) join(`a-${i}`);
+  assertEquals(counts.open, 1);
+  join("b");
+  assertEquals(counts.open, 2);
+});
+
+Deno.test("ActorThreads lets no actor with permissions share", () => {
+  const { join } = threadsWith(0);
+  assertEquals([join("a", { permissions: {} }).isShared, join("b").isShared], [false, true]);
+});
+
+Deno.test("ActorThreads keeps an empty shared thread for a while, and no other", async () => {
+  const { threads, join, clock, counts } = threadsWith(1);
+  const [own, shared] = [join("a"), join("b")];
+  threads.leave(shared);
+  assertStrictEquals(join("c"), shared);
+  threads.leave(own);
+  clock.expire();
+  await nextTurn();
+  assertEquals(counts.open, 1);
+  threads.leave(shared);
+  clock.expire();
+  await nextTurn();
+  assertEquals([counts.open, clock.timers.size], [0, 0]);
+});
+
+Deno.test("ActorThreads never has two requests of one key in a thread", () => {
+  const { join } = threadsWith(0);
+  const thread = join("a#1");
+  thread.execute([request("a#1")], () => {});
+  assertEquals(thread.keyOfCall("a" as Key), "a#2");
+  assertNotStrictEquals(join("a#1"), thread);
+});
+
+Deno.test("ActorThreads tries again after a thread could not start, and leaves nothing when it closes", async () => {
+  const { threads, join, clock, counts } = threadsWith(0, 1);
+  const failed = join("a");
+  await nextTurn();
+  const next = join("b");
+  assertNotStrictEquals(next, failed);
+  threads.leave(failed);
+  threads.leave(next);
+  await threads.close();
+  assertEquals([counts.open, clock.timers.size], [0, 0]);
+});
+
+Deno.test("ownThreadsBeside has room for the threads of a worker, and for all actors in processes", () => {
+  const executors = [{ nthreads: 1 }, { nthreads: 40 }, { nthreads: 1, isSandbox: true }] as Executor[];
+  assertEquals(executors.map((executor) => ownThreadsBeside(executor)), [16, 40, Infinity]);
+  assertEquals(executors.map((executor) => ownThreadsBeside(executor, 2 ** 30)), [5, 40, Infinity]);
+});

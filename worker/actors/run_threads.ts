@@ -1,0 +1,297 @@
+/**
+ * Calls functions outside of all tasks (`Client.run`): in a thread that runs no tasks, so that it neither
+ * waits for them nor can harm the worker (`docs/decisions/0107-run-keeps-its-thread.md`).
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { onAbort } from "../../internal/async/abort.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import { Scope } from "../../internal/async/scope.ts";
+import { type FunctionHash, isRecord, type Key, MessageError } from "../../protocol/messages/types/common.ts";
+import type { Run, RunReply } from "../../protocol/messages/requests/worker_operations.ts";
+import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
+import type { ExecutionOutcome, Executor, StartExecutor } from "../executor/executor.ts";
+import { threadsThatFit } from "../memory/thread_room.ts";
+
+/** Name under which its `console` writes to the worker's log. */
+const KEY = "run" as Key;
+
+/** Milliseconds from its start for which a thread takes calls. What they leave in it must not pile up. */
+const LIFE_MS = 30_000;
+
+/** Milliseconds for which calls wait while all threads are taken and no call ends. */
+const PATIENCE_MS = 30_000;
+
+/** Milliseconds that a call takes outside of its thread. With less inside, one thread is enough. */
+const CALL_MS = 2;
+/** The mean time of calls counts when so many were timed, and is of about so many of the latest. */
+const [TIMED_MIN, TIMED_MAX] = [3, 32];
+/** Milliseconds for which a start is put off, and how often in a row while no call ends. */
+const [PAUSE_MS, PAUSES] = [40, 5];
+const UNTIMED = { calls: 0, meanMs: 0, pauses: 0 };
+
+/** Which of the calls that wait gets a thread. */
+type Turn = "oldest" | "latest";
+
+/**
+ * The threads of a worker for `Client.run`. Starting one is slow and costs some 20 MiB, so one idle thread is
+ * kept. If none is idle, calls wait, and new threads start one at a time until no call is left, or the
+ * worker has as many as its memory allows. None starts while the calls that end are short.
+ */
+export class RunThreads {
+  readonly #startExecutor: StartExecutor;
+  readonly #clock: Pick<Clock, "now" | "timer">;
+  /** Owns the starts and ends of threads. */
+  readonly #scope = new Scope();
+  /** Calls without a thread, the oldest first. */
+  readonly #waiting = new Set<PromiseWithResolvers<RunThread>>();
+  readonly #maxThreads: number;
+  /** Number of threads that have started, and not ended. */
+  #threads = 0;
+  #isStarting = false;
+  /** Calls for which others waited: their number, their mean time, and the pauses since the last one. */
+  #timed = UNTIMED;
+  /** Ends the timer after which the calls that wait are refused. */
+  #cancelRefusal: (() => void) | undefined;
+  #kept: { readonly thread: RunThread; readonly cancelEnd: () => void } | undefined;
+
+  /**
+   * Starts no thread yet.
+   *
+   * @param memoryLimit Bytes that the worker may use; 0 for no limit.
+   */
+  constructor(startExecutor: StartExecutor, clock: Pick<Clock, "now" | "timer">, memoryLimit = 0) {
+    this.#startExecutor = startExecutor;
+    this.#clock = clock;
+    this.#maxThreads = threadsThatFit(memoryLimit);
+  }
+
+  /**
+   * Calls a function and returns its result or error.
+   *
+   * @param signal Gives up, and ends the thread.
+   */
+  async run(request: Run, signal: AbortSignal): Promise<RunReply> {
+    if (!isBody(request.body)) {
+      throw new MessageError(`Cannot handle "run": there is no function in its body`);
+    }
+    const thread = this.#takeKept() ?? await this.#nextThread(signal);
+    let isKept = false;
+    try {
+      const reply = await orAborted(thread.call(request), signal);
+      if (this.#waiting.size > 0) this.#noteTime(thread.lastCallMs);
+      isKept = this.#lifeLeft(thread) > 0 && this.#passOn(thread, "oldest");
+      return reply;
+    } finally {
+      this.#stopRefusalTimer();
+      this.#serveWaiting();
+      if (!isKept) await this.#end(thread);
+    }
+  }
+
+  /** Ends the idle thread, and refuses calls that have none. A busy one ends when its call does. */
+  async close(): Promise<void> {
+    this.#endKept();
+    await this.#scope.close();
+    this.#serveWaiting();
+  }
+
+  #nextThread(signal: AbortSignal): Promise<RunThread> {
+    signal.throwIfAborted();
+    const call = Promise.withResolvers<RunThread>();
+    const stop = onAbort(signal, () => this.#removeWaiting(call) && call.reject(signal.reason));
+    this.#waiting.add(call);
+    this.#serveWaiting();
+    return call.promise.finally(stop);
+  }
+
+  /** Starts threads for the calls that wait. If there may be no more, it limits their wait. */
+  #serveWaiting(): void {
+    if (this.#isStarting || this.#waiting.size === 0) return;
+    if (this.#scope.signal.aborted) return this.#refuseWaiting("the worker is closing");
+    if (this.#threads < this.#maxThreads) this.#scope.add((closing) => this.#startThreads(closing));
+    else this.#cancelRefusal ??= this.#clock.timer(PATIENCE_MS, () => this.#losePatience());
+  }
+
+  #stopRefusalTimer(): void {
+    this.#cancelRefusal?.();
+    this.#cancelRefusal = undefined;
+  }
+
+  #losePatience(): void {
+    this.#refuseWaiting(
+      `this worker's ${this.#threads} threads for client.run are taken, and no call has ended for ` +
+        `${PATIENCE_MS / 1000} s. Give such calls a timeout, and use tasks for work that takes long`,
+    );
+  }
+
+  async #startThreads(closing: AbortSignal): Promise<void> {
+    this.#isStarting = true;
+    while (this.#waiting.size > 0 && this.#threads < this.#maxThreads && !closing.aborted) {
+      if (this.#areThreadsEnough()) {
+        await this.#pause(closing);
+        continue;
+      }
+      try {
+        const thread = await RunThread.start(this.#startExecutor, this.#clock.now());
+        // The latest call comes first, or a short one would wait for one start per slow call before it.
+        // But the last thread goes to the oldest, or new calls could keep it waiting for ever.
+        const turn = ++this.#threads < this.#maxThreads ? "latest" : "oldest";
+        if (!this.#passOn(thread, turn)) await this.#end(thread);
+      } catch (error) {
+        this.#takeWaiting("oldest")?.reject(error);
+      }
+    }
+    this.#isStarting = false;
+    this.#serveWaiting();
+  }
+
+  #noteTime(ms: number | undefined): void {
+    if (ms === undefined) return;
+    const { calls, meanMs } = this.#timed;
+    const count = Math.min(calls + 1, TIMED_MAX);
+    this.#timed = { calls: count, meanMs: meanMs + (ms - meanMs) / count, pauses: 0 };
+  }
+
+  /** Whether calls keep ending, and are too short to be faster with another thread. */
+  #areThreadsEnough(): boolean {
+    const { calls, meanMs, pauses } = this.#timed;
+    return calls >= TIMED_MIN && pauses < PAUSES && meanMs < CALL_MS * this.#threads;
+  }
+
+  async #pause(closing: AbortSignal): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const [cancel, stop] = [this.#clock.timer(PAUSE_MS, resolve), onAbort(closing, resolve)];
+    this.#timed = { ...this.#timed, pauses: this.#timed.pauses + 1 };
+    await promise;
+    cancel();
+    stop();
+  }
+
+  async #end(thread: RunThread): Promise<void> {
+    try {
+      await thread.close();
+    } finally {
+      this.#threads--;
+      this.#stopRefusalTimer();
+      this.#serveWaiting();
+    }
+  }
+
+  #takeWaiting(which: Turn): PromiseWithResolvers<RunThread> | undefined {
+    const [call] = which === "oldest" ? this.#waiting : [...this.#waiting].slice(-1);
+    if (call !== undefined) this.#removeWaiting(call);
+    return call;
+  }
+
+  /** Returns whether the call was waiting. */
+  #removeWaiting(call: PromiseWithResolvers<RunThread>): boolean {
+    const wasWaiting = this.#waiting.delete(call);
+    if (this.#waiting.size === 0) this.#stopRefusalTimer();
+    return wasWaiting;
+  }
+
+  #refuseWaiting(reason: string): void {
+    while (this.#waiting.size > 0) {
+      this.#takeWaiting("oldest")?.reject(new Error(`Cannot run the function: ${reason}`));
+    }
+  }
+
+  #takeKept(): RunThread | undefined {
+    const kept = this.#kept;
+    this.#kept = undefined;
+    kept?.cancelEnd();
+    return kept?.thread;
+  }
+
+  /** Returns the milliseconds for which a thread still takes calls. */
+  #lifeLeft(thread: RunThread): number {
+    return thread.startedAt + LIFE_MS - this.#clock.now();
+  }
+
+  /** Gives a thread to a call that waits, or keeps it for the next. Returns false if it is not needed. */
+  #passOn(thread: RunThread, which: Turn): boolean {
+    const call = this.#takeWaiting(which);
+    call?.resolve(thread);
+    return call !== undefined || this.#keep(thread);
+  }
+
+  #keep(thread: RunThread): boolean {
+    const left = this.#lifeLeft(thread);
+    if (left <= 0 || this.#kept !== undefined || this.#scope.signal.aborted) return false;
+    this.#kept = { thread, cancelEnd: this.#clock.timer(left, () => this.#endKept()) };
+    return true;
+  }
+
+  #endKept(): void {
+    this.#timed = UNTIMED;
+    const thread = this.#takeKept();
+    if (thread !== undefined) this.#scope.add(() => this.#end(thread));
+  }
+}
+
+/** An executor with one thread, for one call at a time. */
+class RunThread {
+  /** In milliseconds. */
+  readonly startedAt: number;
+  /** Milliseconds that its last call took inside of it; undefined for the first, which is always slow. */
+  lastCallMs: number | undefined;
+  readonly #executor: Executor;
+  #onOutcome: (outcome: ExecutionOutcome | undefined) => void = () => {};
+  /** The last function. It stays compiled, as calls that follow each other often have the same. */
+  #functionHash: FunctionHash | undefined;
+  #calls = 0;
+
+  private constructor(executor: Executor, startedAt: number) {
+    this.startedAt = startedAt;
+    this.#executor = executor;
+  }
+
+  static async start(startExecutor: StartExecutor, now: number): Promise<RunThread> {
+    const thread: RunThread = new RunThread(
+      await startExecutor({ nthreads: 1, onOutcomes: ([outcome]) => thread.#onOutcome(outcome) }),
+      now,
+    );
+    return thread;
+  }
+
+  async call({ body, args }: Run): Promise<RunReply> {
+    const { promise, resolve } = Promise.withResolvers<ExecutionOutcome | undefined>();
+    this.#onOutcome = resolve;
+    const [functionHash, runId] = [this.#loadFunction(body), ++this.#calls];
+    this.#executor.execute([{ key: KEY, runId, functionHash, args, references: [], dependencies: [] }]);
+    const outcome = await promise;
+    this.#onOutcome = () => {}; // or the result would be kept with the thread
+    if (outcome?.kind !== "success" && outcome?.kind !== "failure") {
+      throw new Error("The function was withdrawn before it ended");
+    }
+    if (runId > 1) this.lastCallMs = 1000 * (outcome.stop - outcome.start);
+    if (outcome.kind === "success") return { status: "OK", result: outcome.result };
+    return { status: "error", exception: outcome.error };
+  }
+
+  #loadFunction(body: Uint8Array): FunctionHash {
+    const hash = createHash("sha256").update(body).digest("hex") as FunctionHash;
+    if (hash === this.#functionHash) return hash;
+    if (this.#functionHash !== undefined) this.#executor.removeFunctions([this.#functionHash]);
+    this.#executor.addFunction(hash, body.slice()); // a view would keep the whole request
+    return this.#functionHash = hash;
+  }
+
+  close(): Promise<void> {
+    return this.#executor.close();
+  }
+}
+
+/** Whether a thread could find a function in it; to start one takes long. */
+function isBody(body: Uint8Array): boolean {
+  try {
+    const fields = decodeMsgpack(body);
+    return isRecord(fields) && typeof fields["kind"] === "string";
+  } catch {
+    return false;
+  }
+}

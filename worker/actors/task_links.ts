@@ -1,0 +1,233 @@
+/**
+ * Links that a worker opens for its tasks, which have clients of their own: it dials with its certificate,
+ * and passes bytes on (`docs/decisions/0061-clients-in-tasks.md`).
+ *
+ * @module
+ */
+
+import { addressHostPort, formatHostPort } from "../../comm/core/address.ts";
+import { dialBytes } from "../../comm/core/dial.ts";
+import { knock } from "../../comm/core/knock.ts";
+import type { LinkOptions } from "../../comm/core/link_options.ts";
+import { linkOptions, withConfigured } from "../../comm/core/secure.ts";
+import type { Config } from "../../runtime/config/config.ts";
+import { freshConfig } from "../../runtime/config/load.ts";
+import { messageOf } from "../../internal/errors.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { grantText } from "../../protocol/messages/types/grant.ts";
+import { excessOf, type Permissions } from "../../protocol/messages/types/permissions.ts";
+import { Credentials, lastRead } from "../../security/live/credentials.ts";
+import { SecurityError } from "../../security/material/errors.ts";
+import type { Security } from "../../security/security.ts";
+import { certificateName } from "../../security/x509/certificate.ts";
+import type { ByteStream } from "../../comm/transport/byte_stream.ts";
+import { freePiece, type LinkMessage, type LinkServer, Receipts } from "../executor/links.ts";
+import { LinkRelay } from "./link_relay.ts";
+
+/** Milliseconds within which a peer has to take a link. */
+const DIAL_MS = 10_000;
+const NOWHERE = { hostname: "", port: 0 };
+
+/** A link that a task asked for. */
+interface Passage {
+  readonly gone: AbortController;
+  stream?: ByteStream;
+  /** Resolved when the link is up. */
+  readonly dialled: PromiseWithResolvers<void>;
+  readonly relay: LinkRelay;
+  /** Counts what the task sends. */
+  readonly receipts: Receipts;
+}
+
+/** The links of the tasks in one thread or process. */
+export class TaskLinkServer implements LinkServer {
+  readonly #links: () => Promise<LinkOptions>;
+  readonly #answer: (message: LinkMessage) => void;
+  readonly #permissions: Permissions;
+  readonly #passages = new Map<number, Passage>();
+
+  /**
+   * @param links Options with which it dials; read when the first link is asked for.
+   * @param answer Sends messages to the thread or process.
+   * @param permissions What the tasks may do. Default: what the worker may.
+   */
+  constructor(
+    links: () => Promise<LinkOptions>,
+    answer: (message: LinkMessage) => void,
+    permissions: Permissions = { net: true },
+  ) {
+    this.#links = links;
+    this.#answer = answer;
+    this.#permissions = permissions;
+  }
+
+  /** See {@linkcode LinkServer.handle}. */
+  handle(message: LinkMessage): void {
+    const { id } = message;
+    if (message.kind === "open") {
+      const before = this.#passages.get(id); // tasks can write such messages themselves
+      if (before !== undefined) this.#end(id, before, false);
+      const passage: Passage = {
+        gone: new AbortController(),
+        dialled: Promise.withResolvers(),
+        relay: new LinkRelay((bytes) => this.#answer({ kind: "bytes", id, bytes })),
+        receipts: new Receipts(),
+      };
+      this.#passages.set(id, passage);
+      void this.#open(message, passage);
+      return;
+    }
+    const passage = this.#passages.get(id);
+    if (passage === undefined) return; // it ended meanwhile
+    if (message.kind === "bytes") void this.#write(id, passage, message.bytes);
+    else if (message.kind === "taken") passage.relay.onTaken();
+    else if (message.kind === "end") this.#end(id, passage, message.error === null);
+  }
+
+  /** See {@linkcode LinkServer.close}. */
+  close(): void {
+    for (const [id, passage] of this.#passages) this.#end(id, passage, false);
+  }
+
+  async #open(message: Extract<LinkMessage, { kind: "open" }>, passage: Passage): Promise<void> {
+    const { id, address, expect } = message;
+    try {
+      checkNet(address, this.#permissions);
+      const signal = AbortSignal.any([passage.gone.signal, AbortSignal.timeout(DIAL_MS)]);
+      if (expect === "machine") {
+        // Without TLS: a peer that is busy would not answer, and any other would take the end for a refusal.
+        await knock(address as Address, signal, (await this.#links()).route);
+        return this.#answer({ kind: "opened", id, local: NOWHERE, remote: NOWHERE });
+      }
+      const stream = passage.stream = await dialBytes(address, { ...await this.#links(), expect }, signal);
+      if (passage.gone.signal.aborted) return stream.abort();
+      passage.dialled.resolve();
+      this.#answer({ kind: "opened", id, local: stream.localAddr, remote: stream.remoteAddr });
+      await passage.relay.run(stream);
+      this.#answer({ kind: "end", id, error: null });
+    } catch (error) {
+      passage.stream?.abort();
+      if (this.#passages.get(id) !== passage) return;
+      this.#passages.delete(id);
+      this.#answer({ kind: "end", id, error: messageOf(error) });
+    }
+  }
+
+  async #write(id: number, passage: Passage, bytes: ArrayBuffer): Promise<void> {
+    const getsReceipt = passage.receipts.count(bytes.byteLength);
+    try {
+      // No needless wait: the end of the link may follow in this turn.
+      if (passage.stream === undefined) await passage.dialled.promise;
+      await passage.stream?.write([new Uint8Array(bytes)]);
+      freePiece(bytes);
+      if (getsReceipt) this.#answer({ kind: "taken", id });
+    } catch {
+      // The reading half tells why.
+    }
+  }
+
+  #end(id: number, passage: Passage, isOrderly: boolean): void {
+    this.#passages.delete(id);
+    passage.gone.abort();
+    passage.relay.stop();
+    if (isOrderly) passage.stream?.close().catch(() => {}); // nobody is left to tell
+    else passage.stream?.abort();
+  }
+}
+
+/** Throws if tasks may not reach `address`: they get no further by way of the worker than on their own. */
+export function checkNet(address: string, permissions: Permissions): void {
+  if (permissions.net === true) return;
+  const { host, port } = addressHostPort(address);
+  const place = formatHostPort(host === "" ? "127.0.0.1" : host, port);
+  if (excessOf({ net: [place] }, permissions) === undefined) return;
+  throw new Error(
+    `Requires net access to "${place}", which the tasks of this worker lack (--task-permissions)`,
+  );
+}
+
+/**
+ * Options with which links of tasks are dialled: with the client's certificate of a record, if it has one,
+ * else with the worker's own. They are kept up to date as the worker's are.
+ */
+export class ClientLinks implements AsyncDisposable {
+  #config: Config;
+  readonly #own: LinkOptions;
+  #security: Security | undefined;
+  /** Undefined until a task needs them. */
+  #chosen: LinkOptions | undefined;
+  #credentials: Credentials | undefined;
+  #closed = false;
+  #loading: Promise<unknown> = Promise.resolve();
+
+  /** @param own Options of the worker's links. */
+  constructor(security: Security | undefined, config: Config, own: LinkOptions) {
+    this.#security = security;
+    this.#config = config;
+    this.#own = own;
+    own.context?.onChange(() => this.#forgetOwn());
+  }
+
+  /**
+   * Returns the options. Files of the client's certificate are read when the first task wants a link.
+   *
+   * @throws {SecurityError} If a file can't be used, or the certificate is not that of a client by the rules:
+   * tasks would speak as the worker.
+   */
+  async options(): Promise<LinkOptions> {
+    const links = this.#chosen ?? await this.#loadInTurn(); // hot: per request to an actor
+    const { trust, certificate } = links.context ?? {};
+    const grant = certificate && trust?.rules?.grant(certificate);
+    if (certificate === undefined || grant === undefined || grant.role === "client") return links;
+    throw new SecurityError(
+      `By "authorization" the certificate "${certificateName(certificate)}" is ${grantText(grant)}, so ` +
+        "tasks may not use it. Give the worker a certificate for its tasks that a rule lets submit " +
+        "(distributed.comm.tls.client.cert and .key)",
+    );
+  }
+
+  get #hasClient(): boolean {
+    return withConfigured(this.#security, this.#config).tlsClientCert !== undefined;
+  }
+
+  /** A reload may have given tasks a certificate, in place of the worker's. */
+  #forgetOwn(): void {
+    if (this.#chosen === this.#own) this.#chosen = undefined;
+  }
+
+  #loadInTurn(): Promise<LinkOptions> {
+    const loaded = this.#loading.then(() => this.#load());
+    this.#loading = loaded.catch(() => {}); // whoever asked sees it
+    return loaded;
+  }
+
+  async #load(): Promise<LinkOptions> {
+    if (this.#chosen !== undefined) return this.#chosen;
+    if (this.#own.context === undefined) return this.#chosen = this.#own;
+    this.#config = freshConfig(this.#config); // it may have changed since the start
+    if (!this.#hasClient) return this.#chosen = this.#own;
+    const { schedulerSni, route } = this.#own;
+    const own = await linkOptions(this.#security, "client", this.#config);
+    const links = this.#chosen = { ...own, schedulerSni, route };
+    if (!this.#closed) this.#credentials = new Credentials(links.context);
+    return links;
+  }
+
+  /** As {@linkcode Credentials.reload}. */
+  async reload(security: Security | undefined): Promise<void> {
+    await this.#loading;
+    this.#forgetOwn();
+    this.#security = security ?? this.#security;
+    if (this.#own.context !== undefined) this.#config = freshConfig(this.#config);
+    if (this.#hasClient) return await this.#credentials?.reload(security);
+    await this.#credentials?.close();
+    this.#chosen = this.#credentials = undefined;
+  }
+
+  /** Stops checking files. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#closed = true;
+    if (this.#own.context !== undefined) await lastRead(this.#loading);
+    await this.#credentials?.close();
+  }
+}

@@ -1,0 +1,141 @@
+/**
+ * Writes failed tasks to the worker's log, as Dask's workers do (`distributed/worker.py`, "Compute Failed").
+ *
+ * @module
+ */
+
+import { getLogger } from "../../runtime/config/logging.ts";
+import { sum } from "../../internal/sum.ts";
+import { isRecord } from "../../protocol/messages/types/common.ts";
+import { decodeSteps, type FusedStep } from "../../protocol/messages/types/fused_steps.ts";
+import { isNative, type NativeSpec, type RunSpec } from "../../protocol/messages/types/run_spec.ts";
+import { decodeMsgpack } from "../../protocol/msgpack/msgpack.ts";
+import { deserializeArguments, typenameOf } from "../../protocol/values/values.ts";
+import type { ExecutionFailure, Executor } from "../executor/executor.ts";
+import { fillPlaces, placeAt } from "../executor/guest/loading/references.ts";
+
+const logger = getLogger("distributed.worker");
+
+/** Characters of the arguments that are shown. */
+const ARGUMENTS_MAX = 1000;
+/** Larger arguments are not decoded. Their typed arrays don't count: these are copied at the most. */
+const BYTES_MAX = 100_000;
+const BUFFER_BYTES_MAX = 16_000_000;
+
+/** A failed task. */
+export interface FailedTask {
+  /** The function and its arguments. */
+  readonly runSpec: RunSpec;
+  /** Number of this run, from 1. */
+  readonly attempt: number;
+}
+
+/**
+ * Logs a failure.
+ *
+ * @param showsArguments Whether arguments are shown (`distributed.worker.log-arguments`).
+ */
+export function logFailure(
+  { key, exceptionText, tracebackText }: ExecutionFailure,
+  { runSpec, attempt }: FailedTask,
+  executor: Executor,
+  showsArguments: boolean,
+): void {
+  if (!isNative(runSpec)) return;
+  const body = executor.functionBody(runSpec[0]);
+  const lines = [
+    "Compute Failed",
+    `Key:       ${key}`,
+    `Attempt:   ${attempt}`,
+    `Function:  ${describeFunction(body)}`,
+    ...showsArguments ? [`Arguments: ${argumentsText(runSpec, isFused(body))}`] : [],
+    `Exception: ${exceptionText}`,
+    tracebackText,
+    ...tracebackText.includes("task:")
+      ? ["(Lines in task:… count from the start of the function as it was sent)"]
+      : [],
+  ];
+  logger.warning(lines.join("\n"), { key, attempt });
+}
+
+/** Names of functions by their bodies. The profile asks for one after each task of a millisecond. */
+const names = new WeakMap<Uint8Array, string>();
+
+/** Returns the name of a function. */
+export function describeFunction(body: Uint8Array | undefined): string {
+  if (body === undefined) return "unknown";
+  let name = names.get(body);
+  if (name === undefined) {
+    const fields = readable(body);
+    name = isRecord(fields) && typeof fields["name"] === "string" ? fields["name"] : "unknown";
+    names.set(body, name);
+  }
+  return name;
+}
+
+function isFused(body: Uint8Array | undefined): boolean {
+  const fields = body && readable(body);
+  return isRecord(fields) && fields["kind"] === "fused";
+}
+
+/** Returns undefined for what can't be decoded. */
+function readable(bytes: Uint8Array): unknown {
+  try {
+    return decodeMsgpack(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+function argumentsText(spec: NativeSpec, hasSteps: boolean): string {
+  const [, , references, carried] = spec;
+  const text = describeArguments(spec, hasSteps);
+  const parts = [text.length > ARGUMENTS_MAX ? `${text.slice(0, ARGUMENTS_MAX)}…` : text];
+  if (references.length > 0) {
+    parts.push(`with the results of ${references.slice(0, 10).map(([name]) => name).join(", ")}`);
+  }
+  if (carried !== undefined) {
+    parts.push(`with ${sum(carried[1], ([count]) => count)} small results from the scheduler`);
+  }
+  return parts.join(", ");
+}
+
+/** Shows null in place of each result: the number that stands there would look like an argument. */
+function describeArguments([, args, references, carried]: NativeSpec, hasSteps: boolean): string {
+  const [body, all] = args instanceof Uint8Array ? [args, args.length] : [args.frames[0], args.nbytes];
+  if ((body?.length ?? 0) > BYTES_MAX || all > BUFFER_BYTES_MAX) return `(${all} bytes)`;
+  try {
+    const seen = new Set<unknown>();
+    const values = deserializeArguments(args, ({ key }) => ({ actor: key }));
+    for (const [, ...path] of references) placeAt(values, path, null);
+    fillPlaces(values, carried?.[1] ?? [], () => null);
+    const lists = hasSteps ? [values[0], ...decodeSteps(values[1]).map(argumentsOfStep)] : [values];
+    return lists.map((list) => JSON.stringify(list, (_, value) => forJson(value, seen))).join(", then ");
+  } catch {
+    return "(unreadable)"; // that may be why the task failed
+  }
+}
+
+function argumentsOfStep([, encoded, places]: FusedStep): unknown[] {
+  const values = deserializeArguments(encoded);
+  for (const path of places) placeAt(values, path, null);
+  return values;
+}
+
+/** Returns what JSON shows for a value. Each object is shown once, so the work is bounded by the bytes. */
+function forJson(value: unknown, seen: Set<unknown>): unknown {
+  if (typeof value === "bigint") return `${value}n`;
+  if (typeof value === "string") return value.slice(0, ARGUMENTS_MAX);
+  if (value === undefined || (typeof value === "number" && !Number.isFinite(value))) return String(value);
+  if (typeof value !== "object" || value === null) return value;
+  if (seen.has(value)) return "(as before)";
+  seen.add(value);
+  if (value instanceof RegExp) return String(value).slice(0, ARGUMENTS_MAX);
+  if (value instanceof Error) return { name: value.name, message: value.message }; // they need not be texts
+  if (ArrayBuffer.isView(value) || value instanceof ArrayBuffer) {
+    return `(${typenameOf(value)} of ${value.byteLength} bytes)`;
+  }
+  if (value instanceof Map || value instanceof Set) return { [typenameOf(value)]: [...value] };
+  // A sparse array can be long, and yet have few bytes.
+  return Array.isArray(value) && Object.keys(value).length !== value.length ? { ...value } : value;
+}

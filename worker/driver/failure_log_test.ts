@@ -1,0 +1,53 @@
+import { assertStringIncludes } from "@std/assert";
+import type { FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { CarriedInputs } from "../../protocol/messages/types/run_spec.ts";
+import type { Serialized } from "../../protocol/msgpack/serialized.ts";
+import { serializeValue } from "../../protocol/values/values.ts";
+import { captureLog } from "../../tests/support/logs.ts";
+import type { ExecutionFailure, Executor } from "../executor/executor.ts";
+import { logFailure } from "./failure_log.ts";
+
+const broken = Uint8Array.of(0xdf, 1);
+
+function logOf(args: Uint8Array | Serialized, ...carried: [] | [CarriedInputs]): string {
+  const failure: ExecutionFailure = {
+    kind: "failure",
+    key: "x" as Key,
+    runId: 1,
+    error: serializeValue(null),
+    exceptionText: "Error('no')",
+    tracebackText: "",
+    start: 0,
+    stop: 0,
+    thread: 1,
+  };
+  const executor = { functionBody: () => broken } as Partial<Executor> as Executor;
+  const task = { runSpec: ["f" as FunctionHash, args, [], ...carried], attempt: 1 } as const;
+  return captureLog(() => logFailure(failure, task, executor, true)).join("\n");
+}
+
+Deno.test("logFailure bears functions and arguments that can't be read: a worker outlives them", () => {
+  const text = logOf(broken);
+  assertStringIncludes(text, "Function:  unknown");
+  assertStringIncludes(text, "(unreadable)");
+});
+
+Deno.test("logFailure shows arguments that JSON has no form for", () => {
+  const circle: unknown[] = [];
+  circle.push(circle);
+  const sparse = Object.assign([], { 4_000_000_000: 1 });
+  const cases: readonly (readonly [unknown[], string])[] = [
+    [[NaN, undefined, 5n, /a/], '["NaN","undefined","5n","/a/"]'],
+    [[new Map([["day", new Date(0)]])], '[{"Map":[["day","1970-01-01T00:00:00.000Z"]]}]'],
+    [["name", new Uint8Array(200_000)], '["name","(Uint8Array of 200000 bytes)"]'],
+    [[circle, sparse], '[["(as before)"],{"4000000000":1}]'],
+    [[Object.assign(new Error(), { message: circle })], '[{"name":"Error","message":["(as before)"]}]'],
+    [["x".repeat(200_000)], "(200006 bytes)"],
+  ];
+  for (const [args, text] of cases) assertStringIncludes(logOf(serializeValue(args)), `Arguments: ${text}\n`);
+});
+
+Deno.test("logFailure says that results came with a task, as its arguments have null in their places", () => {
+  const text = logOf(serializeValue([null, null]), [Uint8Array.of(0x92, 1, 2), [[2, 0]]]);
+  assertStringIncludes(text, "Arguments: [null,null], with 2 small results from the scheduler\n");
+});

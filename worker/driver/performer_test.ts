@@ -1,0 +1,228 @@
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { type Clock, systemClock } from "../../internal/async/clock.ts";
+import { Scope } from "../../internal/async/scope.ts";
+import type { Address, FunctionHash, Key } from "../../protocol/messages/types/common.ts";
+import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
+import type { ComputeTask } from "../../protocol/messages/streams/scheduler_worker.ts";
+import { serializeValue } from "../../protocol/values/values.ts";
+import { decodeError } from "../../protocol/values/remote_error.ts";
+import { Pickled } from "../../protocol/msgpack/serialized.ts";
+import type { ExecutionRequest, Executor } from "../executor/executor.ts";
+import { LaterStore } from "../../tests/support/later_store.ts";
+import { MemoryStore } from "../memory/memory_store.ts";
+import type { Store } from "../memory/store.ts";
+import { Performer } from "./performer.ts";
+import type { SchedulerMessage } from "../state/instruction.ts";
+import { WorkerState } from "../state/worker_state.ts";
+
+/** An executor that must be given nothing. */
+const UNUSED: Executor = {
+  nthreads: 1,
+  execute: () => assert(false, "nothing is for threads"),
+  withdraw: () => assert(false, "nothing was given"),
+  runningFor: () => undefined,
+  interrupt: () => assert(false, "nothing was given"),
+  abandon: () => assert(false, "nothing was given"),
+  functionBody: () => undefined,
+  addFunction: () => {},
+  removeFunctions: () => {},
+  collectGarbage: () => {},
+  close: () => Promise.resolve(),
+  [Symbol.asyncDispose]: () => Promise.resolve(),
+};
+
+const X = "x" as Key;
+const Y = "y" as Key;
+const VALUE = serializeValue("operand");
+
+function compute(key: Key, run_spec: RunSpec, whoHas: Readonly<Record<string, Address[]>> = {}): ComputeTask {
+  return {
+    op: "compute-task",
+    key,
+    run_id: 7,
+    priority: [0],
+    stimulus_id: "compute-task-1",
+    who_has: whoHas,
+    nbytes: {},
+    run_spec,
+    resource_restrictions: null,
+    actor: false,
+    annotations: {},
+    span_id: null,
+  };
+}
+
+function performerOf(
+  store: Store,
+  executor: Executor,
+  scope: Scope,
+  sent: SchedulerMessage[],
+  clock: Clock = systemClock,
+  hasProfile = true,
+  hurry = () => {},
+): Performer {
+  return new Performer({
+    settings: { hasProfile, showsArguments: true, bandwidth: 100e6 },
+    schedulerDelay: () => 100,
+    clock,
+    state: new WorkerState({ address: "tls://10.0.0.1:1" as Address, nthreads: 1, validate: true }),
+    store,
+    peers: { getData: () => Promise.reject(new Error("No peer is asked")) },
+    scope,
+    stream: { send: (message) => message.op !== "check-data" && sent.push(message), hurry },
+    executor,
+    actors: {
+      make: () => {},
+      runningFor: () => undefined,
+      interrupt: () => {},
+      abandon: () => false,
+      drop: () => {},
+    },
+    onFailure: (error) => {
+      throw error;
+    },
+  });
+}
+
+/** A performer that has "x" in a slow store, and was told to run "y" on it. */
+function waitingForX(scope: Scope, clock?: Clock) {
+  const store = new LaterStore();
+  const requests: ExecutionRequest[] = [];
+  const sent: SchedulerMessage[] = [];
+  const executor = {
+    ...UNUSED,
+    execute: (batch: readonly ExecutionRequest[]) => void requests.push(...batch),
+  };
+  const performer = performerOf(store, executor, scope, sent, clock);
+  assertEquals(Object.keys(performer.takeData(new Map([[X, VALUE]])).nbytes), ["x"]);
+  const native: RunSpec = ["f".repeat(64) as FunctionHash, Uint8Array.of(0x91, 0xc0), [[X, 0]]];
+  performer.handle([compute(Y, native, { x: [] })]);
+  assertEquals([store.waiting, requests.length], [1, 0]);
+  return { store, requests, sent, performer };
+}
+
+Deno.test("Performer waits for operands that are read first, and holds them until the task has ended", async () => {
+  await using scope = new Scope();
+  const { store, requests, sent, performer } = waitingForX(scope);
+  performer.handle([{ op: "remove-replicas", keys: [X], stimulus_id: "remove" }]); // what was taken stays
+  store.read();
+  await scope.idle();
+  assertEquals(requests.map(({ key, runId, dependencies }) => [key, runId, dependencies]), [
+    [Y, 7, [[X, VALUE]]],
+  ]);
+  assertEquals(store.held, 1);
+  const result = serializeValue(1);
+  const times = { start: 1, stop: 2, thread: 1 };
+  performer.onOutcomes([{ kind: "success", key: Y, runId: 7, result, typename: "number", ...times }]);
+  assertEquals(store.held, 0);
+  const steps = sent.find((message) => message.op === "task-finished")?.startstops;
+  assertEquals(steps, [{ action: "compute", start: 101, stop: 102 }], "by the scheduler's clock");
+  performer.close();
+});
+
+Deno.test("Performer notes how long functions run, unless profiles are off", async () => {
+  await using scope = new Scope();
+  const samples = [true, false].map((hasProfile) => {
+    const performer = performerOf(
+      new LaterStore(),
+      { ...UNUSED, execute: () => {} },
+      scope,
+      [],
+      undefined,
+      hasProfile,
+    );
+    performer.handle([compute(Y, ["f".repeat(64) as FunctionHash, Uint8Array.of(0x91, 0xc0), []])]);
+    const outcome = { kind: "success", key: Y, runId: 7, result: VALUE, typename: "number" } as const;
+    performer.onOutcomes([{ ...outcome, start: 1, stop: 2, thread: 1 }]);
+    performer.close();
+    return performer.profile({ start: 100, stop: 103, key: null }).count; // by the scheduler's clock
+  });
+  assertEquals(samples, [100, 0]);
+});
+
+Deno.test("Performer asks its executor for stacks by the clock of this machine", async () => {
+  await using scope = new Scope();
+  const asked: unknown[] = [];
+  const performer = performerOf(
+    new LaterStore(),
+    { ...UNUSED, stacks: (one) => void asked.push(one) },
+    scope,
+    [],
+  );
+  performer.profile({ start: 101, stop: null, key: "f" });
+  performer.close();
+  assertEquals(asked, [{ start: 1, stop: null, key: "f" }]);
+});
+
+Deno.test("Performer runs nothing that is withdrawn while its operands are read", async () => {
+  await using scope = new Scope();
+  const { store, requests, sent, performer } = waitingForX(scope);
+  performer.handle([{ op: "free-keys", keys: [Y], stimulus_id: "free" }]);
+  performer.handle([{ op: "free-keys", keys: [X], stimulus_id: "free" }]);
+  store.read();
+  await scope.idle();
+  assertEquals([requests.length, store.held, store.size], [0, 0, 0]);
+  assertEquals(sent.map(({ op }) => op), ["release-worker-data"]);
+  performer.close();
+});
+
+Deno.test("Performer has no timer when a task that could still be taken back is cancelled", async () => {
+  await using scope = new Scope();
+  const timers = new Set<symbol>();
+  const timer = () => {
+    const own = Symbol();
+    timers.add(own);
+    return () => void timers.delete(own);
+  };
+  const { performer, store } = waitingForX(scope, { ...systemClock, timer });
+  performer.handle([{ op: "free-keys", keys: [Y], stimulus_id: "free" }]);
+  store.read();
+  assertEquals(timers.size, 0, "only tasks that may not end have a deadline");
+  performer.close();
+});
+
+Deno.test("Performer fails a task of another runtime in words, and goes on", async () => {
+  const sent: SchedulerMessage[] = [];
+  await using scope = new Scope();
+  const performer = performerOf(new MemoryStore(), UNUSED, scope, sent);
+  const foreign = new Pickled({ serializer: "pickle" }, [new Uint8Array([0x80, 5, 0x2e])]);
+  performer.handle([compute("load-1" as Key, foreign)]);
+  const [message] = sent;
+  assert(message?.op === "task-erred" && sent.length === 1);
+  assertEquals([message.key, message.run_id], ["load-1" as Key, 7]);
+  assertMatch(
+    decodeError(message.exception).message,
+    /^Cannot run task "load-1": it is serialized for another runtime/,
+  );
+  performer.close();
+});
+
+Deno.test("Performer does not count a lost result as an order to free it", async () => {
+  const sent: SchedulerMessage[] = [];
+  await using scope = new Scope();
+  const performer = performerOf(new MemoryStore(), UNUSED, scope, sent);
+  performer.takeData(new Map([[X, VALUE]]));
+  performer.lose(X);
+  assertEquals(sent.map(({ op }) => op), ["release-worker-data"]);
+  assertEquals(performer.takeData(new Map([[Y, VALUE]])).frees, 0, "the scheduler has given none");
+  performer.close();
+});
+
+Deno.test("Performer lets its word that it freed a value go out before it answers that it took the value again", async () => {
+  await using scope = new Scope();
+  const waiting: SchedulerMessage[] = [];
+  const performer = performerOf(
+    new MemoryStore(),
+    UNUSED,
+    scope,
+    waiting,
+    systemClock,
+    true,
+    () => waiting.length = 0,
+  );
+  performer.takeData(new Map([[X, VALUE]]));
+  performer.free([X]);
+  assertEquals(waiting.map(({ op }) => op), ["release-worker-data"]);
+  performer.takeData(new Map([[X, VALUE]]));
+  assertEquals(waiting, []);
+});

@@ -1,0 +1,20 @@
+import { assertEquals } from "@std/assert";
+import type { WorkerStatus } from "../../protocol/messages/types/common.ts";
+import { Status } from "./status.ts";
+
+Deno.test("Status: a worker that lacks memory goes on only if the scheduler wants it to", () => {
+  const told: WorkerStatus[] = [];
+  const status = new Status((name) => told.push(name));
+  const after = (change: () => void): WorkerStatus[] => {
+    change();
+    return told.splice(0);
+  };
+  assertEquals(after(() => status.setShort(false)), []);
+  assertEquals(after(() => status.setShort(true)), ["paused"]);
+  assertEquals(after(() => status.setWished("running")), ["paused"]);
+  assertEquals(after(() => status.setShort(false)), ["running"]);
+  assertEquals(after(() => status.setWished("closing_gracefully")), ["closing_gracefully"]);
+  assertEquals(after(() => status.setShort(true)), []);
+  assertEquals(after(() => status.setShort(false)), []);
+  assertEquals(after(() => status.setWished("running")), ["running"]);
+});

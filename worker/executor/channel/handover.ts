@@ -1,0 +1,211 @@
+/**
+ * The executor's end of batches: packs tasks for where they run, and unpacks their outcomes.
+ *
+ * @module
+ */
+
+import { TextMap } from "../../../internal/collections/text_map.ts";
+import type { FunctionHash, Key } from "../../../protocol/messages/types/common.ts";
+import type { Serialized } from "../../../protocol/msgpack/serialized.ts";
+import type { ExecutionOutcome, ExecutionRequest } from "../executor.ts";
+import {
+  Copied,
+  OutcomeKind,
+  type PackedBytes,
+  type PackedExtras,
+  type PackedOutcome,
+  type PackedReference,
+  type PackedTask,
+  type PackedTasks,
+  type PackedValue,
+  Packer,
+  REUSED_BYTES_MIN,
+  type RunTasks,
+  unpackPayload,
+} from "./packing.ts";
+
+const NONE: readonly never[] = [];
+
+/** A value of fewer bytes is packed for each task that takes it: that is quicker than to look for it. */
+const TINY_BYTES = 64;
+
+/** A request with its place in the flags. */
+export interface SlottedRequest {
+  /** As it was given. */
+  readonly request: ExecutionRequest;
+  /** Body of its function; empty if there is none. */
+  readonly body: Uint8Array;
+  /** Slot that its outcome will name. */
+  readonly slot: number;
+  /** Whether no other task may run beside it. */
+  readonly isAlone?: boolean;
+  /** Number of threads that may begin it, or may have begun it. Only the first gets its spares. */
+  readonly handovers?: number;
+}
+
+/** Packs tasks for one thread or process, and remembers which functions it has. */
+export class TaskPacker<Large> {
+  readonly #known = new Set<FunctionHash>();
+  #forgotten: FunctionHash[] = [];
+  readonly #packer: Packer<Large>;
+  /** A number for each large payload that was packed. */
+  readonly #numbers = new WeakMap<Serialized, number>();
+  #lastNumber = 0;
+
+  /** `large` and `medium` make of such frames what is sent; see {@linkcode Packer}. */
+  constructor(large: (frame: Uint8Array) => Large, medium?: (frame: Uint8Array) => Large) {
+    this.#packer = new Packer(large, medium);
+  }
+
+  /** Forgets functions, which are sent again if a task needs them. The next batch tells the other end. */
+  forget(hashes: readonly FunctionHash[]): void {
+    for (const hash of hashes) if (this.#known.delete(hash)) this.#forgotten.push(hash);
+  }
+
+  /** Whether the other end has functions that are forgotten here. */
+  get hasForgotten(): boolean {
+    return this.#forgotten.length > 0;
+  }
+
+  /** Packs tasks, which run in this order. */
+  pack(entries: readonly SlottedRequest[]): RunTasks<Large> {
+    const packer = this.#packer;
+    const functions: FunctionHash[] = [];
+    const bodies: number[] = [];
+    const values: PackedValue[] = [];
+    const valueIndex = new Map<Serialized, number>();
+    const tasks: PackedTask[] = [];
+    const reused: number[] = [];
+    const pack = (payload: Serialized): number => {
+      const isTiny = payload.nbytes < TINY_BYTES;
+      let index = isTiny ? undefined : valueIndex.get(payload);
+      if (index === undefined) {
+        const value: PackedValue = [0, 0];
+        value[0] = packer.payload(payload, value);
+        index = values.push(value) - 1;
+        if (!isTiny) valueIndex.set(payload, index);
+      }
+      (values[index] as PackedValue)[1]++;
+      if (payload.nbytes >= REUSED_BYTES_MIN) {
+        const number = this.#numbers.get(payload);
+        if (number === undefined) this.#numbers.set(payload, ++this.#lastNumber);
+        else reused[index] = number;
+      }
+      return index;
+    };
+    for (let i = 0; i < entries.length; i++) { // hot: per task
+      const { request, slot, body, isAlone = false, handovers } = entries[i] as SlottedRequest;
+      const { functionHash, args } = request;
+      let fn = functions.lastIndexOf(functionHash);
+      if (fn < 0) {
+        fn = functions.push(functionHash) - 1;
+        if (body.byteLength > 0 && !this.#known.has(functionHash)) {
+          this.#known.add(functionHash);
+          bodies.push(fn, packer.frame(body), body.byteLength);
+        }
+      }
+      const isFrame = args instanceof Uint8Array;
+      const task: PackedTask = [
+        slot,
+        request.key,
+        fn,
+        isFrame ? packer.frame(args) : pack(args),
+        isFrame ? args.byteLength : -1,
+        request.references.length === 0 ? NONE : packReferences(request),
+        request.dependencies.length === 0 ? NONE : request.dependencies.map((input) => pack(input[1])),
+      ];
+      const { attempt = 1, timeout = Infinity, traceparent, carried, after } = request;
+      // An earlier run may still write to them, or have kept an input.
+      const spares = handovers === 1 ? request.spares : undefined;
+      if (
+        attempt > 1 || timeout < Infinity || isAlone || traceparent !== undefined || carried !== undefined ||
+        after !== undefined || spares !== undefined
+      ) {
+        task.push(extrasOf(request, isAlone, spares, packer));
+      }
+      tasks.push(task);
+    }
+    const forgotten = this.#forgotten;
+    if (forgotten.length > 0) this.#forgotten = [];
+    const batch: PackedTasks = { functions, values, tasks, reused, bodies, forgotten };
+    return { op: "run", text: JSON.stringify(batch), bytes: packer.take() };
+  }
+}
+
+function extrasOf<Large>(
+  { attempt = 1, timeout = Infinity, traceparent, carried, after }: ExecutionRequest,
+  isAlone: boolean,
+  spares: ExecutionRequest["spares"],
+  packer: Packer<Large>,
+): PackedExtras {
+  return {
+    ...attempt > 1 && { attempt },
+    ...timeout < Infinity && { timeout },
+    ...isAlone && { alone: true },
+    ...traceparent !== undefined && { traceparent },
+    ...after !== undefined && { after },
+    ...spares !== undefined && { spares: spares.map((spare) => packer.frame(spare)) },
+    ...carried !== undefined && { carried: [packer.frame(carried[0]), carried[0].byteLength, carried[1]] },
+  };
+}
+
+/** Returns the references with positions for keys, which take long to write, to read and to look up. */
+function packReferences({ references, dependencies }: ExecutionRequest): PackedReference[] { // hot: per task
+  let positions: Map<Key, number> | undefined;
+  return references.map((reference, i) => {
+    const key = reference[0];
+    const packed: (string | number)[] = reference.slice();
+    if (i < dependencies.length && dependencies[i]?.[0] === key) packed[0] = i; // mostly in the same order
+    else {
+      positions ??= new TextMap(dependencies.map(([name], position) => [name, position]));
+      packed[0] = positions.get(key) ?? key;
+    }
+    return packed as unknown as PackedReference;
+  });
+}
+
+/**
+ * Unpacks the outcome of a request. `timeOrigin` is that of where it ran, in milliseconds since the epoch;
+ * `thread` its number.
+ */
+export function unpackOutcome(
+  { key, runId }: ExecutionRequest,
+  row: PackedOutcome,
+  bytes: PackedBytes,
+  timeOrigin: number,
+  thread: number,
+): ExecutionOutcome { // hot: per task
+  if (row[1] === OutcomeKind.rescheduled) return { kind: "rescheduled", key, runId };
+  if (row[1] === OutcomeKind.declined) return { kind: "withdrawn", key, runId };
+  const payload = unpackPayload(bytes, row[9], row, 10, Copied.small);
+  const start = (timeOrigin + row[2] / 1000) / 1000;
+  const stop = (timeOrigin + row[3] / 1000) / 1000;
+  const isSelfContained = row[1] === OutcomeKind.selfContained;
+  if (row[1] === OutcomeKind.success || isSelfContained) {
+    return {
+      kind: "success",
+      key,
+      runId,
+      result: payload,
+      isSelfContained,
+      typename: row[4],
+      start,
+      stop,
+      deserialize: row[6] / 1e6,
+      waited: row[7] / 1e6,
+      serialize: row[8] / 1e6,
+      thread,
+    };
+  }
+  return {
+    kind: "failure",
+    key,
+    runId,
+    error: payload,
+    exceptionText: row[4],
+    tracebackText: row[5],
+    start,
+    stop,
+    thread,
+  };
+}

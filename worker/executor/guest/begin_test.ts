@@ -1,0 +1,24 @@
+import { assertEquals } from "@std/assert";
+
+Deno.test("beginTasks ends its thread once, though it is told by a message and by the slots", async () => {
+  const beside = (name: string) => JSON.stringify(import.meta.resolve(name));
+  // In a thread of its own, as it takes over the console and the listeners of errors.
+  const source = `
+    import { beginTasks } from ${beside("./begin.ts")};
+    import { ALL, Slots } from ${beside("../channel/slots.ts")};
+    import { rulesOf } from ${beside("../channel/task_rules.ts")};
+    const slots = new Slots();
+    let exits = 0;
+    const exit = () => exits++;
+    const { handle, end } = beginTasks({ slots, rules: rulesOf({}), post() {}, large() {}, exit });
+    slots.setCount(ALL);
+    handle({ op: "close" });
+    await slots.onClosing(end);
+    postMessage(exits);`;
+  const thread = new Worker(`data:text/javascript,${encodeURIComponent(source)}`, { type: "module" });
+  try {
+    assertEquals(await new Promise((resolve) => thread.onmessage = ({ data }) => resolve(data)), 1);
+  } finally {
+    thread.terminate();
+  }
+});

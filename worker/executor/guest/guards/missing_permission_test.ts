@@ -1,0 +1,53 @@
+import { assertEquals } from "@std/assert";
+import { nameFolder, nameWorkerFlag } from "./missing_permission.ts";
+
+const missing = (what: string, flag: string) =>
+  new Deno.errors.NotCapable(`Requires ${what}, run again with the --allow-${flag} flag`);
+
+Deno.test("nameWorkerFlag says which flag of the worker gives a task its permission", () => {
+  const said = (what: string, flag: string, given?: string, byClient = false) => {
+    const error = new Error("Cannot begin", { cause: missing(what, flag) });
+    nameWorkerFlag(error, given === undefined ? undefined : { text: given, byClient });
+    const { message, stack = "" } = error.cause as Error;
+    assertEquals(stack.split("\n")[0], `NotCapable: ${message}`);
+    return message.replace(/^.*?: /, "");
+  };
+  const nanny = "to its flags, or to --deno-flags if it has a nanny";
+  assertEquals(said('read access to "/data/x"', "read"), `add --allow-read=/data/x ${nanny}`);
+  assertEquals(said('write access to "/my data"', "write"), `add --allow-write="/my data" ${nanny}`);
+  assertEquals(said("env access", "env"), `add --allow-env ${nanny}`);
+  const start = "start it with --task-permissions";
+  assertEquals(said('net access to "example.com:80"', "net", "none"), `${start} net=example.com:80`);
+  assertEquals(said('read access to "/x"', "read", "net,read=/data"), `${start} net,read=/data,read=/x`);
+  assertEquals(said('read access to "/x"', "read", "none", true), "add read=/x to its permissions");
+});
+
+Deno.test("nameWorkerFlag wants all of this package if one of its modules can't be read", () => {
+  const root = new URL("../../../..", import.meta.url).pathname.replace(/\/$/, "");
+  const error = missing(`read access to "${root}/client/worker_client.ts"`, "read");
+  nameWorkerFlag(error, { text: "import,net", byClient: false });
+  assertEquals(error.message.split(" ").at(-1), `import,net,read=${root}`);
+});
+
+Deno.test("nameWorkerFlag leaves other errors as they are, and those that can't be changed", () => {
+  const frozen = Object.freeze(missing("env access", "env"));
+  for (const error of [new Error("No --allow-read"), frozen, "text", undefined]) {
+    const before = String(error);
+    nameWorkerFlag(error, undefined);
+    assertEquals(String(error), before);
+  }
+});
+
+Deno.test("nameFolder names the folder that has a module and all that it imports", () => {
+  const folderOf = (url: string, others: string[], path = "/app/src/tasks/a.ts") => {
+    const error = missing(`read access to "${path}"`, "read");
+    nameFolder(error, url, others);
+    return error.message.split('"')[1];
+  };
+  const url = "file:///app/src/tasks/a.ts";
+  assertEquals(folderOf(url, []), "/app/src/tasks");
+  assertEquals(folderOf(url, [url, "file:///app/src/lib/b.ts", "https://jsr.io/x.ts"]), "/app/src");
+  assertEquals(folderOf(url, ["file:///other/b.ts"]), "/app/src/tasks", "never the root");
+  assertEquals(folderOf(url, [], "/etc/passwd"), "/etc/passwd", "what the module itself reads");
+  assertEquals(folderOf(url, [], "/app/src/tasks2/a"), "/app/src/tasks2/a");
+});

@@ -1,0 +1,175 @@
+/**
+ * Decides whether a task gets its own copy of a large input, or shares one. There are three ways:
+ *
+ * - A copy of its own. This is the default.
+ * - A value that earlier tasks of this thread had, if its function is on the allow-list
+ *   (`internal/syntax/plain_reads.ts`), or is marked with `readOnly`. The two kinds never get the same value,
+ *   so a wrong mark can harm only marked functions. A function that is both counts as the first kind.
+ * - Views of the stored typed arrays, with no copy at all. Only the allow-list can grant that.
+ *
+ * @module
+ */
+
+import { isDeepStrictEqual } from "node:util";
+import { getHeapStatistics } from "node:v8";
+import { type InputUse, sharesValues } from "../../../../protocol/messages/types/input_use.ts";
+import type { Serialized } from "../../../../protocol/msgpack/serialized.ts";
+import { deserializeValue, serializeValue } from "../../../../protocol/values/values.ts";
+import { watchAdditions } from "./builtin_additions.ts";
+import type { Builtins } from "../guards/builtins.ts";
+import { InputCache } from "./input_cache.ts";
+import { measureInput } from "./input_size.ts";
+import type { Job } from "../loading/job.ts";
+import type { LoadedFunction } from "../loading/loaded_functions.ts";
+import { REUSED_BYTES_MIN } from "../../channel/packing.ts";
+import { RepeatedDecoding } from "./repeated_decoding.ts";
+import type { TaskRules } from "../../channel/task_rules.ts";
+
+/** Part of the thread's heap that cached inputs may take. */
+const HEAP_PART = 1 / 4;
+/** Bytes that cached inputs may take on a worker without a memory limit. */
+const UNLIMITED_BYTES = 2 ** 30;
+/** What the cache is charged for remembering that an input is not worth keeping, or does not fit. */
+const NOTE_SIZE = { heapBytes: 100, bufferBytes: 0, storedBytes: 0 };
+
+/** A copy, because tasks can replace the global one. */
+const now = performance.now.bind(performance);
+
+/** A large input that earlier tasks of the thread have taken, too. */
+export interface RepeatedInput {
+  /** The number that the executor gave to its payload. A payload never changes. */
+  readonly number: number;
+  /** Whether `decode` returns views of the stored result. */
+  readonly hasViews: boolean;
+  /** Returns a new value of the input. */
+  readonly decode: () => unknown;
+  /** Returns a copy of the stored result. */
+  readonly payload: () => Serialized;
+}
+
+/** An input in the cache. */
+interface Cached {
+  readonly value: unknown;
+  /** The task that got it last. No task gets it twice: two Futures are two values. */
+  task: object;
+}
+
+/** Each payload has three cache keys: for copies, for views, and for marked functions. */
+const KEYS_PER_PAYLOAD = 3;
+
+/** The shared inputs of one thread. */
+export class SharedInputs {
+  /** Whether the worker checks that tasks change nothing that others use. */
+  readonly validates: boolean;
+  readonly #builtins: Pick<Builtins, "isIntact">;
+  readonly #hasAdditions = watchAdditions();
+  readonly #cache: InputCache<number, Cached | "uncached">;
+  readonly #repeated = new WeakMap<LoadedFunction, RepeatedDecoding>();
+  readonly #warn: (message: string, slot: number) => void;
+  /** Undefined if that has to be checked again, which takes about 0.1 ms. */
+  #areBuiltinsOriginal: boolean | undefined = undefined;
+  /** The latest task that missed the cache, and a test for the keys of its inputs. */
+  #latest: { readonly task: object; readonly isNeeded: (key: number) => boolean } | undefined = undefined;
+
+  /** @param warn Logs a line for the task in a slot. */
+  constructor(
+    rules: Pick<TaskRules, "garbageBytes" | "validate">,
+    builtins: Pick<Builtins, "isIntact">,
+    warn: (message: string, slot: number) => void,
+  ) {
+    this.validates = rules.validate;
+    this.#builtins = builtins;
+    this.#cache = new InputCache({
+      heapBytes: getHeapStatistics().heap_size_limit * HEAP_PART,
+      totalBytes: rules.garbageBytes || UNLIMITED_BYTES,
+    });
+    this.#warn = warn;
+  }
+
+  /** Empties the cache, as memory is scarce. */
+  clear(): void {
+    this.#cache.clear();
+  }
+
+  /**
+   * Returns how a task may use its inputs now. The allow-list holds only while the listed methods are the
+   * built-in ones. So it does not hold for a task with an actor, whose methods can have any name.
+   */
+  useFor(declared: InputUse, hasActor: boolean): InputUse {
+    if (declared.sharing === "none") return declared;
+    const isProven = !hasActor &&
+      (this.#areBuiltinsOriginal ??= this.#builtins.isIntact() && !this.#hasAdditions());
+    return isProven ? { ...declared, isReadOnly: false } : { ...declared, sharing: "none" };
+  }
+
+  /** Notes that code outside of the allow-list may have run, and may have changed the built-ins. */
+  noteOtherCode(): void {
+    this.#areBuiltinsOriginal = undefined;
+  }
+
+  /**
+   * Returns the value of an input: from the cache if `use` allows that, else a new one.
+   *
+   * @throws {Error} If the worker validates, and an earlier task has changed the cached value.
+   */
+  get(job: Job, use: InputUse, input: RepeatedInput): unknown { // hot: per input
+    if (!sharesValues(use)) return this.#decode(job, use, input);
+    const key = input.number * KEYS_PER_PAYLOAD + (use.isReadOnly ? 2 : input.hasViews ? 1 : 0);
+    const cached = this.#cache.get(key);
+    if (cached === undefined) return this.#decodeAndCache(job, use, input, key);
+    if (cached === "uncached" || cached.task === job.task) return this.#decode(job, use, input);
+    if (this.validates) checkUnchanged(job, use, cached.value, input.payload());
+    cached.task = job.task;
+    return cached.value;
+  }
+
+  #decodeAndCache(job: Job, use: InputUse, input: RepeatedInput, key: number): unknown {
+    if (this.#latest?.task !== job.task) {
+      this.#latest = { task: job.task, isNeeded: keysOfInputs(job) };
+      this.#cache.trim(this.#latest.isNeeded);
+    }
+    const { isNeeded } = this.#latest;
+    const value = this.#decode(job, use, input);
+    const size = measureInput(value);
+    // The allow-list takes `length` for a size. If it were a buffer, `new Uint8Array` would be a view of it.
+    const isSafe = use.isReadOnly || !size.hasBufferAsLength;
+    const isCached = isSafe && size.heapBytes + size.bufferBytes >= REUSED_BYTES_MIN &&
+      this.#cache.add(key, { value, task: job.task }, size, isNeeded);
+    if (!isCached) this.#cache.add(key, "uncached", NOTE_SIZE, isNeeded);
+    return value;
+  }
+
+  /** Decodes an input, and warns once if a function loses much time by that. */
+  #decode(job: Job, use: InputUse, { number, hasViews, decode }: RepeatedInput): unknown {
+    if (hasViews) return decode(); // that copies little
+    const fn = job.fn as LoadedFunction;
+    const start = now();
+    const value = decode();
+    const repeated = this.#repeated.getOrInsertComputed(fn, () => new RepeatedDecoding());
+    if (repeated.note(job.task, number, now() - start, fn.longest)) this.#warn(warningFor(use), job.slot);
+    return value;
+  }
+}
+
+/** Returns a test for the cache keys that belong to the inputs of a task. */
+function keysOfInputs({ task, batch }: Job): (key: number) => boolean {
+  const numbers = new Set(task[6].map((index) => batch.reused.at(index)));
+  return (key) => numbers.has(Math.floor(key / KEYS_PER_PAYLOAD));
+}
+
+function warningFor({ isReadOnly }: InputUse): string {
+  const advice = isReadOnly
+    ? "The thread could not keep these: submit the tasks of one input together, or raise --memory-limit and " +
+      "--thread-heap"
+    : "If it changes none of its inputs, submit readOnly(fn): then its tasks share them";
+  return `Tasks of this function spend much of their time on copies of the same inputs. ${advice}`;
+}
+
+function checkUnchanged({ key }: Job, use: InputUse, value: unknown, payload: Serialized): void {
+  const copyOf = (original: unknown) => deserializeValue(serializeValue(original));
+  if (isDeepStrictEqual(copyOf(value), copyOf(deserializeValue(payload)))) return;
+  const advice = use.isReadOnly
+    ? "use readOnly() only for functions that change no input"
+    : "please report this bug";
+  throw new Error(`Task "${key}" would get a result that another task has changed: ${advice}`);
+}

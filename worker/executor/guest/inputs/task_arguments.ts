@@ -1,0 +1,158 @@
+/**
+ * Decodes the arguments of a task, and puts the results of other tasks in their places.
+ *
+ * A task may change what it gets, so it gets copies. `shared_inputs.ts` has the exceptions.
+ *
+ * @module
+ */
+
+import { crc32 } from "node:zlib";
+import type { InputUse } from "../../../../protocol/messages/types/input_use.ts";
+import type { ActorAt } from "../../../../protocol/pickle/clone_format.ts";
+import { decodeColumns } from "../../../../protocol/values/columns_decode.ts";
+import { isColumns } from "../../../../protocol/values/columns_format.ts";
+import type { Serialized } from "../../../../protocol/msgpack/serialized.ts";
+import {
+  deserializeArguments,
+  deserializeFrame,
+  deserializeValue,
+  deserializeWithViews,
+} from "../../../../protocol/values/values.ts";
+import type { Batch, Job } from "../loading/job.ts";
+import { largeAsciiIn } from "./large_texts.ts";
+import { FunctionLoadError, inputUseOfFunction, type TaskFunction } from "../loading/load_function.ts";
+import {
+  Copied,
+  frameView,
+  isShared,
+  JAVASCRIPT,
+  largeFramesOf,
+  type PackedValue,
+  PLAIN,
+  REUSED_BYTES_MIN,
+  unpackPayload,
+} from "../../channel/packing.ts";
+import { placeCarried, placeInputs } from "../loading/references.ts";
+import type { SharedInputs } from "./shared_inputs.ts";
+
+/** What a thread provides for the arguments of its tasks. */
+export interface ArgumentParts {
+  /** Inputs that several tasks take. */
+  readonly inputs: SharedInputs;
+  /** Returns the handle of an actor. Default: tasks take no actors. */
+  readonly actorAt?: ActorAt;
+}
+
+/**
+ * Returns the function of a task.
+ *
+ * @throws {FunctionLoadError} If it did not come, or can't be loaded.
+ */
+export function functionOf(job: Job): TaskFunction {
+  if (job.fn !== undefined) return job.fn.get();
+  throw new FunctionLoadError(
+    `Cannot run task "${job.key}": this worker was not given its function ${job.hash}`,
+  );
+}
+
+/**
+ * Returns the arguments of a task, with the results of other tasks in their places.
+ *
+ * @throws {SerializationError} If an argument or a result can't be decoded.
+ * @throws {ReferenceError} If a result is missing.
+ */
+export function decodeArguments(job: Job, { inputs, actorAt }: ArgumentParts): unknown[] { // hot: per task
+  const [, , , place, length, references, dependencies, extras] = job.task;
+  const { batch } = job;
+  const given = length < 0 ? unpackOwn(batch, valueAt(batch, place)) : frameView(batch.bytes, place, length);
+  let hasActor = false;
+  const args = deserializeArguments(given, actorAt && ((address) => (hasActor = true, actorAt(address))));
+  const carried = extras?.carried;
+  if (carried !== undefined) placeCarried(args, [frameView(batch.bytes, carried[0], carried[1]), carried[2]]);
+  if (references.length === 0) return args;
+  let use: InputUse | undefined; // only large inputs need it
+  placeInputs(args, references, (position, isRepeat) => {
+    if (typeof position !== "number") {
+      throw new ReferenceError(
+        `Cannot run task "${job.key}": the result of task "${position}" was not given`,
+      );
+    }
+    const index = dependencies[position] as number;
+    const row = valueAt(batch, index);
+    const copy = () => decodeOwn(batch, row, isRepeat);
+    const isSmall = row.length === 4 && (row[3] as number) < REUSED_BYTES_MIN; // most have one frame
+    if (isSmall) return copy();
+    use ??= inputs.useFor(inputUseOfFunction(functionOf(job)), hasActor);
+    const hasViews = use.sharing === "memory" && claimViews(job, position, row, inputs.validates);
+    const decode = () => hasViews ? deserializeWithViews(unpack(batch, row, Copied.small)) : copy();
+    const number = batch.reused.at(index) ?? undefined;
+    if (number === undefined) return decode();
+    return inputs.get(job, use, { number, hasViews, decode, payload: () => unpack(batch, row, Copied.all) });
+  });
+  return args;
+}
+
+function valueAt(batch: Batch, index: number): PackedValue {
+  const row = batch.values[index];
+  if (row === undefined) throw new RangeError(`A batch has no value ${index}`);
+  return row;
+}
+
+function unpack(batch: Batch, row: PackedValue, copied: typeof Copied[keyof typeof Copied]): Serialized {
+  return unpackPayload(batch.bytes, row[0], row, 2, copied);
+}
+
+/** Returns a payload that nobody else has. Only its last user in a batch can take frames without a copy. */
+function unpackOwn(batch: Batch, row: PackedValue): Serialized {
+  return unpack(batch, row, --row[1] === 0 ? Copied.shared : Copied.all);
+}
+
+/** Returns a value that nobody else has. A task is one user of a payload, so a repeat does not count. */
+function decodeOwn(batch: Batch, row: PackedValue, isRepeat: boolean): unknown { // hot: per input
+  if (!isPlainOrColumns(batch, row)) {
+    return deserializeValue(isRepeat ? unpack(batch, row, Copied.all) : unpackOwn(batch, row));
+  }
+  const frame = firstFrame(batch, row);
+  return row[0] === PLAIN ? largeAsciiIn(frame) ?? deserializeFrame(frame) : decodeColumns(frame);
+}
+
+/** Decoding copies all of such a value, so its frame is read where it is. */
+function isPlainOrColumns(batch: Batch, row: PackedValue): boolean { // hot: per input
+  return row[0] === PLAIN || (row[0] === JAVASCRIPT && isColumns(firstFrame(batch, row)));
+}
+
+function firstFrame({ bytes }: Batch, row: PackedValue): Uint8Array { // hot: per input
+  return frameView(bytes, row[2] as number, row[3] as number);
+}
+
+/** Returns whether the large typed arrays of an input can be views of the stored result, and notes that. */
+function claimViews(job: Job, position: number, row: PackedValue, validate: boolean): boolean {
+  if (isPlainOrColumns(job.batch, row)) return false;
+  const buffers = largeFramesOf(job.batch.bytes, row);
+  // Two inputs in the same memory would overlap in a result that contains both.
+  if (buffers.length === 0 || buffers.some((one) => !isShared(one) || job.viewed?.has(one))) return false;
+  job.viewed ??= new Map();
+  for (const buffer of buffers) {
+    job.viewed.set(buffer, { position, checksum: validate ? checksumOf(buffer) : 0 });
+  }
+  return true;
+}
+
+function checksumOf(buffer: ArrayBufferLike): number {
+  return crc32(new Uint8Array(buffer));
+}
+
+/**
+ * Checks that the stored results of which a task had views are unchanged.
+ *
+ * @throws {Error} If the task has changed one: then the allow-list is wrong about its function.
+ */
+export function checkViewed({ key, viewed, task }: Job): void {
+  for (const [buffer, { position, checksum }] of viewed ?? []) {
+    if (checksumOf(buffer) === checksum) continue;
+    const [, argument] = task[5].find((reference) => reference[0] === position) ?? [];
+    throw new Error(
+      `Task "${key}" has changed the result in args[${argument}], which others use: please report this bug`,
+    );
+  }
+}

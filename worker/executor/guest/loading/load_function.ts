@@ -1,0 +1,304 @@
+/**
+ * Creates functions from their bodies. No other module of this package evaluates text that it was sent.
+ *
+ * @module
+ */
+
+import { createHash } from "node:crypto";
+import { fileURLToPath } from "node:url";
+import { importModule } from "../../../../internal/modules/import_module.ts";
+import { isRecord } from "../../../../protocol/messages/types/common.ts";
+import {
+  type InputUse,
+  inputUseOf,
+  UNKNOWN_USE,
+  useOfChain,
+} from "../../../../protocol/messages/types/input_use.ts";
+import { decodeMsgpack } from "../../../../protocol/msgpack/msgpack.ts";
+import { type ActorPlace, THREAD } from "./actor.ts";
+import { isStopPoints, type StopPoints } from "../../../../protocol/messages/types/stop_points.ts";
+import { currentTask } from "../../current_task.ts";
+import { Reschedule } from "../../reschedule.ts";
+import { fetchModule } from "./fetch_module.ts";
+import { fusedFunction } from "./fused_function.ts";
+import { findLockedName } from "./locked_ranges.ts";
+import { nameCure } from "./missing_import.ts";
+import { nameFolder } from "../guards/missing_permission.ts";
+import {
+  checkPresent,
+  importFailure,
+  type ModuleVersions,
+  setHooks,
+  versionedUrl,
+  withoutVersions,
+} from "./module_versions.ts";
+import { noteInsertions, PREFIX } from "./positions.ts";
+import { CHECKS, type CheckTexts, withChecks } from "./stop_checks.ts";
+import { checkImport, importsCheck, isWebPins, prepareWebModules } from "./web_texts.ts";
+
+/** A function that tasks call. */
+export type TaskFunction = (...args: unknown[]) => unknown;
+
+const inputUses = new WeakMap<TaskFunction, InputUse>();
+
+/** Returns how a loaded function uses its inputs, according to its body. */
+export function inputUseOfFunction(fn: TaskFunction): InputUse {
+  return inputUses.get(fn) ?? UNKNOWN_USE;
+}
+
+/** Functions that programs of Python wrote. */
+const forPython = new WeakSet<TaskFunction>();
+
+/** Whether Python is likely to read the results of a loaded function. */
+export function isForPython(fn: TaskFunction): boolean {
+  return forPython.has(fn);
+}
+
+/** A function body is invalid. */
+export class FunctionLoadError extends Error {
+  /** Class name. */
+  override readonly name = "FunctionLoadError";
+}
+
+/**
+ * Returns the function of a body (`docs/wire.md`).
+ *
+ * @param checks What is inserted into its source to check whether it is to end. Default: nothing.
+ * @param place Where an actor lives. Default: in this thread.
+ * @param hash SHA-256 of the body, if it is known: it is in the name of the function's text.
+ * @throws {FunctionLoadError} If the body is damaged, of an unknown kind, or its source is no function.
+ */
+export function loadFunction(
+  body: Uint8Array,
+  checks?: CheckTexts,
+  place: ActorPlace = THREAD,
+  hash?: string,
+): TaskFunction {
+  const fields = decodeBody(body);
+  const { kind, name, source, stops, id } = fields as Readonly<Record<string, unknown>>;
+  if (kind === "module") return moduleFunction(fields);
+  if (kind === "fused") return loadFused(fields["bodies"], checks);
+  if (kind === "actor" && fields["body"] instanceof Uint8Array) {
+    return place.makerOf(String(id), loadFunction(fields["body"], checks));
+  }
+  if (kind === "actor-call") return place.callerOf(String(id));
+  if (kind === "actor-drop") return (dropped) => place.drop(String(dropped));
+  if (kind !== "source") {
+    throw new FunctionLoadError(
+      `Cannot load a function of kind "${
+        String(kind)
+      }": this version knows "source", "module" and "fused"; client and worker should be of one version`,
+    );
+  }
+  if (typeof name !== "string" || typeof source !== "string") {
+    throw new FunctionLoadError(`Cannot load a function: "name" and "source" of its body must be texts`);
+  }
+  const digest = hash ?? createHash("sha256").update(body).digest("hex");
+  const url = `task:${encodeURIComponent(name)}/${digest.slice(0, 16)}`;
+  const names = TASK_NAME.test(source) ? TASK_NAMES : {};
+  const made = checks !== undefined && isStopPoints(stops, source.length)
+    ? evaluate(name, source, stops, checks, url, names)
+    : evaluate(name, source, [], CHECKS, url, names);
+  if (typeof made !== "function") {
+    throw new FunctionLoadError(
+      `Cannot load function "${name}": its source is no function, but ${typeof made}`,
+    );
+  }
+  const fn = made as TaskFunction;
+  inputUses.set(fn, inputUseOf(fields));
+  if (fields["for_python"] === true) forPython.add(fn);
+  return fn;
+}
+
+function loadFused(bodies: unknown, checks: CheckTexts | undefined): TaskFunction {
+  if (!Array.isArray(bodies) || bodies.length === 0 || !bodies.every((body) => body instanceof Uint8Array)) {
+    throw new FunctionLoadError(
+      `Cannot load a fused function: "bodies" of its body must be a list of bodies`,
+    );
+  }
+  const steps = bodies.map((body) => loadFunction(body, checks));
+  const fn = fusedFunction(
+    steps.map((call) => ({ call, onlyReads: inputUseOfFunction(call).sharing !== "none" })),
+  );
+  inputUses.set(fn, useOfChain(steps.map(inputUseOfFunction)));
+  return fn;
+}
+
+function decodeBody(body: Uint8Array): Readonly<Record<string, unknown>> {
+  let fields: unknown;
+  try {
+    fields = decodeMsgpack(body);
+  } catch (cause) {
+    throw new FunctionLoadError("Cannot load a function: its body is no MessagePack", { cause });
+  }
+  if (isRecord(fields)) return fields;
+  throw new FunctionLoadError("Cannot load a function: its body is no map");
+}
+
+/** See {@linkcode callImportedBy}. */
+let callLater = (): (fn: () => unknown) => unknown => (fn) => fn();
+
+/**
+ * Has functions of modules called by what `later` returns, if they had to be imported first. `later` is
+ * called before the import.
+ */
+export function callImportedBy(later: typeof callLater): void {
+  callLater = later;
+}
+
+/** Imports the module when it is called first; every call after that is direct. */
+function moduleFunction(body: Readonly<Record<string, unknown>>): TaskFunction {
+  const { url, export: name, files, imports, scopes, texts, web } = body;
+  if (typeof url !== "string" || typeof name !== "string") {
+    throw new FunctionLoadError(`Cannot load a function: "url" and "export" of its body must be texts`);
+  }
+  const hasVersions = isRecord(files) && isRecord(imports);
+  if (web !== undefined && !(hasVersions && isWebPins(web))) {
+    throw new FunctionLoadError(
+      `Cannot load "${name}" of "${url}": "web" of its body must have the maps "remote", "redirects" and ` +
+        `"specifiers" and the list "roots", and come with "files" and "imports"; client and worker should be of ` +
+        "one version",
+    );
+  }
+  const versions = hasVersions
+    ? {
+      files,
+      imports,
+      ...isRecord(scopes) && { scopes },
+      ...isRecord(texts) && { texts },
+      ...web !== undefined && { web },
+    } as ModuleVersions
+    : undefined;
+  let fn: TaskFunction | undefined;
+  let check: Imported["check"];
+  // What a function imports while it runs is known when it has ended; then its result can be refused.
+  const checked = (result: unknown) =>
+    check !== undefined && result instanceof Promise ? result.finally(check) : result;
+  const prepare = async (args: readonly unknown[]) => {
+    const callNow = callLater();
+    const imported = await importFunction(url, name, versions);
+    ({ fn, check } = imported);
+    return await callNow(() => checked(imported.fn(...args)));
+  };
+  const call: TaskFunction = (...args) => fn === undefined ? prepare(args) : checked(fn(...args));
+  inputUses.set(call, { ...inputUseOf(body), sharing: "none" }); // nobody has seen its source
+  return call;
+}
+
+/** A function of a module. */
+interface Imported {
+  readonly fn: TaskFunction;
+  /** Checks the modules from the Web that were imported so far, if it needs any. */
+  readonly check: (() => Promise<void> | undefined) | undefined;
+}
+
+async function importFunction(
+  url: string,
+  name: string,
+  versions: ModuleVersions | undefined,
+): Promise<Imported> {
+  let exports: Readonly<Record<string, unknown>>;
+  let check: Imported["check"];
+  try {
+    if (versions === undefined) checkPresent(url);
+    const web = versions?.web;
+    // First, as a module from the Web gets its packages when it is fetched, which `versionedUrl` may do.
+    if (web !== undefined) {
+      setHooks();
+      await prepareWebModules(web);
+    }
+    const versioned = versions === undefined ? await findLockedName(url) : await versionedUrl(url, versions);
+    if (web !== undefined) {
+      checkImport(import.meta.url, versioned, web);
+      check = importsCheck(versioned, web);
+      // Only what is loaded has its final text. If it can't be loaded, the import says why.
+      await fetchModule(versioned).then(check, () => {});
+    }
+    exports = await importModule(versioned);
+    await check?.();
+  } catch (failure) {
+    const cause = await importFailure(failure);
+    nameCure(cause);
+    nameFolder(cause, url, Object.keys(versions?.files ?? {}));
+    const told = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
+    const reason = told.replace(/^TypeError: Error: /, ""); // Deno wraps what a hook throws
+    throw new FunctionLoadError(`Cannot import "${url}" on this worker: ${withoutVersions(reason)}`, {
+      cause,
+    });
+  }
+  const found = Object.hasOwn(exports, name) ? exports[name] : undefined;
+  if (typeof found === "function") {
+    return { fn: isClass(found) ? (...args) => new found(...args) : found as TaskFunction, check };
+  }
+  throw new FunctionLoadError(
+    `Cannot load "${name}" of "${url}": the module exports ${
+      found === undefined ? "nothing of that name" : "no function by that name"
+    } (it has ${Object.keys(exports).join(", ") || "no exports"})`,
+  );
+}
+
+/** Whether a function is a class, which can't be called; an actor can be made of it. */
+function isClass(fn: unknown): fn is new (...args: unknown[]) => unknown {
+  return /^class\b/.test(Function.prototype.toString.call(fn));
+}
+
+/**
+ * To a thread, a client is code of a task: it is loaded when the first task asks for it, by its URL, as a
+ * task's own module would load it (`docs/decisions/0061-clients-in-tasks.md`).
+ */
+const CLIENT = import.meta.resolve("../../../../client/worker_client.ts");
+
+/** Permissions with which a process can load it and reach the cluster. */
+const NEEDED = CLIENT.startsWith("file:")
+  ? `net,read=${fileURLToPath(new URL("../../../..", import.meta.url)).replace(/\/$/, "")}`
+  : `import=${new URL(CLIENT).host},net`;
+
+/**
+ * For functions that were sent as source: they do not know where the worker has this package. If it were
+ * called `workerClient`, a bundler would rename the one that these functions use.
+ */
+async function loadWorkerClient(...args: readonly unknown[]): Promise<unknown> {
+  let module: Readonly<Record<string, unknown>>;
+  try {
+    module = await importModule(CLIENT);
+  } catch (cause) {
+    const [why] = String(cause).split(/\n|, run again/, 1); // then come hints for modules of one's own
+    throw new FunctionLoadError(
+      `This task can't have a client, as its process could not load this package (${why}). ` +
+        `Tasks can in threads of a worker with --allow-read, and in processes with --task-permissions ${NEEDED}`,
+      { cause },
+    );
+  }
+  return await (module["workerClient"] as TaskFunction)(...args);
+}
+
+/** Names that functions sent as source may use as if they were global. */
+const TASK_NAMES = { currentTask, workerClient: loadWorkerClient, Reschedule };
+/** Finds them; they may be written with escapes. */
+const TASK_NAME = /currentTask|workerClient|Reschedule|\\u/;
+
+/** Evaluates the source of a function, in which `names` are known besides the globals. */
+function evaluate(
+  name: string,
+  source: string,
+  stops: StopPoints,
+  checks: CheckTexts,
+  url: string,
+  names: Readonly<Record<string, unknown>>,
+): unknown {
+  const parameters = Object.keys(names).join();
+  // Most functions have none, and are compiled faster without a function around them.
+  const isPlain = parameters === "";
+  // Strict, as the module was that the function stood in. Its first line is line 1 of what stacks name.
+  const prefix = isPlain ? PREFIX : `"use strict";((${parameters})=>(`;
+  const end = isPlain ? ")" : "))";
+  const text = `${prefix}${withChecks(source, stops, checks)}\n${end}\n//# sourceURL=${url}`;
+  noteInsertions(url, prefix, source, stops, checks);
+  try {
+    const made = (0, eval)(text) as TaskFunction; // indirect: sees globals alone
+    return isPlain ? made : made(...Object.values(names));
+  } catch (cause) {
+    const reason = cause instanceof Error ? `${cause.name}: ${cause.message}` : String(cause);
+    throw new FunctionLoadError(`Cannot load function "${name}": ${reason}`, { cause });
+  }
+}

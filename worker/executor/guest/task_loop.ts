@@ -1,0 +1,565 @@
+/**
+ * The loop of an executor thread: it takes batches of tasks, runs them one after the other, and reports their
+ * outcomes. Asynchronous tasks can overlap.
+ *
+ * @module
+ */
+
+import { AsyncLocalStorage } from "node:async_hooks";
+import { clearTimeout, setImmediate, setTimeout } from "node:timers";
+import { DistributedError } from "../../../internal/errors.ts";
+import { isPromiseLike } from "../../../internal/async/promise_like.ts";
+import { sum } from "../../../internal/sum.ts";
+import type { ClientTask } from "../../../internal/task_place.ts";
+import type { FunctionHash } from "../../../protocol/messages/types/common.ts";
+import { serializeValue, serializeWithoutColumns, typenameOf } from "../../../protocol/values/values.ts";
+import { type Builtins, type Change, isArrayIterationIntact } from "./guards/builtins.ts";
+import type { CurrentTask } from "../current_task.ts";
+import { isReschedule } from "../reschedule.ts";
+import { Inbox } from "./inbox.ts";
+import { type Batch, Job, JobFacts } from "./loading/job.ts";
+import { isLargeText, shareText } from "./inputs/large_texts.ts";
+import { LeftGarbage } from "./inputs/left_garbage.ts";
+import { callImportedBy } from "./loading/load_function.ts";
+import { LoadedFunctions } from "./loading/loaded_functions.ts";
+import { nameCure } from "./loading/missing_import.ts";
+import { nameWorkerFlag } from "./guards/missing_permission.ts";
+import { type LinkPauses, LONG_MS } from "./link_pauses.ts";
+import { OutcomeBatch } from "./outcome_batch.ts";
+import {
+  frameView,
+  isShared,
+  OutcomeKind,
+  type PackedTask,
+  type PackedTasks,
+  type RunTasks,
+  SlotState,
+  type ThreadReport,
+} from "../channel/packing.ts";
+import { RunSpans } from "./run_spans.ts";
+import { Series } from "./series.ts";
+import { NOBODY, type Slots, STOP, StopOrder } from "../channel/slots.ts";
+import { sparesOf } from "./inputs/spare_memory.ts";
+import { announceChecks, CHECKS, SHARED_CHECKS, type StopChecks } from "./loading/stop_checks.ts";
+import { type ArgumentParts, checkViewed, decodeArguments, functionOf } from "./inputs/task_arguments.ts";
+import type { TaskRules } from "../channel/task_rules.ts";
+import { callLater, callWithin } from "./guards/time_guard.ts";
+import { UsedInputs } from "./inputs/used_inputs.ts";
+
+/**
+ * Maximum milliseconds that outcomes wait for others, and only before tasks that are expected to be shorter.
+ */
+const BATCH_MS = 1;
+/** Built-ins are looked at in such intervals while tasks wait, which takes up to 5 % of the time. */
+const INSPECTION_MS = 3;
+/**
+ * As long after the last look for a task that comes alone. It takes 0.2 ms then, as nothing is in the CPU's
+ * cache, and somebody waits for the result; so it is done when the thread is idle, if it ever is.
+ */
+const IDLE_INSPECTION_MS = 20;
+
+/** Share of the grace that synchronous code gets: at its end the worker would replace the thread. */
+const GRACE_SHARE = 0.9;
+
+const now = performance.now.bind(performance);
+const { captureStackTrace } = Error;
+
+/** Parts of a {@linkcode TaskLoop}. */
+export interface TaskLoopParts<Large> extends ArgumentParts {
+  /** Shared with the executor. */
+  readonly slots: Slots;
+  /** How tasks run. */
+  readonly rules: TaskRules;
+  /** See `processMemoryLimit`. Default: none. */
+  readonly processLimit?: ArrayLike<number> | undefined;
+  /** Reports to the executor. */
+  readonly post: (report: ThreadReport<Large>) => void;
+  /** Whether the worker keeps large results in memory that it shares with this thread. Default: false. */
+  readonly sharesResults?: boolean;
+  /** Makes of a large frame of a result what is reported, before any other code runs. */
+  readonly large: (frame: Uint8Array) => Large;
+  /** Called when it begins or stops waiting for a promise. */
+  readonly onAwait: (isAwaiting: boolean) => void;
+  /** Pauses for the clients of tasks. */
+  readonly pauses: LinkPauses;
+  /** Checks the built-ins. */
+  readonly builtins: Builtins;
+}
+
+/**
+ * Runs tasks in the thread that it is made in.
+ *
+ * Its own code runs only where the built-ins are as they were; it looks at them after the first run of a
+ * function, after failures, and every few milliseconds. If a task changed them, or if this code fails outside
+ * of a task, no other task runs here: the thread says that it is unusable, and is replaced.
+ */
+export class TaskLoop<Large> {
+  readonly #parts: TaskLoopParts<Large>;
+  readonly #slots: Slots;
+  readonly #rules: TaskRules;
+  readonly #checks: StopChecks;
+  readonly #functions: LoadedFunctions;
+  readonly #outcomes: OutcomeBatch<Large>;
+  readonly #spans = RunSpans.open();
+  readonly #garbage: LeftGarbage;
+  /** Only where tasks keep a state. */
+  readonly #series: Series | undefined;
+  readonly #inbox = new Inbox();
+  #queue: Job[] = [];
+  #next = 0;
+  /** The task whose synchronous part runs. */
+  #current: Job | undefined = undefined;
+  /** The task that asynchronous code belongs to. */
+  readonly #context = new AsyncLocalStorage<Job>();
+  readonly #inContext: <T>(job: Job, run: () => T) => T = this.#context.run.bind(this.#context);
+  /** Returns the task that began the calling code, also if it has ended; undefined if it had no context. */
+  readonly origin: () => Job | undefined = this.#context.getStore.bind(this.#context);
+  /** Tasks whose promises are waited for. */
+  readonly #awaited = new Set<Job>();
+  /** Tasks that gave their place to others, and whose promises are waited for. */
+  readonly #seceded = new Set<Job>();
+  /** Whether the only one of them must stay alone. */
+  #isAlone = false;
+  /** The task that ran last. */
+  #previous: Pick<Job, "key" | "hash"> | undefined = undefined;
+  /** {@linkcode TaskLoop.#run} runs, or is about to. */
+  #isDue = false;
+  /** Milliseconds for which the last task held up seceded ones, if that was long; else 0. */
+  #heldMs = 0;
+  /** A task that a check has just ended. Its other branches are stopped until the next turn. */
+  #swept: Job | undefined = undefined;
+  #isUnusable = false;
+  /** When the built-ins were looked at. */
+  #inspectedAt = 0;
+  /** Whether that was after the last task. */
+  #isInspected = true;
+  #flushTimer: ReturnType<typeof setTimeout> | undefined = undefined;
+  #inspectionTimer: ReturnType<typeof setTimeout> | undefined = undefined;
+  readonly #inputs = new UsedInputs(() => !this.#isDue && this.#awaited.size === 0 && this.#isInspected);
+
+  /** Waits for commands. */
+  constructor(parts: TaskLoopParts<Large>) {
+    this.#parts = parts;
+    this.#outcomes = new OutcomeBatch(parts.large);
+    this.#slots = parts.slots;
+    this.#rules = parts.rules;
+    this.#garbage = new LeftGarbage(parts.rules, parts.processLimit);
+    this.#series = parts.rules.keepsState ? new Series() : undefined;
+    const { loopChecks, tasksPerThread } = parts.rules;
+    const texts = tasksPerThread > 1 ? SHARED_CHECKS : CHECKS;
+    this.#functions = new LoadedFunctions(loopChecks ? texts : undefined);
+    const flag = parts.slots.stops;
+    this.#checks = { flag, error: () => this.#stopError(this.#checks.error), look: () => this.#look() };
+    announceChecks(this.#checks);
+    callImportedBy(callLater);
+  }
+
+  /** Slot of the task that the calling code belongs to; -1 if there is none, or it has ended. */
+  get slot(): number {
+    return this.caller()?.slot ?? -1;
+  }
+
+  /** Returns the task that the calling code belongs to, as it sees itself. */
+  currentTask(): CurrentTask | undefined {
+    const job = this.caller();
+    if (job === undefined) return undefined;
+    return job.facts ??= new JobFacts(job, this.#slots, this.#rules);
+  }
+
+  /** Aborts the signal of a task that is to end. One that is not waited for finds out by itself. */
+  interrupt(slot: number): void {
+    for (const jobs of [this.#awaited, this.#seceded]) {
+      for (const job of jobs) {
+        if (job.slot !== slot) continue;
+        this.#inContext(job, () => job.facts?.heed());
+        this.#tellIfDue(job);
+        // Not sooner: only as long as it is awaited do checks stop what it goes on with.
+        if (this.#rules.isIrreplaceable) {
+          setTimeout(() => this.failAwaited(job, undefined), this.#rules.grace);
+        }
+      }
+    }
+  }
+
+  #tellIfDue(job: Job): void {
+    if (this.#slots.isDue(job.slot)) job.clientEnd?.stopped.resolve();
+  }
+
+  /** See {@linkcode Job.isStoppable}. */
+  #spare(job: Job): void {
+    if (job.clientEnd === undefined || job.isEnded || this.#rules.isIrreplaceable) return;
+    job.clientEnd.isSpared = true;
+    this.#noteRunner();
+  }
+
+  /** Says whose loops run from now on: those of the synchronous task, or of the only one that is awaited. */
+  #noteRunner(): void { // hot: per task
+    let job = this.#current;
+    if (job === undefined && this.#awaited.size + this.#seceded.size === 1) {
+      [job] = this.#awaited.size === 1 ? this.#awaited : this.#seceded;
+    }
+    this.#slots.setRunner(job?.isStoppable === true ? job.slot : NOBODY);
+  }
+
+  /** See `TaskPlace.noteClient`. */
+  noteClient(): ClientTask {
+    const job = this.caller();
+    if (job === undefined) throw new DistributedError("NO_TASK", "The task that asks for a client has ended");
+    job.clientEnd ??= { isSpared: false, stopped: Promise.withResolvers(), ended: Promise.withResolvers() };
+    this.#tellIfDue(job);
+    const { stopped: { promise: stopped }, ended: { promise: ended } } = job.clientEnd;
+    return { stopped, ended, spare: () => this.#spare(job), secede: () => this.#secede(job) };
+  }
+
+  #secede(job: Job): void {
+    if (job.hasSeceded || job.isEnded) return;
+    job.hasSeceded = true;
+    if (this.#awaited.delete(job)) this.#seceded.add(job);
+    if (job.isAlone) this.#isAlone = false;
+    this.#parts.post({ op: "secede", slot: job.slot });
+    this.#context.exit(() => this.#runSoon()); // what runs next is not this task's
+  }
+
+  /** Returns the task that the calling code belongs to. */
+  caller(): Job | undefined {
+    const job = this.#current ?? this.origin();
+    return job?.isEnded === true ? undefined : job;
+  }
+
+  /**
+   * Called in a loop that is to end. What an earlier task left behind ends with the task that is meant.
+   *
+   * @param check What the loop called. It must be running: V8 looks for it in the whole stack.
+   */
+  #stopError(check: () => unknown): Error {
+    const job = this.caller();
+    const error = job?.stopError(this.#slots.orderFor(job.slot)) ??
+      new Error("It was left behind by a task, and its thread is needed");
+    captureStackTrace(error, check); // from the loop on
+    if (job !== undefined) {
+      job.wasHit = true;
+      this.#tellIfDue(job);
+      this.#spare(job);
+    }
+    return error;
+  }
+
+  /** Called in a loop if another task may be meant, or none. */
+  #look(): void {
+    this.#slots.setPause(false);
+    const job = this.#current ?? this.origin();
+    const isMeant = job !== undefined &&
+      (job.isStoppable ? this.#slots.isDue(job.slot) : job === this.#swept);
+    if (isMeant || this.#slots.isClosing) throw this.#stopError(this.#checks.look);
+  }
+
+  /** Takes tasks. */
+  handle(batch: RunTasks): void {
+    this.#inbox.add(batch);
+    if (this.#awaited.size < this.#rules.tasksPerThread) this.#runSoon();
+  }
+
+  /** Reports the outcomes so far. */
+  flush(): void {
+    if (this.#flushTimer !== undefined) clearTimeout(this.#flushTimer);
+    this.#flushTimer = undefined;
+    if (this.#outcomes.size === 0) return;
+    this.#parts.post(this.#outcomes.take());
+  }
+
+  #take({ text, bytes }: RunTasks): void {
+    const packed = JSON.parse(text) as PackedTasks;
+    const { functions, values, reused, tasks, bodies, forgotten } = packed;
+    for (let i = 0; i < forgotten.length; i++) this.#functions.release(forgotten[i] as FunctionHash);
+    for (let i = 0; i < bodies.length; i += 3) {
+      const hash = functions[bodies[i] as number] as FunctionHash;
+      this.#functions.add(hash, frameView(bytes, bodies[i + 1] as number, bodies[i + 2] as number));
+    }
+    const batch: Batch = { bytes, values, reused };
+    this.#inputs.add(sum(bytes.buffers, (buffer) => isShared(buffer) ? buffer.byteLength : 0));
+    if (this.#next > 0) { // a thread that is never idle must not keep what it ran
+      this.#queue = this.#queue.slice(this.#next);
+      this.#next = 0;
+    }
+    const loaded = functions.map((hash) => this.#functions.get(hash));
+    for (let i = 0; i < tasks.length; i++) { // hot: per task
+      const task = tasks[i] as PackedTask;
+      this.#queue.push(new Job(task, functions[task[2]] as FunctionHash, loaded[task[2]], batch));
+    }
+  }
+
+  /**
+   * Tasks run in a turn of their own: Deno reports a heap that is full only there, and hangs the thread if it
+   * happens under a message handler or in a microtask.
+   */
+  #runSoon(): void {
+    if (this.#isDue) return;
+    this.#isDue = true;
+    setImmediate(() => {
+      try {
+        this.#run();
+      } catch (error) {
+        this.#giveUp(`its own code failed: ${String(error)}`, undefined);
+      }
+    });
+  }
+
+  #run(): void {
+    if (this.#swept !== undefined) this.#noteRunner();
+    this.#swept = undefined;
+    this.#parts.inputs.noteOtherCode(); // timers and promises run between turns
+    this.#runQueue();
+    if (this.#heldMs > 0) return this.#pause();
+    this.#isDue = false;
+    if (this.#awaited.size > 0) this.#flushLater();
+    else this.#rest();
+  }
+
+  #noteHeld({ start }: Job): void {
+    const ms = now() - start;
+    if (ms >= LONG_MS) this.#heldMs = ms;
+  }
+
+  #pause(): void {
+    if (this.#awaited.size > 0) this.#flushLater();
+    else this.flush();
+    this.#parts.pauses.take(this.#heldMs, () => {
+      this.#heldMs = 0;
+      this.#isDue = false;
+      this.#runSoon();
+    });
+  }
+
+  #runQueue(): void {
+    if (!this.#inbox.isEmpty) {
+      if (!this.#isInspected && now() - this.#inspectedAt > IDLE_INSPECTION_MS) this.#inspect(this.#previous);
+      this.#inbox.drain((batch) => this.#take(batch));
+    }
+    while (this.#next < this.#queue.length && !this.#isUnusable && this.#heldMs === 0) { // hot: per task
+      const job = this.#queue[this.#next] as Job;
+      if (this.#awaited.size > 0 && !this.#canOverlap(job)) break;
+      if (job.fn?.longest === Infinity && !this.#isInspected && this.#inspect(this.#previous)) break;
+      this.#next++;
+      if (this.#series?.admit(job.after, now()) === false) {
+        this.#outcomes.empty(job.slot, OutcomeKind.declined);
+        continue;
+      }
+      // This task may block or end the thread, and those before it can't run again.
+      if (this.#rules.keepsState) this.flush();
+      this.#garbage.beforeTask(job.fn?.longest ?? 0);
+      if (!this.#claim(job)) {
+        this.#outcomes.empty(job.slot, OutcomeKind.skipped);
+        continue;
+      }
+      if (this.#outcomes.size > 0 && (job.fn === undefined || job.fn.mayOutlast(BATCH_MS))) this.flush();
+      this.#begin(job);
+      if (job.fn?.onlyReads !== true) this.#parts.inputs.noteOtherCode();
+      if (this.#seceded.size > 0) this.#noteHeld(job);
+      if (this.#outcomes.age(now()) > BATCH_MS) this.flush();
+    }
+    if (this.#next === this.#queue.length || this.#isUnusable) {
+      this.#queue = [];
+      this.#next = 0;
+    }
+  }
+
+  /** Marks a task as begun, unless it was taken back. */
+  #claim(job: Job): boolean { // hot: per task
+    const { slot } = job;
+    job.start = now();
+    this.#slots.begins[slot] = job.start; // before the state, by which the main thread knows that it counts
+    const before = Atomics.compareExchange(this.#slots.states, slot, SlotState.queued, SlotState.begun);
+    return before === SlotState.queued;
+  }
+
+  /** Whether a task can begin beside those that are waited for. */
+  #canOverlap(job: Job): boolean {
+    return this.#awaited.size < this.#rules.tasksPerThread && !job.isAlone && !this.#isAlone;
+  }
+
+  /** Nothing is left to do. */
+  #rest(): void {
+    if (this.#previous !== undefined) { // without its inputs
+      this.#previous = { key: this.#previous.key, hash: this.#previous.hash };
+    }
+    this.flush();
+    this.#inspectionTimer ??= setTimeout(() => {
+      this.#inspectionTimer = undefined;
+      if (this.#isDue || this.#awaited.size > 0) return;
+      if (!this.#isInspected) this.#inspect(this.#previous);
+      this.#inputs.rest();
+    }, IDLE_INSPECTION_MS / 2);
+  }
+
+  /** Reports outcomes while promises are waited for. */
+  #flushLater(): void {
+    if (this.#outcomes.size === 0) return;
+    if (this.#rules.keepsState) return this.flush(); // they can't run again, and a timer may block first
+    const { builtins } = this.#parts;
+    // What a task has changed for the time being is left to it; then outcomes wait for its end.
+    this.#flushTimer ??= setTimeout(() => builtins.isIntact() && this.flush(), BATCH_MS);
+  }
+
+  /** Calls the function. If it returns a promise, that is waited for; else the task has ended. */
+  #begin(job: Job): void { // hot: per task
+    this.#current = job;
+    this.#noteRunner();
+    try {
+      const value = this.#call(job);
+      if (!isPromiseLike(value)) return this.#succeed(job, value);
+      this.#current = undefined;
+      void this.#await(job, value);
+    } catch (error) {
+      this.#fail(job, error);
+    }
+  }
+
+  /**
+   * Calls the function in a context, by which all is known that the task begins. Only this method refers to
+   * the arguments, so they can be freed before the result is serialized.
+   */
+  #call(job: Job): unknown { // hot: per task
+    const fn = this.#spans?.around(job, functionOf(job)) ?? functionOf(job);
+    const args = decodeArguments(job, this.#parts);
+    job.called = now();
+    const { timeout } = job;
+    if (timeout === Infinity) return this.#inContext(job, () => fn(...args));
+    const most = timeout + GRACE_SHARE * this.#rules.grace;
+    const onTimeout = () => job.stopError(StopOrder.timeout);
+    return this.#inContext(job, () => callWithin(most, () => fn(...args), onTimeout));
+  }
+
+  async #await(job: Job, promise: PromiseLike<unknown>): Promise<void> {
+    const { onAwait } = this.#parts;
+    (job.hasSeceded ? this.#seceded : this.#awaited).add(job);
+    this.#noteRunner();
+    this.#isAlone = job.isAlone && !job.hasSeceded;
+    if (this.#awaited.size + this.#seceded.size === 1) onAwait(true);
+    const since = now();
+    try {
+      try {
+        const value = await promise;
+        if (job.isEnded) return; // by `failAwaited`
+        job.waited = now() - since;
+        this.#succeed(job, value);
+      } catch (error) {
+        if (job.isEnded) return;
+        this.#fail(job, error);
+      }
+      this.#forgetAwaited(job);
+    } catch (error) {
+      this.#giveUp(`its own code failed: ${String(error)}`, undefined);
+    }
+  }
+
+  #forgetAwaited(job: Job): void {
+    if (this.#awaited.delete(job)) {
+      this.#isAlone = false;
+      // It may have computed after an `await`. Where tasks overlap, they mostly wait.
+      if (this.#seceded.size > 0 && this.#rules.tasksPerThread === 1) this.#noteHeld(job);
+    } else this.#seceded.delete(job);
+    const isEmpty = this.#awaited.size + this.#seceded.size === 0;
+    // Other branches of a stopped task may loop in microtasks, and the next turn would never come.
+    if (job.wasHit) this.#swept = job;
+    if (job.wasHit && isEmpty) this.#slots.setRunner(STOP);
+    else this.#noteRunner();
+    if (isEmpty) this.#parts.onAwait(false);
+    // Nothing else is about to report it, or it can't run again and a timer may block the thread first.
+    if (this.#next === this.#queue.length || this.#rules.keepsState) this.flush();
+    this.#runSoon();
+  }
+
+  /** Fails a task whose promise is waited for. Returns false if it is not. */
+  failAwaited(job: Job, error: unknown): boolean {
+    if (job.isEnded || !(this.#awaited.has(job) || this.#seceded.has(job))) return false;
+    this.#fail(job, error);
+    this.#forgetAwaited(job);
+    return true;
+  }
+
+  #succeed(job: Job, value: unknown): void {
+    if (this.#slots.isToEnd(job.slot)) return this.#stop(job, undefined);
+    if (this.#rules.validate) checkViewed(job);
+    this.#isInspected = false;
+    const isDue = job.fn === undefined || job.fn.longest > INSPECTION_MS ||
+      (job.start - this.#inspectedAt > INSPECTION_MS && this.#next < this.#queue.length);
+    if ((isDue || !isArrayIterationIntact()) && this.#inspect(job)?.isRepaired === false) return;
+    const ended = now();
+    this.#garbage.beforeResult(job.called - job.start);
+    const isText = isLargeText(value) && this.#parts.sharesResults === true;
+    const serialize = job.fn?.isForPython === true ? serializeWithoutColumns : serializeValue;
+    const result = isText ? shareText(value, sparesOf(job)) : serialize(value, "result");
+    const stop = now();
+    job.fn?.ran(stop - job.start);
+    this.#outcomes.success(job, ended, stop, typenameOf(value), result);
+    this.#series?.noteResult(job.key, result.nbytes);
+    this.#end(job);
+    if (this.#outcomes.hasLarge) this.flush(); // before its task can change it
+  }
+
+  #fail(job: Job, error: unknown): void {
+    if (this.#slots.isToEnd(job.slot)) return this.#stop(job, error);
+    if (this.#inspect(job)?.isRepaired === false) return;
+    const stop = now();
+    job.fn?.ran(stop - job.start);
+    if (isReschedule(error)) this.#outcomes.empty(job.slot, OutcomeKind.rescheduled);
+    else {
+      nameWorkerFlag(error, this.#rules.permissions);
+      nameCure(error);
+      this.#outcomes.failure(job.slot, job.start, stop, error);
+    }
+    this.#end(job, error);
+  }
+
+  /**
+   * A task has ended that was to end; `error` is what it threw, if it did. One that only shared the thread
+   * has no outcome, and runs again elsewhere.
+   */
+  #stop(job: Job, error: unknown): void {
+    const order = this.#slots.orderFor(job.slot);
+    if (order === StopOrder.none) return this.#end(job);
+    if (this.#inspect(job)?.isRepaired === false) return;
+    const reason = job.stopError(order);
+    // Nobody sees the error of a cancelled task, and thousands may have to end within their grace.
+    const isSeen = (order & StopOrder.timeout) !== 0;
+    if (isSeen && error !== undefined && error !== reason) reason.cause ??= error;
+    this.#outcomes.failure(job.slot, job.start, now(), reason);
+    this.#end(job, reason);
+  }
+
+  #end(job: Job, error?: unknown): void {
+    this.#spans?.end(job, error);
+    Atomics.store(this.#slots.states, job.slot, SlotState.finished);
+    job.end();
+    this.#current = undefined;
+    this.#previous = job;
+    this.#noteRunner();
+  }
+
+  /**
+   * Checks the built-ins, and restores those that `job` changed. If it changed any, the thread ends after it.
+   */
+  #inspect(job: Pick<Job, "key" | "hash"> | undefined): Change | undefined {
+    this.#inspectedAt = now();
+    this.#isInspected = true;
+    const change = this.#parts.builtins.repair();
+    if (change === undefined) return undefined;
+    const who = job === undefined ? "A task" : `Task "${job.key}"`;
+    this.#giveUp(`${who} changed ${change.name}`, job?.hash);
+    return change;
+  }
+
+  /** Runs no more tasks. The main thread is told after the last outcome. */
+  #giveUp(reason: string, functionHash: FunctionHash | undefined): void {
+    if (this.#isUnusable) return;
+    this.#isUnusable = true;
+    // In a turn of its own, so that the outcome of the running task goes before.
+    setImmediate(() => {
+      try {
+        this.flush();
+      } finally {
+        this.#parts.post({ op: "unusable", reason, functionHash });
+      }
+    });
+  }
+}

@@ -1,0 +1,115 @@
+/**
+ * How fast a worker's machine is (`benchmark_memory`, `benchmark_disk` and `benchmark_network` in
+ * distributed/worker.py): bytes per second, by size.
+ *
+ * @module
+ */
+
+import type { Clock } from "../../internal/async/clock.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import type { Speeds } from "../../protocol/messages/requests/worker_operations.ts";
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+
+/** Milliseconds of measuring after which the worker's other work has a turn. */
+const TURN_MS = 10;
+
+/** Sizes that are measured, with Dask's names. */
+const SIZES: Readonly<Record<string, number>> = {
+  "1 kiB": KIB,
+  "10 kiB": 10 * KIB,
+  "100 kiB": 100 * KIB,
+  "1 MiB": MIB,
+  "10 MiB": 10 * MIB,
+};
+
+/** How a measurement is made. */
+export interface Measuring {
+  /** Time. */
+  readonly clock: Clock;
+  /** Seconds for each size; 0 measures nothing. */
+  readonly duration: number;
+  /** Gives up. */
+  readonly signal: AbortSignal;
+}
+
+/** Calls `move` again and again with each size. It returns the number of bytes that it moved. */
+async function repeat(
+  { clock, duration, signal }: Measuring,
+  move: (size: number) => Promise<number> | number,
+): Promise<Speeds> {
+  const speeds: Record<string, number> = {};
+  if (duration === 0) return speeds;
+  for (const [name, size] of Object.entries(SIZES)) {
+    let bytes = 0;
+    let milliseconds = 0;
+    while (milliseconds < duration * 1000) {
+      const start = clock.now();
+      let turn = 0;
+      while (turn < Math.min(TURN_MS, duration * 1000)) {
+        const moved = move(size);
+        bytes += typeof moved === "number" ? moved : await moved;
+        turn = clock.now() - start;
+      }
+      milliseconds += turn;
+      await clock.sleep(0, signal);
+    }
+    speeds[name] = bytes / (milliseconds / 1000);
+  }
+  return speeds;
+}
+
+/** Copies bytes in memory. */
+async function benchmarkMemory(measuring: Measuring): Promise<Speeds> {
+  if (measuring.duration === 0) return {};
+  const source = new Uint8Array(10 * MIB);
+  const target = new Uint8Array(10 * MIB);
+  return await repeat(measuring, (size) => {
+    target.set(source.subarray(0, size));
+    return size;
+  });
+}
+
+/** Writes and reads a file in `folder`. Measures nothing without one. */
+async function benchmarkDisk(folder: string, measuring: Measuring): Promise<Speeds> {
+  if (folder === "" || measuring.duration === 0) return {};
+  const bytes = crypto.getRandomValues(new Uint8Array(64 * KIB));
+  const source = new Uint8Array(10 * MIB);
+  for (let at = 0; at < source.length; at += bytes.length) source.set(bytes, at);
+  const file = await Deno.makeTempFile({ dir: folder, prefix: "benchmark-" });
+  try {
+    return await repeat(measuring, async (size) => {
+      await Deno.writeFile(file, source.subarray(0, size));
+      return size + (await Deno.readFile(file)).byteLength;
+    });
+  } finally {
+    await Deno.remove(file);
+  }
+}
+
+/** Sends bytes to a peer and back; `echo` does it. */
+function benchmarkNetwork(
+  echo: (bytes: Uint8Array) => Promise<unknown>,
+  measuring: Measuring,
+): Promise<Speeds> {
+  return repeat(measuring, async (size) => {
+    await echo(new Uint8Array(size));
+    return 2 * size;
+  });
+}
+
+/**
+ * Measures `what`: memory, the disk that has `folder`, or the network to the worker with this address, to
+ * which `echo` sends bytes.
+ */
+export function benchmark(
+  what: "memory" | "disk" | Address,
+  echo: (data: Uint8Array) => Promise<unknown>,
+  folder: string,
+  measuring: Measuring,
+): Promise<Speeds> {
+  if (what === "memory") return benchmarkMemory(measuring);
+  if (what === "disk") return benchmarkDisk(folder, measuring);
+  return benchmarkNetwork(echo, measuring);
+}

@@ -1,0 +1,143 @@
+/**
+ * A worker's metrics for Prometheus. Names, labels and meanings are Dask's where it has them
+ * (`distributed/http/worker/prometheus/core.py`); `deno task metrics` compares them with a running Dask.
+ *
+ * @module
+ */
+
+import { type Metric, metricsWith, samplesBy } from "../../comm/http/exposition.ts";
+import { processMetrics, securityMetrics, type Ticks } from "../../comm/http/process_metrics.ts";
+import type { SecurityFacts } from "../../protocol/messages/types/facts.ts";
+import type { ProcessUsage } from "../executor/executor.ts";
+import type { Store } from "../memory/store.ts";
+import type { Performer } from "../driver/performer.ts";
+import type { WorkerState } from "../state/worker_state.ts";
+import type { Transfers } from "../driver/transfers.ts";
+
+/** What the metrics are made of; nothing in it is changed. */
+export interface WorkerNumbers {
+  /** The state machine. */
+  readonly state: Pick<
+    WorkerState,
+    "counts" | "transferIncomingBytes" | "transferIncomingCount" | "transferIncomingCountTotal"
+  >;
+  /** Its results. */
+  readonly store: Pick<Store, "nbytes" | "traffic">;
+  /** Transfers to peers. */
+  readonly transfers: Transfers;
+  /** Runs of tasks. */
+  readonly performer: Pick<Performer, "failedRuns">;
+  /** What the worker uses of its machine. */
+  readonly usage: ProcessUsage;
+  /** Seconds that the scheduler took for the last heartbeat; 0 before the first one. */
+  readonly latency: number;
+  /** Number of threads that can't be ended. */
+  readonly lostThreads: number;
+}
+
+/** The worker that is measured. */
+export interface MeasuredWorker {
+  /** Number of threads. */
+  readonly nthreads: number;
+  /** Bytes of memory that it may use, or null for no limit. */
+  readonly memoryLimit: number | null;
+  /** Seconds since their cancellation by key, for cancelled tasks that still hold a thread. */
+  heldThreads(): Record<string, number> | undefined;
+  /** Numbers. */
+  readonly numbers: WorkerNumbers;
+}
+
+/**
+ * Returns all metrics.
+ *
+ * @param worker Undefined while it looks for its scheduler.
+ * @param security Its certificate, and its refusals; undefined without TLS.
+ */
+export function workerMetrics(
+  worker: MeasuredWorker | undefined,
+  ticks: Ticks,
+  security: SecurityFacts | undefined,
+): Metric[] {
+  const maker = metricsWith("dask_worker");
+  return [
+    maker.gauge("connected", "Whether the worker has a scheduler", worker === undefined ? 0 : 1),
+    ...worker === undefined ? [] : ofWorker(worker),
+    ...ticks.metrics(maker),
+    ...securityMetrics(maker, security),
+    ...processMetrics(),
+  ];
+}
+
+function ofWorker(worker: MeasuredWorker): Metric[] {
+  const { gauge, counter } = metricsWith("dask_worker");
+  const { nthreads, memoryLimit, numbers: { state, store, transfers, performer, usage, ...numbers } } =
+    worker;
+  const tasks: Readonly<Record<string, number>> = state.counts();
+  const held = Math.min(Object.keys(worker.heldThreads() ?? {}).length, nthreads);
+  const busy = Math.min(tasks["executing"] ?? 0, nthreads - held);
+  const managed = Math.min(store.nbytes.memory, usage.memory);
+  const { traffic } = store;
+  const byActivity = (of: "bytes" | "count" | "seconds") =>
+    samplesBy("activity", { disk_write: traffic?.written[of] ?? 0, disk_read: traffic?.read[of] ?? 0 });
+  return [
+    gauge("tasks", "Number of tasks at worker", samplesBy("state", tasks)),
+    counter(
+      "failed_runs",
+      "Runs of tasks that failed, also of those that were tried again",
+      performer.failedRuns,
+    ),
+    gauge("threads", "Number of worker threads", nthreads),
+    gauge(
+      "executor_threads",
+      "Threads by what they do; cancelled tasks that do not end hold theirs, and some can't be ended at all",
+      samplesBy("state", { busy, free: nthreads - held - busy, held, lost: numbers.lostThreads }),
+    ),
+    gauge("latency_seconds", "Time that the scheduler took for the last heartbeat", numbers.latency),
+    gauge(
+      "memory_bytes",
+      "Memory breakdown",
+      samplesBy("type", { managed, unmanaged: usage.memory - managed, spilled: store.nbytes.disk }),
+    ),
+    ...memoryLimit === null
+      ? []
+      : [gauge("memory_limit_bytes", "Memory that the worker may use", memoryLimit)],
+    gauge(
+      "transfer_incoming_bytes",
+      "Total size of open data transfers from other workers",
+      state.transferIncomingBytes,
+    ),
+    gauge(
+      "transfers_incoming",
+      "Number of open data transfers from other workers",
+      state.transferIncomingCount,
+    ),
+    counter(
+      "transfer_incoming_count",
+      "Total number of data transfers from other workers since the worker was started",
+      state.transferIncomingCountTotal,
+    ),
+    gauge(
+      "transfer_outgoing_bytes",
+      "Total size of open data transfers to other workers",
+      transfers.openBytes,
+    ),
+    gauge("transfers_outgoing", "Number of open data transfers to other workers", transfers.count),
+    counter(
+      "transfer_outgoing_bytes",
+      "Total size of data transfers to other workers since the worker was started",
+      transfers.totalBytes,
+    ),
+    counter(
+      "transfer_outgoing_count",
+      "Total number of data transfers to other workers since the worker was started",
+      transfers.totalCount,
+    ),
+    counter("spill_bytes", "Bytes of results that were written to disk, and read again", byActivity("bytes")),
+    counter(
+      "spill_count",
+      "Number of results that were written to disk, and read again",
+      byActivity("count"),
+    ),
+    counter("spill_time_seconds", "Time that this took", byActivity("seconds")),
+  ];
+}

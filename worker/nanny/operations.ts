@@ -1,0 +1,97 @@
+/**
+ * Handlers of requests to a nanny.
+ *
+ * @module
+ */
+
+import { recentLines } from "../../runtime/config/logging.ts";
+import { Deadline } from "../../internal/async/deadline.ts";
+import { TimeoutError } from "../../internal/errors.ts";
+import { type Address, MessageError } from "../../protocol/messages/types/common.ts";
+import type { LinkFacts } from "../../protocol/messages/types/facts.ts";
+import type { NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
+import type { PluginReply } from "../../protocol/messages/requests/plugins.ts";
+import type { Handlers } from "../../comm/rpc/handlers.ts";
+
+/** What the handlers need from their nanny. */
+export interface ServedNanny {
+  /** Name of the worker, as far as it is known. */
+  readonly name: string;
+  /** Address of the scheduler. */
+  readonly schedulerAddress: Address;
+  /** Address of the worker; null while there is none. */
+  readonly workerAddress: Address | null;
+  /** Open links. */
+  links(): LinkFacts[];
+  /** Ends the worker's process, and waits until there is another. */
+  restart(reason: string, signal?: AbortSignal): Promise<void>;
+  /** Ends the worker's process, and waits until it has ended. */
+  kill(reason: string, signal?: AbortSignal): Promise<void>;
+  /** Waits until there is a worker. */
+  untilUp(signal?: AbortSignal): Promise<void>;
+  /** The worker ends by itself, and no other one is to follow. */
+  letGo(): void;
+  /** Adds a plugin that a client sent. */
+  addPlugin(name: string, plugin: Uint8Array): Promise<PluginReply>;
+  /** Removes a plugin. */
+  removePlugin(name: string): Promise<PluginReply>;
+  /** Ends the worker and the nanny. */
+  close(): Promise<void>;
+}
+
+/** Returns the handlers by operation. `nanny` returns undefined while the nanny starts. */
+export function nannyOperations(nanny: () => ServedNanny | undefined): Handlers<typeof NANNY_OPERATIONS> {
+  const started = (): ServedNanny => {
+    const found = nanny();
+    if (found === undefined) throw new MessageError("This nanny is still starting");
+    return found;
+  };
+  return {
+    close: () => "OK",
+    identity: () => {
+      const { name, schedulerAddress, workerAddress } = started();
+      return { type: "Nanny", id: name, scheduler: schedulerAddress, worker: workerAddress };
+    },
+    echo: ({ data }) => data,
+    links: () => started().links(),
+    kill: async ({ timeout, reason }, _comm, signal) => {
+      await within(timeout, signal, (end) => started().kill(reason, end));
+      return null;
+    },
+    instantiate: async ({ timeout }, _comm, signal) => {
+      return await within(timeout, signal, (end) => started().untilUp(end)) ? "running" : "starting";
+    },
+    restart: async ({ timeout, reason }, _comm, signal) => {
+      return await within(timeout, signal, (end) => started().restart(reason, end)) ? "OK" : "timed out";
+    },
+    terminate: () => {
+      const closing = started();
+      queueMicrotask(() => void closing.close());
+      return "OK";
+    },
+    close_gracefully: () => {
+      started().letGo();
+      return null;
+    },
+    plugin_add: ({ name, plugin }) => started().addPlugin(name, plugin),
+    plugin_remove: ({ name }) => started().removePlugin(name),
+    get_logs: ({ n }) => recentLines("distributed.nanny", n),
+  };
+}
+
+/** Returns whether `act` ended in time. It goes on if it did not. */
+async function within(
+  seconds: number | null,
+  signal: AbortSignal,
+  act: (signal: AbortSignal | undefined) => Promise<void>,
+): Promise<boolean> {
+  const late = new TimeoutError("It takes longer");
+  using deadline = new Deadline({ signal, timeout: (seconds ?? Infinity) * 1000 }, () => late);
+  try {
+    await act(deadline.signal);
+    return true;
+  } catch (error) {
+    if (error !== late) throw error;
+    return false;
+  }
+}

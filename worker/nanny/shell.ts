@@ -1,0 +1,480 @@
+/**
+ * The nanny's shell: it starts and ends the process of a worker as `state/supervisor.ts` decides, and answers
+ * requests of the scheduler. Source: `distributed/nanny.py`.
+ *
+ * @module
+ */
+
+import { withoutPort } from "../../comm/core/address.ts";
+import type { Comm, Listener } from "../../comm/core/comm.ts";
+import { linkLimits } from "../../comm/core/limits/limits.ts";
+import type { LinkOptions } from "../../comm/core/link_options.ts";
+import { type Platform, systemPlatform } from "../../comm/core/platform.ts";
+import { SchedulerSearch } from "../../comm/core/scheduler_search.ts";
+import { linkOptions } from "../../comm/core/secure.ts";
+import { startSteadily } from "../../comm/core/steady_start.ts";
+import type { Config } from "../../runtime/config/config.ts";
+import { currentConfig, recipeOf } from "../../runtime/config/load.ts";
+import { getLogger, relayedLine } from "../../runtime/config/logging.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import { DistributedError, messageOf } from "../../internal/errors.ts";
+import { mayPass } from "../../internal/runtime.ts";
+import { bytesText } from "../../internal/units.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import type { LinkFacts } from "../../protocol/messages/types/facts.ts";
+import { MEMORY_RESTART_TOPIC, NANNY_OPERATIONS } from "../../protocol/messages/requests/nanny_operations.ts";
+import type { FieldsOf, Operation } from "../../protocol/messages/types/operations.ts";
+import type { PluginReply } from "../../protocol/messages/requests/plugins.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { type Child, type OutputLine, passOn } from "../../runtime/processes/child.ts";
+import { PluginSet } from "../../runtime/plugins/plugin_set.ts";
+import type { NannyPlugin, PluginNanny } from "../../runtime/plugins/plugins.ts";
+import { preloadPlugins } from "../../runtime/plugins/preload.ts";
+import { call } from "../../comm/rpc/call.ts";
+import { sayGoodbye } from "../../comm/rpc/goodbye.ts";
+import { accessGuard } from "../../comm/rpc/guard.ts";
+import { serve } from "../../comm/rpc/handlers.ts";
+import { linksOf } from "../../comm/rpc/links.ts";
+import { Server } from "../../comm/rpc/server.ts";
+import { Credentials } from "../../security/live/credentials.ts";
+import type { Security } from "../../security/security.ts";
+import { pluginRefusal } from "../driver/executors.ts";
+import { checkAddresses, listenForPeers } from "../registration/listening.ts";
+import { MOVING_MS } from "../driver/options.ts";
+import { moveResults } from "../registration/retirement.ts";
+import { addShipped, isPickle, replyOf } from "../shipped_plugin.ts";
+import { type Launch, launchOf, WaitingProcess } from "./launch.ts";
+import { nannyOperations, type ServedNanny } from "./operations.ts";
+import {
+  type NannyOptions,
+  nannyPreloads,
+  restartsAfterLifetime,
+  supervisorOptions,
+  workerOptionsOf,
+} from "./options.ts";
+import { ExitCode, type NannyEffect, type NannyStimulus, Supervisor } from "./state/supervisor.ts";
+import { type FromWorker, fromWorker, type ToWorker, type WorkerTask } from "./worker_task.ts";
+
+const logger = getLogger("distributed.nanny");
+
+/** Milliseconds between two ticks of the supervisor. */
+const TICK_MS = 1000;
+
+/** Parts that are made before the nanny. */
+interface Made {
+  readonly config: Config;
+  readonly links: LinkOptions;
+  readonly credentials: Credentials;
+  readonly server: Server;
+  readonly listener: Listener;
+  readonly schedulerAddress: Address;
+  readonly launch: Launch;
+  /** The process for the first worker, if one was started ahead. */
+  readonly first: WaitingProcess | undefined;
+  /** Modules that it has loaded. */
+  readonly preloads: readonly NannyPlugin[];
+}
+
+/** A running nanny. */
+export class NannyShell implements ServedNanny, AsyncDisposable {
+  /** Address at which it answers requests. */
+  readonly address: Address;
+  /** Address of the scheduler with which its worker registered last. */
+  schedulerAddress: Address;
+  /**
+   * Resolves when it has ended because it, or its worker, was told to; rejects if the worker ended in a way
+   * that another one would not mend.
+   */
+  readonly finished: Promise<void>;
+  /** Called with the address of each worker that follows the first, or has registered again. */
+  onWorker: (address: Address) => void = () => {};
+  readonly #finish: PromiseWithResolvers<void> = Promise.withResolvers();
+  readonly #scheduler: string | undefined;
+  readonly #made: Made;
+  readonly #credentials: Credentials;
+  readonly #supervisor: Supervisor;
+  readonly #platform: Platform;
+  readonly #plugins: PluginSet<PluginNanny, NannyPlugin>;
+  readonly #stopTicking: () => void;
+  #options: NannyOptions;
+  #child: Child | undefined;
+  /** The worker; undefined while there is none. */
+  #worker: { readonly address: Address; readonly name: string } | undefined;
+  /** Resolved when there is a worker; rejected when there will be none. */
+  #up: PromiseWithResolvers<void> = Promise.withResolvers();
+  /** Why the last worker could not start. */
+  #failure = "";
+  #closing: Promise<void> | undefined;
+
+  private constructor(scheduler: string | undefined, options: NannyOptions, made: Made, platform: Platform) {
+    this.#scheduler = scheduler;
+    this.#options = options;
+    this.#made = made;
+    this.#platform = platform;
+    this.#credentials = made.credentials;
+    this.address = made.listener.contactAddress;
+    this.schedulerAddress = made.schedulerAddress;
+    this.finished = this.#finish.promise;
+    this.finished.catch(() => {}); // callers that wait for it see it
+    this.#up.promise.catch(() => {});
+    this.#plugins = new PluginSet("Nanny", this.#forPlugins(), logger, platform.clock);
+    this.#supervisor = new Supervisor(supervisorOptions(options, made.config));
+    this.#stopTicking = platform.clock.every(TICK_MS, () => this.#handle({ op: "tick" }));
+  }
+
+  /** See `Nanny.start`. The caller disposes of `first`, which is the first worker's process if it can be. */
+  static async start(
+    address: string | undefined,
+    options: NannyOptions,
+    first: WaitingProcess | undefined,
+    platform: Platform = systemPlatform,
+  ): Promise<NannyShell> {
+    return await startSteadily(
+      (timeout) => NannyShell.#start(address, options, first, platform, timeout),
+      { clock: platform.clock, logger, signal: options.signal, timeout: options.deathTimeout },
+    );
+  }
+
+  static async #start(
+    address: string | undefined,
+    options: NannyOptions,
+    first: WaitingProcess | undefined,
+    platform: Platform,
+    timeout: number,
+  ): Promise<NannyShell> {
+    const { config = currentConfig(), signal } = options;
+    const launch = await launchOf(options, config);
+    const modules = { ...nannyPreloads(options), signal };
+    const preloads = await preloadPlugins<PluginNanny>(modules, config, "distributed.nanny", logger);
+    const wished = { limits: linkLimits(config, options.limits), schedulerSni: options.schedulerSni };
+    const links = { ...await linkOptions(options.security, "worker", config), ...wished };
+    checkAddresses(address, workerOptionsOf(options), links, config);
+    const { nannyPort: port = 0, host, protocol, schedulerFile } = options;
+    const own = {
+      port,
+      ...host !== undefined && { host: withoutPort(host) }, // a port there is the worker's
+      ...protocol !== undefined && { protocol },
+      ...schedulerFile !== undefined && { schedulerFile },
+    };
+    const wishes = checkAddresses(address, own, links, config);
+    using search = new SchedulerSearch(wishes.scheduler, { signal, timeout, links, platform, logger });
+    await using stack = new AsyncDisposableStack();
+    const credentials = stack.use(new Credentials(links.context)); // the search may outlast a certificate
+    const comm = await search.reach();
+    stack.defer(() => comm.abort());
+    const self: { shell?: NannyShell } = {}; // set below; peers may send requests before
+    const server = stack.use(
+      new Server({
+        name: "Nanny",
+        platform,
+        silenceTimeout: links.silenceTimeout,
+        limits: links.limits,
+        operations: serve(NANNY_OPERATIONS, nannyOperations(() => self.shell)),
+        access: accessGuard({ role: "worker", context: links.context }),
+      }),
+    );
+    const listener = await listenForPeers(server, comm, wishes);
+    const schedulerAddress = comm.peerAddress;
+    const made = { config, links, credentials, server, listener, schedulerAddress, launch, first, preloads };
+    const shell = stack.use(new NannyShell(address, options, made, platform));
+    self.shell = shell;
+    await shell.#register(comm, signal);
+    stack.move();
+    comm.abort();
+    return shell;
+  }
+
+  /** Address of the worker; null while there is none. */
+  get workerAddress(): Address | null {
+    return this.#worker?.address ?? null;
+  }
+
+  /** Name of the worker, as far as it is known. */
+  get name(): string {
+    return this.#options.name ?? this.#worker?.name ?? this.address;
+  }
+
+  /** Id of the worker's process; undefined while there is none. */
+  get pid(): number | undefined {
+    return this.#child?.pid;
+  }
+
+  /** Open links. */
+  links(): LinkFacts[] {
+    return linksOf(this.#made.server.comms(), []);
+  }
+
+  /** Ends the worker's process, and waits until there is another. */
+  async restart(reason: string, signal?: AbortSignal): Promise<void> {
+    if (this.#worker !== undefined) this.#begin();
+    this.#handle({ op: "restart", reason });
+    await orAborted(this.#up.promise, signal);
+  }
+
+  /** Ends the worker's process, and waits until it has ended. */
+  async kill(reason: string, signal?: AbortSignal): Promise<void> {
+    const child = this.#child;
+    if (child === undefined) return;
+    this.#handle({ op: "restart", reason });
+    await orAborted(child.ended, signal);
+  }
+
+  /** Waits until there is a worker. */
+  async untilUp(signal?: AbortSignal): Promise<void> {
+    await orAborted(this.#up.promise, signal);
+  }
+
+  /** The worker ends by itself, and no other one is to follow. */
+  letGo(): void {
+    this.#handle({ op: "leaving" });
+  }
+
+  /** Adds a plugin that a client sent, and replaces the worker if the plugin wants that. */
+  async addPlugin(name: string, plugin: Uint8Array): Promise<PluginReply> {
+    if (isPickle(plugin)) {
+      logger.warning(`Plugin ${name} is left out: only nannies of Python can run it`);
+      return { status: "OK" };
+    }
+    const refusal = pluginRefusal(this.#options, this.#made.config);
+    const reply = await addShipped(this.#plugins, name, plugin, refusal, logger);
+    if (reply.status === "OK" && this.#child !== undefined && this.#plugins.get(name)?.restart === true) {
+      await this.untilUp(); // a process that is starting has the old environment, too
+      await this.restart(`nanny-plugin-${name}-restart`);
+    }
+    return reply;
+  }
+
+  /** Removes a plugin. */
+  async removePlugin(name: string): Promise<PluginReply> {
+    return replyOf(await this.#plugins.remove(name));
+  }
+
+  /** What plugins see of this nanny. */
+  #forPlugins(): PluginNanny {
+    const workerAddress = () => this.workerAddress;
+    const name = () => this.name;
+    const schedulerAddress = () => this.schedulerAddress;
+    return {
+      get name() {
+        return name();
+      },
+      get workerAddress() {
+        return workerAddress();
+      },
+      address: this.address,
+      get schedulerAddress() {
+        return schedulerAddress();
+      },
+      env: this.#made.launch.env,
+      restart: () => void this.restart("nanny-plugin").catch(() => {}), // it is logged
+    };
+  }
+
+  /** Reads certificates again: see `Nanny.reloadSecurity`. */
+  async reloadSecurity(security?: Security): Promise<void> {
+    await this.#credentials.reload(security);
+    if (security !== undefined) this.#options = { ...this.#options, security };
+    this.#tell({ op: "reload-security", security: security === undefined ? undefined : { ...security } });
+  }
+
+  /** See `Nanny.closeGracefully`. */
+  static async closeGracefully(nannies: readonly NannyShell[]): Promise<void> {
+    const workers = nannies.flatMap(({ workerAddress }) => workerAddress === null ? [] : [workerAddress]);
+    for (const nanny of nannies) nanny.#handle({ op: "close", isGraceful: true });
+    // All at once, or the results of one would go to another that ends, too.
+    const [first] = nannies;
+    if (first !== undefined && workers.length > 0) {
+      await moveResults({
+        workers,
+        ends: [],
+        ask: (operation, request, signal) => first.#ask(operation, request, signal),
+        clock: first.#platform.clock,
+        logger,
+      }, { timeout: MOVING_MS });
+    }
+    for (const nanny of nannies) nanny.#tell({ op: "close" });
+    await Promise.all(nannies.map((nanny) => nanny.finished));
+  }
+
+  /** Ends the worker and the nanny. Idempotent. */
+  async close(): Promise<void> {
+    this.#handle({ op: "close", isGraceful: false });
+    await this.finished.catch(() => {}); // callers that wait for `finished` get it
+    await this.#closing;
+  }
+
+  /** Same as {@linkcode NannyShell.close}. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** Tells the scheduler of this nanny, as Dask's schedulers want it, and starts the first worker. */
+  async #register(comm: Comm, signal: AbortSignal | undefined): Promise<void> {
+    const reply = await call(comm, SCHEDULER_OPERATIONS.register_nanny, { address: this.address }, signal);
+    if (reply.status === "error") {
+      throw new DistributedError("REGISTER", `Cannot register with "${comm.peerAddress}": ${reply.message}`);
+    }
+    const own = [...this.#made.preloads, ...this.#options.plugins ?? []];
+    const shipped = reply["nanny-plugins"];
+    // Plugins prepare what a process finds when it starts, such as its environment.
+    if (own.length + Object.keys(shipped).length > 0) await this.#made.first?.[Symbol.asyncDispose]();
+    await this.#plugins.start(own, signal, { shipped, add: (name, plugin) => this.addPlugin(name, plugin) });
+    logger.info(`        Start Nanny at: ${this.address.padStart(26)}`);
+    this.#handle({ op: "start" });
+    let status = "error";
+    try {
+      await this.untilUp(signal);
+      status = "ok";
+    } finally {
+      await sayGoodbye(comm.peerAddress, this.#platform.clock, async () => {
+        await comm.write({ status });
+        await comm.close();
+      });
+    }
+  }
+
+  #handle(stimulus: NannyStimulus): void {
+    for (const effect of this.#supervisor.handle(stimulus)) this.#perform(effect);
+  }
+
+  #perform(effect: NannyEffect): void {
+    switch (effect.op) {
+      case "spawn":
+        return this.#spawn(effect);
+      case "ask-to-close":
+        return effect.isGraceful ? undefined : this.#tell({ op: "close" }); // `closeGracefully` does it
+      case "kill":
+        return this.#child?.kill("SIGKILL");
+      case "memory-exceeded":
+        return this.#onMemoryExceeded(effect.memory);
+      case "end":
+        return this.#end(effect.code);
+      case "log":
+        return logger[effect.level](effect.text);
+    }
+  }
+
+  #tell(message: ToWorker): void {
+    this.#child?.send(message);
+  }
+
+  /** There is no worker until the next one is up. */
+  #begin(): void {
+    if (this.#worker === undefined) return;
+    this.#worker = undefined;
+    this.#up = Promise.withResolvers();
+    this.#up.promise.catch(() => {});
+  }
+
+  #spawn({ isReplacement, followsSignalled }: Extract<NannyEffect, { op: "spawn" }>): void {
+    const { config, launch, first } = this.#made;
+    const { security, name } = this.#options;
+    const options = workerOptionsOf(this.#options);
+    const task: WorkerTask = {
+      scheduler: this.#scheduler,
+      options: { ...options, ...security !== undefined && { security: { ...security } } }, // with its keys
+      config: recipeOf(config, launch.env),
+      nanny: this.address,
+      restartsAfterLifetime: restartsAfterLifetime(this.#options, config),
+      isReplacement,
+      followsSignalled,
+    };
+    this.#failure = "";
+    try {
+      const waiting = first?.isWaiting === true
+        ? first
+        : new WaitingProcess(launch, this.schedulerAddress, name);
+      const child: Child = waiting.begin(task, {
+        onMessage: (message) => this.#onMessage(fromWorker(message)),
+        onLine: (line) => this.#onLine(line, child.pid),
+      });
+      this.#child = child;
+      void child.ended.then(({ code, signal }) => {
+        this.#child = undefined;
+        this.#begin();
+        this.#handle({ op: "exit", code, signal });
+      });
+    } catch (error) {
+      this.#failure = messageOf(error);
+      this.#handle({ op: "spawn-failed", reason: this.#failure, mayPass: mayPass(error) });
+    }
+  }
+
+  #onMessage(message: FromWorker | undefined): void {
+    switch (message?.op) {
+      case "up":
+        this.#worker = message;
+        this.schedulerAddress = message.scheduler;
+        this.#handle(message);
+        this.onWorker(message.address);
+        return this.#up.resolve();
+      case "failed":
+        this.#failure = message.message;
+        return;
+      case "signalled":
+      case "alive":
+      case "leaving":
+        return this.#handle(message);
+    }
+  }
+
+  /** Passes on what the process writes, with the name of its worker. */
+  #onLine({ text, stream }: OutputLine, pid: number): void {
+    const name = this.#options.name ?? this.#worker?.name ?? `worker ${pid}`;
+    passOn({ text: relayedLine(text, name), stream });
+  }
+
+  #onMemoryExceeded(memory: number): void {
+    const { workerAddress: worker, pid } = this;
+    logger.warning(
+      `Worker ${worker} (pid=${pid}) exceeded its memory budget: ${bytesText(memory)}. Restarting...`,
+    );
+    const msg = { worker, pid, rss: memory };
+    this.#ask(SCHEDULER_OPERATIONS.log_event, { topic: [MEMORY_RESTART_TOPIC], msg }).catch((error) => {
+      logger.debug(`The scheduler was not told of it: ${messageOf(error)}`);
+    });
+  }
+
+  /** Sends a request to the scheduler, on a link for that alone. */
+  async #ask<Request, Reply>(
+    operation: Operation<Request, Reply>,
+    request: FieldsOf<Request>,
+    signal?: AbortSignal,
+  ): Promise<Reply> {
+    const { network, clock } = this.#platform;
+    // Few tries, as it may be gone, and the nanny is to end.
+    const dial = { ...this.#made.links, expect: "scheduler", clock, signal, tries: 3 } as const;
+    await using comm = await network.connect(this.schedulerAddress, dial);
+    return await call(comm, operation, request, signal);
+  }
+
+  #end(code: number): void {
+    this.#stopTicking();
+    this.#closing ??= this.#close(code);
+  }
+
+  async #close(code: number): Promise<void> {
+    logger.info(`Closing Nanny at ${this.address}`);
+    const error = code === 0 ? undefined : endError(code, this.#failure);
+    this.#up.reject(
+      error ?? new DistributedError("NANNY_CLOSED", "The nanny closes, and its worker with it"),
+    );
+    await this.#plugins.close();
+    await this.#made.listener.close();
+    await this.#made.server.close();
+    await this.#credentials.close();
+    if (error === undefined) this.#finish.resolve();
+    else this.#finish.reject(error);
+  }
+}
+
+/** Why a nanny ends that was not told to. Programs end with the exit code of their worker. */
+function endError(code: number, failure: string): DistributedError {
+  if (code === ExitCode.schedulerLost) {
+    return new DistributedError(
+      "SCHEDULER_LOST",
+      `The worker lost its scheduler${failure === "" ? "" : `: ${failure}`}`,
+    );
+  }
+  return new DistributedError("WORKER_FAILED", failure === "" ? `The worker ended with ${code}` : failure);
+}

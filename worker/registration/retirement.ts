@@ -1,0 +1,65 @@
+/**
+ * Has the results of leaving workers moved to others.
+ *
+ * @module
+ */
+
+import type { Logger } from "../../runtime/config/logging.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { Deadline, type DeadlineOptions } from "../../internal/async/deadline.ts";
+import { messageOf, TimeoutError } from "../../internal/errors.ts";
+import type { Address } from "../../protocol/messages/types/common.ts";
+import { CLOSES_ANYWAY, type RetireWorkers } from "../../protocol/messages/requests/membership.ts";
+import type { FieldsOf } from "../../protocol/messages/types/operations.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+
+/** How workers leave. */
+export interface LeaveOptions extends DeadlineOptions {
+  /**
+   * Whether it counts as a death for the tasks that run there: one of them may be the reason. Default: no.
+   */
+  readonly blamesTasks?: boolean | undefined;
+}
+
+/** Workers that leave, and how they reach their scheduler. */
+export interface Retirement {
+  /** Addresses of the workers. */
+  readonly workers: readonly Address[];
+  /** Aborted when one of them ends. */
+  readonly ends: readonly AbortSignal[];
+  /** Sends a request to the scheduler. */
+  readonly ask: (
+    operation: typeof SCHEDULER_OPERATIONS.retire_workers,
+    request: FieldsOf<RetireWorkers>,
+    signal: AbortSignal,
+  ) => Promise<Readonly<Record<string, unknown>>>;
+  /** Time. */
+  readonly clock: Clock;
+  /** Gets what could not be moved. */
+  readonly logger: Logger;
+}
+
+/** Asks the scheduler to move the results, and waits for that. Never rejects: the workers leave anyway. */
+export async function moveResults(
+  { workers, ends, ask, clock, logger }: Retirement,
+  options: LeaveOptions | undefined,
+): Promise<void> {
+  for (const worker of workers) logger.info(`Closing worker gracefully: ${worker}`);
+  const tooLate = (ms: number) => new TimeoutError(`it took longer than ${ms / 1000} s`);
+  using deadline = new Deadline(options, tooLate, clock);
+  const signals = deadline.signal === undefined ? ends : [...ends, deadline.signal];
+  try {
+    const retired = await ask(SCHEDULER_OPERATIONS.retire_workers, {
+      workers,
+      close_workers: false,
+      remove: options?.blamesTasks !== true, // else the end of its link removes it
+      stimulus_id: `${CLOSES_ANYWAY}-${clock.time()}`,
+    }, AbortSignal.any([...signals]));
+    const kept = workers.filter((worker) => !Object.hasOwn(retired, worker));
+    if (kept.length > 0) logger.warning(`Nobody could take the results of ${kept.join(", ")}`);
+  } catch (error) {
+    if (ends.every((end) => !end.aborted)) {
+      logger.warning(`Closing without having moved all results: ${messageOf(error)}`);
+    }
+  }
+}

@@ -1,0 +1,156 @@
+/**
+ * A worker's link to its scheduler: the registration, then a stream of messages both ways, then the goodbye.
+ *
+ * @module
+ */
+
+import type { Comm } from "../../comm/core/comm.ts";
+import { isPython } from "../../comm/core/handshake.ts";
+import { getLogger } from "../../runtime/config/logging.ts";
+import { assert } from "../../internal/assert.ts";
+import type { Clock } from "../../internal/async/clock.ts";
+import { orAborted } from "../../internal/async/deadline.ts";
+import { DistributedError } from "../../internal/errors.ts";
+import { type Address, MessageError } from "../../protocol/messages/types/common.ts";
+import type { RegisterWorker, RegisterWorkerReply } from "../../protocol/messages/requests/membership.ts";
+import type { FieldsOf } from "../../protocol/messages/types/operations.ts";
+import type { NativeSpec, OpaqueSpec } from "../../protocol/messages/types/run_spec.ts";
+import { SCHEDULER_OPERATIONS } from "../../protocol/messages/requests/scheduler_operations.ts";
+import { workerCommandParts } from "../../protocol/messages/streams/scheduler_worker.ts";
+import { WORKER_STREAM, type WorkerStreamMessage } from "../../protocol/messages/streams/worker_scheduler.ts";
+import { BatchedSend } from "../../comm/rpc/batched.ts";
+import { call } from "../../comm/rpc/call.ts";
+import { RpcError } from "../../comm/rpc/errors.ts";
+import { patienceWith } from "../../comm/rpc/patience.ts";
+import { splitting } from "../../comm/rpc/splitting.ts";
+import { handleStream, type OnMessages, type StreamEnd } from "../../comm/rpc/stream.ts";
+import type { ConnectionPool } from "../../comm/rpc/pool.ts";
+import type { Executor } from "../executor/executor.ts";
+import { DaskCommands, messageForDask, registrationForDask } from "../python/dask_scheduler.ts";
+import { PackedFunctions } from "../python/packed_functions.ts";
+
+const logger = getLogger("distributed.worker");
+
+/** Maximum milliseconds between signs of life on the stream (`Worker._setup_logging`, `keep-alive`). */
+const KEEP_ALIVE_MS = 60_000;
+
+/** The stream of a registered worker. */
+export class SchedulerStream {
+  readonly #comm: Comm;
+  readonly #stream: BatchedSend<WorkerStreamMessage>;
+  readonly #clock: Clock;
+  readonly #keepAliveMs: number;
+  readonly #isPython: boolean;
+  #stopKeepAlive: (() => void) | undefined;
+
+  /** Takes over a new comm. `beatMs`: maximum milliseconds between signs of life. */
+  constructor(comm: Comm, clock: Clock, beatMs: number) {
+    this.#comm = comm;
+    this.#isPython = isPython(comm.peerInfo);
+    this.#stream = new BatchedSend(comm, {
+      replace: splitting(WORKER_STREAM, logLost),
+      // Dask's scheduler takes late word that a value was freed for the loss of an equal one, given since.
+      patience: this.#isPython ? { clock, isPatient: () => false } : patienceWith(WORKER_STREAM, clock),
+    });
+    this.#clock = clock;
+    this.#keepAliveMs = Math.min(KEEP_ALIVE_MS, beatMs);
+  }
+
+  /**
+   * Registers a worker. This must be the first message. `pool` has other links to the scheduler.
+   *
+   * @throws {DistributedError} If the scheduler refuses it.
+   */
+  async register(
+    registration: FieldsOf<RegisterWorker>,
+    pool: Pick<ConnectionPool, "call">,
+    signal: AbortSignal | undefined,
+  ): Promise<RegisterWorkerReply> {
+    const comm = this.#comm;
+    const given = this.#isPython
+      ? () => registrationForDask(registration, pool, this.address, signal)
+      : () => registration;
+    const reply = await askToRegister(comm, given, signal);
+    if (reply.status !== "OK") throw refused(comm, reply.message ?? "it does not say why");
+    this.#stopKeepAlive = this.#clock.every(this.#keepAliveMs, () => this.send({ op: "keep-alive" }));
+    return reply;
+  }
+
+  /** Returns what reads the tasks of Dask's own scheduler; undefined for other schedulers. */
+  readerOfTasks(executor: Executor): ((spec: OpaqueSpec) => NativeSpec) | undefined {
+    return this.#isPython ? new PackedFunctions(executor).read : undefined;
+  }
+
+  /** Address of the scheduler, as it was given. */
+  get address(): Address {
+    return this.#comm.peerAddress;
+  }
+
+  /** The comm. */
+  get comm(): Comm {
+    return this.#comm;
+  }
+
+  /**
+   * Sends a message with this turn's batch. If the stream has ended, the message is dropped; the reading half
+   * reports the end.
+   *
+   * @param mayWait Whether it can wait for others, which follow soon.
+   */
+  send(message: WorkerStreamMessage, mayWait = false): void { // hot: per task
+    assert(this.#stopKeepAlive !== undefined, "A worker speaks to its scheduler before it is registered");
+    if (this.#stream.closed) return;
+    const said = this.#isPython ? messageForDask(message) as WorkerStreamMessage | undefined : message;
+    if (said !== undefined) this.#stream.send(said, mayWait);
+  }
+
+  /** Sends at once what waits for other messages. */
+  hurry(): void {
+    if (!this.#stream.closed) this.#stream.hurry();
+  }
+
+  /**
+   * Reads until the stream ends, and returns how.
+   *
+   * @throws What `onMessages` throws; the comm was aborted.
+   */
+  async read(onMessages: OnMessages): Promise<StreamEnd> {
+    if (!this.#isPython) return await handleStream(this.#comm, onMessages, workerCommandParts);
+    const { translate } = new DaskCommands();
+    return await handleStream(this.#comm, (batch) => onMessages(translate(batch)), workerCommandParts);
+  }
+
+  /** Ends the stream after all messages were written. */
+  async end(signal: AbortSignal): Promise<void> {
+    this.send({ op: "close-stream" });
+    await orAborted(this.#stream.close(), signal);
+  }
+
+  /** Ends the link. Idempotent. */
+  abort(): void {
+    this.#stopKeepAlive?.();
+    this.#stream.abort();
+  }
+}
+
+function logLost({ op }: WorkerStreamMessage, error: Error): void {
+  logger.error(`Cannot send "${op}": ${error.message}`);
+}
+
+async function askToRegister(
+  comm: Comm,
+  registration: () => FieldsOf<RegisterWorker> | Promise<FieldsOf<RegisterWorker>>,
+  signal: AbortSignal | undefined,
+): Promise<RegisterWorkerReply> {
+  try {
+    return await call(comm, SCHEDULER_OPERATIONS["register-worker"], await registration(), signal);
+  } catch (cause) {
+    if (!(cause instanceof MessageError || cause instanceof RpcError)) throw cause;
+    const why = `it is no scheduler, or does not take workers of this kind (${cause.message})`;
+    throw refused(comm, why, { cause });
+  }
+}
+
+function refused({ peerAddress }: Comm, why: string, options?: ErrorOptions): DistributedError {
+  return new DistributedError("REGISTER", `Cannot register with "${peerAddress}": ${why}`, options);
+}
