@@ -17,10 +17,10 @@ import {
   type GraphAnnotations,
   type TaskGroupRows,
   type TaskRow,
-  type UpdateData,
   type UpdateGraph,
   VARIANTS_MAX,
 } from "../../protocol/messages/streams/client_scheduler.ts";
+import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
 import type { Key } from "../../protocol/messages/types/common.ts";
 import type { HashedBody } from "../../protocol/messages/types/run_spec.ts";
 import type { CoordinationMessage } from "../../protocol/messages/requests/coordination.ts";

@@ -12,7 +12,6 @@ import { mayBeFloatList } from "../../internal/v8/float_lists.ts";
 import { LONG_TEXT_LENGTH, LongTexts } from "./long_texts.ts";
 import { MsgpackError } from "./msgpack_error.ts";
 import { NUMBER_BYTES, writeFloat, writeNumber } from "./msgpack_numbers.ts";
-import { stringHeadBytes, writeAscii, writeStringHead } from "./msgpack_texts.ts";
 import { TextNumbers } from "./numbered_texts.ts";
 import { isBareArray, isMarker, isPlainPrototype, NOT_PLAIN } from "./plain_data.ts";
 import { kindsWith, type PackedName, type RecordKind } from "./record_kinds.ts";
@@ -33,7 +32,7 @@ import {
   type ShortForms,
   type ValueWriter,
 } from "./short_forms.ts";
-import { writeShortUtf8 } from "./short_utf8.ts";
+import { writeAscii, writeShortUtf8 } from "./short_utf8.ts";
 import { HAS_TABLE, isTable } from "./tables.ts";
 
 /** Stands for a field that no message had yet. */
@@ -579,4 +578,22 @@ export function encodeMsgpack(value: unknown, bytes = 0): Uint8Array<ArrayBuffer
     throw new MsgpackError("Cannot encode: a payload needs a message around it");
   }
   return shared.end();
+}
+
+/** Returns the bytes of the head of a string of `count` bytes. */
+function stringHeadBytes(count: number): number {
+  return count < 32 ? 1 : count < 0x100 ? 2 : count < 0x10000 ? 3 : 5;
+}
+
+/** Writes that head. */
+function writeStringHead(view: DataView, at: number, count: number): void {
+  if (count < 32) view.setUint8(at, 0xa0 | count);
+  else if (count < 0x100) view.setUint16(at, 0xd900 | count);
+  else if (count < 0x10000) {
+    view.setUint8(at, 0xda);
+    view.setUint16(at + 1, count);
+  } else {
+    view.setUint8(at, 0xdb);
+    view.setUint32(at + 1, count);
+  }
 }

@@ -8,7 +8,7 @@
 
 import { codeAt } from "../../internal/code_at.ts";
 import { MsgpackError } from "./msgpack_error.ts";
-import { writeAscii } from "./msgpack_texts.ts";
+import { writeAscii } from "./short_utf8.ts";
 
 /** Begins a text that gets the next number: a byte for its length follows, then ASCII. */
 export const NUMBERED_TEXT = 0xc7;

@@ -73,3 +73,15 @@ export function writeShortUtf8(text: string, bytes: Uint8Array, start: number): 
   }
   return at - start;
 }
+
+/** Writes a byte for each of the `length` characters of a text. Returns whether all are ASCII. */
+// hot: per string
+export function writeAscii(text: string, length: number, bytes: Uint8Array, at: number): boolean {
+  let bits = 0;
+  for (let i = 0; i < length; i++) {
+    const unit = codeAt(text, i);
+    bits |= unit;
+    bytes[at + i] = unit;
+  }
+  return bits < 0x80;
+}

@@ -7,7 +7,7 @@
 import type { Comm } from "../../comm/core/comm.ts";
 import { isPython } from "../../comm/core/handshake.ts";
 import type { Clock } from "../../internal/async/clock.ts";
-import type { UpdateData } from "../../protocol/messages/streams/client_scheduler.ts";
+import type { UpdateData } from "../../protocol/messages/types/update_data.ts";
 import { type Address, type Key, MessageError } from "../../protocol/messages/types/common.ts";
 import {
   COORDINATION,

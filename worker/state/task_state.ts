@@ -12,7 +12,7 @@ import { type Members, NONE } from "../../internal/collections/members.ts";
 import type { Address, Key, Priority } from "../../protocol/messages/types/common.ts";
 import type { Permissions } from "../../protocol/messages/types/permissions.ts";
 import type { RunSpec } from "../../protocol/messages/types/run_spec.ts";
-import type { StartStop } from "../../protocol/messages/streams/worker_scheduler.ts";
+import type { StartStop } from "../../protocol/messages/types/start_stop.ts";
 import type { ExecuteFailure, ExecuteSuccess, Secede } from "./stimulus.ts";
 
 /** States as small integers: what the transition table is indexed by. */

@@ -20,7 +20,7 @@ import {
 import { factsByTask } from "../types/keys.ts";
 import { converted, OBSERVE } from "../types/operations.ts";
 import { question, row } from "../types/rows.ts";
-import type { StartStop } from "../streams/worker_scheduler.ts";
+import type { StartStop } from "../types/start_stop.ts";
 
 /** A point in time: seconds since the epoch, or seconds before now. */
 export type Moment = { readonly at: number } | { readonly ago: number };

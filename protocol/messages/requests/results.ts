@@ -5,7 +5,7 @@
  */
 
 import { Serialized } from "../../msgpack/serialized.ts";
-import { parseUpdateData, type UpdateData } from "../streams/client_scheduler.ts";
+import { parseUpdateData, type UpdateData } from "../types/update_data.ts";
 import {
   type Address,
   checkKeyed,

@@ -8,28 +8,22 @@
 
 import { sum } from "../../../internal/sum.ts";
 import {
-  type Address,
   checkAboutKey,
   checkArray,
   checkBoolean,
-  checkKeyed,
   checkKeys,
   checkName,
   checkNumber,
   checkRecord,
   checkString,
-  checkWhoHas,
   type ClientId,
   type FunctionHash,
   isInteger,
   isName,
   isRecord,
-  isSize,
   isText,
   type Key,
-  mapOf,
   MessageError,
-  optional,
   type RawMessage,
 } from "../types/common.ts";
 import { COORDINATION_STREAM } from "../requests/coordination.ts";
@@ -50,6 +44,7 @@ import { cancelParts, functionParts, graphParts, keyParts, type Parts, valuePart
 import { parsePickledGraph, type PickledGraph } from "../types/python_graph.ts";
 import { PERMISSIONS, type Permissions } from "../types/permissions.ts";
 import { isRetryPolicy, type RetryPolicy } from "../types/retry_policy.ts";
+import { parseUpdateData } from "../types/update_data.ts";
 import {
   checkBodies,
   type HashedBody,
@@ -184,23 +179,6 @@ export interface ReportKey {
   readonly key: Key;
 }
 
-/** Client → scheduler: the sender stored values on workers, and wants them. */
-export interface UpdateData extends Numbered {
-  /** Operation. */
-  readonly op: "update-data";
-  /** Holders of each key. */
-  readonly who_has: Readonly<Record<Key, readonly Address[]>>;
-  /** Bytes of each. */
-  readonly nbytes: Readonly<Record<Key, number>>;
-  /** The sender; Dask requires it. */
-  readonly client: ClientId;
-  /**
-   * Not in Dask: how many keys each worker had been told to free when it took the values. What it is told to
-   * free later is gone.
-   */
-  readonly frees?: Readonly<Record<Address, number>>;
-}
-
 /** Client → scheduler: a heartbeat. */
 export interface HeartbeatClient {
   /** Operation. */
@@ -217,11 +195,6 @@ export interface CloseClient {
 export interface CloseStream {
   /** Operation. */
   readonly op: "close-stream";
-}
-
-function freesOf(message: RawMessage): Pick<UpdateData, "frees"> {
-  const frees: Readonly<Record<Address, number>> | undefined = optional(message, "frees", mapOf(isInteger));
-  return frees === undefined ? {} : { frees };
 }
 
 function parseReleaseFunctions(message: RawMessage): ClientReleasesFunctions {
@@ -263,20 +236,6 @@ function parseCancelKeys(message: RawMessage): CancelKeys {
 /** Parses a message about one task of which only the key has to be checked. */
 export function aboutKey<Message>(message: RawMessage): Message {
   return checkAboutKey(message) as unknown as Message;
-}
-
-/** Checks an `update-data`. Throws {@linkcode MessageError}. */
-export function parseUpdateData(message: RawMessage): UpdateData {
-  const whoHas = checkWhoHas(message, "who_has");
-  const sizes = checkKeyed(message, "nbytes");
-  for (const key in whoHas) {
-    if (!isSize(Object.hasOwn(sizes, key) ? sizes[key as Key] : -1)) {
-      throw new MessageError(`Cannot handle "update-data": size of "${key}" is no number of bytes`);
-    }
-  }
-  const nbytes = sizes as Readonly<Record<Key, number>>;
-  const client = checkName(message, "client") as ClientId;
-  return { op: "update-data", who_has: whoHas, nbytes, client, ...freesOf(message), ...numberOf(message) };
 }
 
 /** Returns the number of tasks of a graph. */

@@ -28,6 +28,7 @@ import { type MessageOf, named, streamParser, streamParts, unchecked, WORKERS } 
 import { keyParts, type Parts } from "../types/parts.ts";
 import { checkTopics } from "../requests/coordination.ts";
 import { withShortError } from "../types/short_error.ts";
+import type { StartStop } from "../types/start_stop.ts";
 
 /** Characters of a {@linkcode FetchFailed.reason}; the rest is cut off. */
 const REASON_MAX = 1000;
@@ -38,18 +39,6 @@ export interface AboutKeys {
   readonly keys: readonly Key[];
   /** What caused it. */
   readonly stimulus_id: string;
-}
-
-/** One timed step of a task, in seconds since the epoch. */
-export interface StartStop {
-  /** The step. */
-  readonly action: "compute" | "transfer" | "deserialize" | "disk-read" | "disk-write";
-  /** Begin. */
-  readonly start: number;
-  /** End. */
-  readonly stop: number;
-  /** Peer, for a transfer. */
-  readonly source?: Address;
 }
 
 /** Worker → scheduler: a task's result is in memory here. */

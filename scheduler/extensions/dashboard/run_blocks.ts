@@ -7,7 +7,7 @@
 
 import { TextMap } from "../../../internal/collections/text_map.ts";
 import type { ShownRun, ShownRuns } from "../../../protocol/messages/types/picture.ts";
-import type { StartStop } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import type { WorkerState } from "../../state/model/worker_state.ts";
 
 /** Threads that are shown: more than that are thinner than a line. */

@@ -6,11 +6,8 @@
 
 import { isName, isText } from "../../../protocol/messages/types/common.ts";
 import type { Moment, TaskRecord } from "../../../protocol/messages/requests/diagnostics.ts";
-import type {
-  StartStop,
-  TaskErred,
-  TaskFinished,
-} from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { TaskErred, TaskFinished } from "../../../protocol/messages/streams/worker_scheduler.ts";
+import type { StartStop } from "../../../protocol/messages/types/start_stop.ts";
 import type { Extension, RequestHandlers } from "../../state/model/extension.ts";
 import type { SchedulerMachine } from "../../state/model/machine.ts";
 import type { TaskState } from "../../state/model/task_state.ts";

@@ -6,7 +6,7 @@
  */
 
 import { assert } from "../../../internal/assert.ts";
-import type { UpdateData } from "../../../protocol/messages/streams/client_scheduler.ts";
+import type { UpdateData } from "../../../protocol/messages/types/update_data.ts";
 import type { Address, Key } from "../../../protocol/messages/types/common.ts";
 import type { ClientState } from "../model/client_state.ts";
 import { wantTask } from "./graph.ts";

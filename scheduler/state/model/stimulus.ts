@@ -7,7 +7,8 @@
  * @module
  */
 
-import type { ClientStreamMessage, UpdateData } from "../../../protocol/messages/streams/client_scheduler.ts";
+import type { ClientStreamMessage } from "../../../protocol/messages/streams/client_scheduler.ts";
+import type { UpdateData } from "../../../protocol/messages/types/update_data.ts";
 import type {
   FailedGraph,
   PickledGraph,

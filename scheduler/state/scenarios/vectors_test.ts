@@ -17,11 +17,10 @@ import { type ComputeTask, inputsOf } from "../../../protocol/messages/streams/s
 import {
   type GraphAnnotations,
   parseClientStreamMessage,
-  parseUpdateData,
   type TaskRow,
-  type UpdateData,
   type UpdateGraph,
 } from "../../../protocol/messages/streams/client_scheduler.ts";
+import { parseUpdateData, type UpdateData } from "../../../protocol/messages/types/update_data.ts";
 import type { CoordinationRequest } from "../../../protocol/messages/requests/coordination.ts";
 import {
   parseWorkerStreamMessage,

@@ -1,0 +1,19 @@
+/**
+ * An entry of Dask's `startstops`: when one step of a task started and stopped.
+ *
+ * @module
+ */
+
+import type { Address } from "./common.ts";
+
+/** One timed step of a task, in seconds since the epoch. */
+export interface StartStop {
+  /** The step. */
+  readonly action: "compute" | "transfer" | "deserialize" | "disk-read" | "disk-write";
+  /** Begin. */
+  readonly start: number;
+  /** End. */
+  readonly stop: number;
+  /** Peer, for a transfer. */
+  readonly source?: Address;
+}

@@ -1,0 +1,57 @@
+/**
+ * The `update-data` message, which announces scattered values. A client sends it on its stream or as a request.
+ *
+ * @module
+ */
+
+import {
+  type Address,
+  checkKeyed,
+  checkName,
+  checkWhoHas,
+  type ClientId,
+  isInteger,
+  isSize,
+  type Key,
+  mapOf,
+  MessageError,
+  optional,
+  type RawMessage,
+} from "./common.ts";
+import { type Numbered, numberOf } from "./numbered.ts";
+
+/** Client → scheduler: the sender stored values on workers, and wants them. */
+export interface UpdateData extends Numbered {
+  /** Operation. */
+  readonly op: "update-data";
+  /** Holders of each key. */
+  readonly who_has: Readonly<Record<Key, readonly Address[]>>;
+  /** Bytes of each. */
+  readonly nbytes: Readonly<Record<Key, number>>;
+  /** The sender; Dask requires it. */
+  readonly client: ClientId;
+  /**
+   * Not in Dask: how many keys each worker had been told to free when it took the values. What it is told to
+   * free later is gone.
+   */
+  readonly frees?: Readonly<Record<Address, number>>;
+}
+
+/** Checks an `update-data`. Throws {@linkcode MessageError}. */
+export function parseUpdateData(message: RawMessage): UpdateData {
+  const whoHas = checkWhoHas(message, "who_has");
+  const sizes = checkKeyed(message, "nbytes");
+  for (const key in whoHas) {
+    if (!isSize(Object.hasOwn(sizes, key) ? sizes[key as Key] : -1)) {
+      throw new MessageError(`Cannot handle "update-data": size of "${key}" is no number of bytes`);
+    }
+  }
+  const nbytes = sizes as Readonly<Record<Key, number>>;
+  const client = checkName(message, "client") as ClientId;
+  return { op: "update-data", who_has: whoHas, nbytes, client, ...freesOf(message), ...numberOf(message) };
+}
+
+function freesOf(message: RawMessage): Pick<UpdateData, "frees"> {
+  const frees: Readonly<Record<Address, number>> | undefined = optional(message, "frees", mapOf(isInteger));
+  return frees === undefined ? {} : { frees };
+}
