@@ -98,7 +98,7 @@ export async function checkCheckout(): Promise<{ files: number; problems: string
     files: files.length,
     problems: [
       ...findings(code, rules),
-      ...wideText(files, COLUMNS),
+      ...wideText(files.filter(({ path }) => !path.endsWith(".generated.ts")), COLUMNS),
       ...misdescribed(rules.layers, PAGE, page),
     ],
   };

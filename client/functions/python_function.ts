@@ -10,6 +10,7 @@ import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
 import { definedBy, EVAL } from "../../protocol/pickle/python_source.ts";
 import { valueForPython } from "../../protocol/values/python_values.ts";
 import { bodyHash } from "./body_hash.ts";
+import { MAKE_FUNCTION_PY } from "./embedded.generated.ts";
 import type { NamedFunctionBody } from "./function_source.ts";
 
 /** A function of Python, and the call that makes it on a worker. */
@@ -24,39 +25,8 @@ const DEFINITION = /^(?:async\s+)?def\s+(\w+)/gmu;
 
 const PARTIAL = new PyObject(EVAL, ["lambda f, names: __import__('functools').partial(f, **names)"]);
 
-/** Functions that each thread of Python keeps. The one that was used longest ago goes. */
-const KEPT = 32;
-
-/**
- * Runs source, and returns the function that its last statement defines or names. A thread runs it once: it
- * may be long, or load a model. Threads share nothing, so it may also open a connection.
- */
-const MAKER = definedBy(
-  "make",
-  `
-def make(source):
-    import threading
-    kept = vars(threading.current_thread()).setdefault("_dask_sources", {})
-    kept[source] = kept.pop(source) if source in kept else define(source)
-    if len(kept) > ${KEPT}:
-        del kept[next(iter(kept))]
-    return kept[source]
-
-def define(source):
-    import ast
-    tree = ast.parse(source, "<task>")
-    names = {"__name__": "__task__"}
-    last = tree.body[-1] if tree.body else None
-    if isinstance(last, ast.Expr):
-        tree.body.pop()
-    exec(compile(tree, "<task>", "exec"), names)
-    if isinstance(last, ast.Expr):
-        return eval(compile(ast.Expression(last.value), "<task>", "eval"), names)
-    if not hasattr(last, "name"):
-        raise TypeError("This source ends without a function: let its last statement make or name one")
-    return names[last.name]
-`,
-);
+/** The Python function that turns source into a function. */
+const MAKER = definedBy("make", MAKE_FUNCTION_PY);
 
 /**
  * Returns the body of a Python function.

@@ -10,9 +10,9 @@ import { PERSISTENT, PyGlobal, PyObject, PyTuple } from "../../protocol/pickle/p
 import { encodePickle } from "../../protocol/pickle/pickle_encode.ts";
 import { EVAL } from "../../protocol/pickle/python_source.ts";
 import { pythonKey, valueForPython } from "../../protocol/values/python_values.ts";
-import { TEXT_ATTRIBUTE } from "../../protocol/values/remote_error.ts";
 import { Pickled } from "../../protocol/msgpack/serialized.ts";
 import type { PythonFunctionBody } from "../functions/python_function.ts";
+import { RUN_CALL_PY } from "./embedded.generated.ts";
 
 const ALIAS = new PyGlobal("dask._task_spec", "Alias");
 const PARSE_INPUT = new PyGlobal("dask._task_spec", "parse_input");
@@ -20,31 +20,11 @@ const PARSE_INPUT = new PyGlobal("dask._task_spec", "parse_input");
 export const TASK: PyGlobal = new PyGlobal("dask._task_spec", "Task");
 
 /**
- * Reads a pickle of function and arguments, in which results stand by their index, and makes the call. An
- * exception takes its text along, because only Python can run its `__str__`.
- */
-const SOURCE = `
-def run(call, results):
-    import asyncio, contextlib, inspect, io, pickle
-    class Reader(pickle.Unpickler):
-        def persistent_load(self, index):
-            return results[index]
-    try:
-        function, args = Reader(io.BytesIO(call)).load()
-        value = function(*args)
-        return asyncio.run(value) if inspect.iscoroutine(value) else value
-    except Exception as error:
-        with contextlib.suppress(Exception):
-            vars(error)["${TEXT_ATTRIBUTE}"] = str(error)
-        raise
-`;
-
-/**
  * What a task does, as an expression: `eval` is a function that every Python has. Schedulers and workers read
  * tasks while they read messages. So whatever can fail, such as an import, is in the inner pickle: it fails
  * the task alone.
  */
-const EXPRESSION = `(exec(${JSON.stringify(SOURCE)}, globals()), run(call, results))[1]`;
+const EXPRESSION = `(exec(${JSON.stringify(RUN_CALL_PY)}, globals()), run(call, results))[1]`;
 
 /** Returns what stands for a result in {@linkcode pickleCall}, by its index among the results of a task. */
 export function resultAt(index: number): PyObject {

@@ -5,7 +5,7 @@
  */
 
 import { decodeColumns } from "./columns_decode.ts";
-import { READ_COLUMNS } from "./columns_source.ts";
+import { READ_COLUMNS_PY } from "./embedded.generated.ts";
 import { decodeMsgpack } from "../msgpack/msgpack_decode.ts";
 import { PyGlobal, PyObject, PyTuple } from "../pickle/pickle.ts";
 import { definedBy } from "../pickle/python_source.ts";
@@ -18,7 +18,7 @@ const UNPACK = new PyObject(
   new PyTuple([UNPACKB, new PyTuple([]), { use_list: true, strict_map_key: false }, null]),
 );
 
-const UNPACK_COLUMNS = definedBy("read_columns", READ_COLUMNS);
+const UNPACK_COLUMNS = definedBy("read_columns", READ_COLUMNS_PY);
 
 /** Describes the call that reads MessagePack. */
 export function packMsgpack(frame: Uint8Array): PyObject {
@@ -35,6 +35,6 @@ export function unpackerOf(value: unknown): (() => unknown) | undefined {
   if (!(value instanceof PyObject && value.callable instanceof PyObject)) return undefined;
   const [[bytes], [unpack]] = [value.args, value.callable.args];
   if (!(bytes instanceof Uint8Array)) return undefined;
-  if (unpack === READ_COLUMNS) return () => decodeColumns(bytes);
+  if (unpack === READ_COLUMNS_PY) return () => decodeColumns(bytes);
   return unpack instanceof PyGlobal && unpack.path === UNPACKB.path ? () => decodeMsgpack(bytes) : undefined;
 }

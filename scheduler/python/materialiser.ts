@@ -27,8 +27,7 @@ import { EVAL } from "../../protocol/pickle/python_source.ts";
 import { encodePickle, pickleBytesTuple } from "../../protocol/pickle/pickle_encode.ts";
 import { rawKey } from "../../protocol/msgpack/keys.ts";
 import type { ConnectionPool } from "../../comm/rpc/pool.ts";
-import { APART_BYTES } from "./materialise_source.ts";
-import { ALWAYS_FITS_BYTES, READ_GRAPHS } from "./reader_source.ts";
+import { ALWAYS_FITS_BYTES, APART_BYTES, READ_GRAPHS } from "./graph_reader/source.ts";
 
 /** The function, as the operation `run` wants it. */
 const FUNCTION = encodePickle(new PyObject(EVAL, READ_GRAPHS));

@@ -8,6 +8,7 @@ import type { Address } from "../../../protocol/messages/types/common.ts";
 import { PyGlobal, PyObject, PyTuple } from "../../../protocol/pickle/pickle.ts";
 import { encodePickle } from "../../../protocol/pickle/pickle_encode.ts";
 import { definedBy } from "../../../protocol/pickle/python_source.ts";
+import { RUN_SPEC_PY } from "./embedded.generated.ts";
 
 /** How a run distributes its output partitions. */
 export interface Distribution {
@@ -21,26 +22,7 @@ export interface Distribution {
   readonly others: readonly number[];
 }
 
-/**
- * Makes the last of some runs. Each is its number, the pickle of its barrier, workers, and numbers of others.
- */
-const SOURCE = `
-def run_of(runs):
-    import pickle
-    from distributed.shuffle._core import ShuffleRunSpec
-    assigned = {}
-    for run_id, barrier, workers, others in runs:
-        spec = pickle.loads(barrier).spec
-        known = {}
-        for other in others:
-            known.update(assigned[other])
-        assigned[run_id] = {one: known.get(one) or spec.pick_worker(one, workers) for one in spec.output_partitions}
-    run = object.__new__(ShuffleRunSpec)
-    run.__dict__.update(run_id=run_id, spec=spec, worker_for=assigned[run_id], span_id=None)
-    return run
-`;
-
-const RUN_OF = definedBy("run_of", SOURCE);
+const RUN_OF = definedBy("run_of", RUN_SPEC_PY);
 
 /** Pickles the last of some runs; the others are those on which its distribution depends. */
 export function pickleRun(runs: readonly Distribution[]): Uint8Array {

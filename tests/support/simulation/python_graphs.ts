@@ -1,6 +1,6 @@
 /**
  * What a Python worker does with the function that a scheduler of this package sends it
- * (`scheduler/python/materialise_source.ts`): it turns pickled graphs into rows.
+ * (`scheduler/python/graph_reader/materialise.py`): it turns pickled graphs into rows.
  *
  * @module
  */

@@ -1,21 +1,20 @@
-/**
- * Python's reader of plain data that goes by columns (`columns_format.ts`). It returns what `msgpack` would
- * for the same value. A worker sends it with a large table, as a conversion would stop its event loop.
- *
- * @module
- */
+"""Python's decoder for plain data in the columnar format (columns_format.ts).
 
-import { BLOCK_ITEMS, ItemKind } from "./columns_format.ts";
+It returns what msgpack would for the same value. A worker sends this code along with a large table, because
+converting the table would block its event loop.
 
-/** Defines `read_columns(body)`. */
-export const READ_COLUMNS = `
+Do not change anything below this docstring, not even a comment: TypeScript peers of all releases recognize such
+a pickle by comparing this source (packed_data.ts). The numbers are those of ItemKind (0 Null, 2 False, 3 True,
+4 Number, 5 Text, 7 NumberList, 8 List) and BLOCK_ITEMS (4096).
+"""
+
 def read_columns(body):
     from array import array
     from itertools import chain, islice, repeat
     from math import copysign
     import io, msgpack
     take = msgpack.Unpacker(io.BytesIO(body), max_buffer_size=len(body)).unpack
-    constants = {${ItemKind.Null}: None, ${ItemKind.False}: False, ${ItemKind.True}: True}
+    constants = {0: None, 2: False, 3: True}
 
     def column(count):
         first = take()
@@ -34,16 +33,16 @@ def read_columns(body):
     def part(kind, count):
         if kind in constants:
             return repeat(constants[kind], count)
-        if kind == ${ItemKind.Number}:
+        if kind == 4:
             return take()
-        if kind == ${ItemKind.Text}:
+        if kind == 5:
             codes, distinct = take(), texts(take())
             return distinct if codes is None else [distinct[code] for code in codes]
-        if kind == ${ItemKind.NumberList}:
+        if kind == 7:
             return [take() for _ in range(count)]
-        if kind == ${ItemKind.List}:
+        if kind == 8:
             lengths = take()
-            blocks = (column(min(left, ${BLOCK_ITEMS})) for left in range(sum(lengths), 0, -${BLOCK_ITEMS}))
+            blocks = (column(min(left, 4096)) for left in range(sum(lengths), 0, -4096))
             elements = chain.from_iterable(blocks)
             return [list(islice(elements, length)) for length in lengths]
         names = take()
@@ -68,4 +67,3 @@ def read_columns(body):
         return column(1)[0]
     finally:
         take = None  # the functions above are a cycle, which would keep the body
-`;

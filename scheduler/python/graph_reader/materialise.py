@@ -1,35 +1,17 @@
-/**
- * Python code that turns graphs of Python clients into rows. It runs in a child process of a Python worker
- * (`reader_source.ts`).
- *
- * It does what `Scheduler.update_graph` does before it looks at the scheduler's state: it makes the graph,
- * leaves out what nobody asked for, orders the tasks, and finds the annotations of each.
- *
- * @module
- */
+"""Turns the graphs of Python clients into task rows. Runs in the reader process (reader_process.py).
 
-import { DENO_TASK, KEEPING_DENO_TASKS } from "../../protocol/messages/types/packed_task.ts";
-import { LINEAR_CULL } from "./linear_cull_source.ts";
-import { TASK_PICKLER } from "./shared_parts_source.ts";
+It does what Scheduler.update_graph does before it touches the scheduler's state: it materializes the graph,
+culls it, orders the tasks, and finds the annotations of each task.
 
-/** From this size on, bytes travel beside the MessagePack: each layer around them would copy them. */
-export const APART_BYTES = 2 ** 16;
+The entry point is `answer_all`. It takes graphs in MessagePack, and returns an answer in MessagePack for each:
+rows, annotations and buffers, or a pickled exception. A row is `[key, dependencies, order, task, index of its
+annotations or -1, indexes of its buffers or null, whether it produces data]`. A task is a pickle; with the
+annotation runtime="deno" it is a map with a function's source, its arguments, and the paths of its inputs.
 
-/**
- * Defines `answer_all`. It takes graphs in MessagePack, and returns an answer in MessagePack for each:
- * rows, annotations and buffers, or the pickle of an exception. A row is `[key, dependencies, order, task,
- * index of its annotations or -1, indexes of its buffers or null, whether it produces data]`. A task is a
- * pickle; with the annotation `runtime: "deno"` it is a map with the source of a function, its arguments and
- * the places of results in them.
- *
- * Large frames of graphs are its second argument, and large pickles and buffers are its second result. In
- * their place stands their number among all of these.
- */
-export const MATERIALISE: string = `
-${DENO_TASK}
-${KEEPING_DENO_TASKS}
-${LINEAR_CULL}
-${TASK_PICKLER}
+The large frames of the graphs are the second argument, and large pickles and buffers are the second result. The
+MessagePack refers to them by their index in the concatenation of these two lists.
+"""
+
 from numbers import Number
 
 import dask.order
@@ -40,8 +22,10 @@ from distributed.core import error_message
 from distributed.protocol import pickle
 from distributed.protocol.serialize import deserialize
 from distributed.scheduler import _cull, _materialize_graph
+from prelude import APART_BYTES, TaskPickler, deno_task, keeping_deno_tasks
 
 READ = dict(raw=False, use_list=False, strict_map_key=False)
+
 
 def plain(value):
     if isinstance(value, (set, frozenset)):
@@ -50,11 +34,13 @@ def plain(value):
         return value.item()
     return repr(value)
 
+
 def key_part(value):
     # ("x", numpy.int64(0)) is the key ("x", 0).
     if isinstance(value, Number) and hasattr(value, "item"):
         return value.item()
     raise TypeError(f"{value!r} can't be part of a key")
+
 
 class LargeBytes:
     def __init__(self, given):
@@ -68,14 +54,15 @@ class LargeBytes:
         return self.given[piece] if isinstance(piece, int) else piece
 
     def put(self, data):
-        if len(data) < ${APART_BYTES}:
+        if len(data) < APART_BYTES:
             return data
-        # An array in a graph is mostly in a task as it came. The scheduler has that.
+        # A task's array usually equals a frame of the request, which the scheduler still has.
         number = self.numbers.get(self.mark(data))
         if number is not None and self.given[number].startswith(data):
             return number
         self.made.append(data)
         return len(self.given) + len(self.made) - 1
+
 
 def rows_of(graph, large):
     try:
@@ -90,7 +77,7 @@ def rows_of(graph, large):
             "https://docs.dask.org/en/stable/deployment-considerations.html#consistent-software-environments"
         ) from error
     materialize = keeping_deno_tasks(_materialize_graph)
-    dsk, *_, by_type = materialize(expr=expr, validate=False)  # until 2025.9 with dependencies, too
+    dsk, *_, by_type = materialize(expr=expr, validate=False)  # until Dask 2025.9, it also returns dependencies
     if isinstance(expr, LLGExpr):
         dsk = _cull(dsk, set(graph["keys"]))
     order = dict(graph["order"] or ()) or dask.order.order(dsk=dsk)
@@ -122,6 +109,7 @@ def rows_of(graph, large):
     buffers = list(map(large.put, pickler.buffers))
     return {"rows": rows, "annotations": table, "buffers": buffers, "metadata": metadata}
 
+
 def answer(graph, large):
     # cloudpickle would reuse the class objects of earlier graphs, with attributes that this graph does not have.
     _DYNAMIC_CLASS_TRACKER_BY_ID.clear()
@@ -134,7 +122,7 @@ def answer(graph, large):
         traceback = failure["traceback"]
         return msgpack.dumps({"exception": failure["exception"].data, "traceback": traceback and traceback.data})
 
+
 def answer_all(graphs, given):
     large = LargeBytes(given)
     return [answer(graph, large) for graph in graphs], large.made
-`;

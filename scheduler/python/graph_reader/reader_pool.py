@@ -1,126 +1,12 @@
-/**
- * Python code with which a worker reads graphs in a child process, the reader. The worker gets this code by
- * Dask's operation `run`: nothing has to be installed there, and the scheduler executes no pickle.
- *
- * The worker can't read graphs in its own process. cloudpickle keeps one class object per process, so what
- * tasks store on a class would be pickled into new tasks. And a large graph would use up the worker's memory.
- *
- * @module
- */
+"""Starts and supervises the reader processes of a Python worker. Runs in the worker.
 
-import { createHash } from "node:crypto";
-import { MATERIALISE } from "./materialise_source.ts";
+The worker can't read graphs in its own process. cloudpickle keeps one class object per process, so state that
+tasks store on a class would be pickled into new tasks. And a large graph would use up the worker's memory.
 
-/**
- * Size in bytes up to which a request or an answer always passes through a worker. A larger one needs twice
- * its size free under the worker's memory limit, because the worker copies it once.
- */
-export const ALWAYS_FITS_BYTES = 16 * 2 ** 20;
+The entry point is `make_tasks_of_graphs`. It takes a MessagePack list of packed graphs and their large frames.
+It returns frames: a MessagePack list with an answer for each graph, then the large frames of the answers.
+"""
 
-/** Exit code of a reader in which an allocation failed. */
-const OUT_OF_MEMORY = 12;
-
-/**
- * The reader's program. Requests are pickles on its stdin. For each, it writes two pickles to its stdout: the
- * size of the reply in bytes, and the reply.
- */
-const READER = `
-import gc
-import importlib
-import importlib.util
-import os
-import pickle
-import queue
-import signal
-import sys
-import threading
-from contextlib import suppress
-
-PR_SET_PDEATHSIG = 1
-
-class WorkerModules:
-    """Finds modules that the worker has imported from outside of sys.path, such as preload scripts."""
-
-    def __init__(self):
-        self.files = {}
-
-    def find_spec(self, name, path=None, target=None):
-        file = self.files.get(name)
-        return importlib.util.spec_from_file_location(name, file) if file and os.path.isfile(file) else None
-
-def receive(stream, requests):
-    try:
-        while True:
-            requests.put(pickle.load(stream))
-    finally:  # the worker has ended
-        os._exit(0)
-
-def set_up_process():
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches the whole group; the worker handles it
-    if sys.platform == "linux":
-        # End with the worker even while C code holds the GIL, and be the first choice of the OOM killer.
-        with suppress(ImportError, OSError, AttributeError):
-            import ctypes
-            ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
-        with suppress(OSError), open("/proc/self/oom_score_adj", "w") as file:
-            file.write("1000")
-    streams = open(os.dup(0), "rb"), open(os.dup(1), "wb")  # noqa: SIM115
-    # Code in a graph must not read or write the pipes.
-    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-    os.dup2(2, 1)
-    sys.stdout = sys.stderr
-    return streams
-
-def adopt(context, previous, modules):
-    """Applies the parts of the worker's context that changed since the previous request."""
-    import dask.config
-    modules.files = context["modules"]
-    if context["path"] != previous.get("path"):
-        sys.path[:] = context["path"]
-    if context["cwd"] != previous.get("cwd"):
-        with suppress(OSError):
-            os.chdir(context["cwd"])
-    if context["environ"] != previous.get("environ"):
-        os.environ.clear()
-        os.environ.update(context["environ"])
-    importlib.invalidate_caches()
-    if context["config"] != previous.get("config"):
-        dask.config.refresh(paths=[], env={})  # keeps the defaults of modules that only the reader has imported
-        for name, pickled in context["config"].items():
-            with suppress(Exception):  # an object that only the worker can unpickle
-                dask.config.update(dask.config.config, {name: pickle.loads(pickled)})
-
-def serve(materialise_source):
-    incoming, outgoing = set_up_process()
-    requests, modules, previous = queue.SimpleQueue(), WorkerModules(), {}
-    outgoing.write(b"ready\\n")
-    outgoing.flush()
-    threading.Thread(target=receive, args=(incoming, requests), daemon=True).start()
-    gc.disable()  # imports make many objects and little garbage
-    names = {"__name__": "dask_graphs"}
-    exec(materialise_source, names)  # noqa: S102
-    gc.freeze()
-    gc.enable()
-    sys.meta_path.append(modules)
-    while True:
-        context, graphs, given = requests.get()
-        adopt(context, previous, modules)
-        previous = context
-        try:
-            answers, made = names["answer_all"](graphs, given)
-        except MemoryError:
-            os._exit(${OUT_OF_MEMORY})
-        pickle.dump(sum(map(len, answers + made)), outgoing)
-        pickle.dump((answers, list(map(pickle.PickleBuffer, made))), outgoing, protocol=5)
-        outgoing.flush()
-        del graphs, given, answers, made
-`;
-
-/**
- * The worker's side. `make_tasks_of_graphs` takes a MessagePack list of packed graphs and their large frames.
- * It returns frames: a MessagePack list with an answer for each graph, then the large frames of the answers.
- */
-const WORKER = `
 import asyncio
 import logging
 import os
@@ -138,8 +24,9 @@ import psutil
 from dask.utils import format_bytes
 from distributed.protocol import Serialized
 from distributed.system import MEMORY_LIMIT
+from prelude import ALWAYS_FITS_BYTES, OUT_OF_MEMORY
 
-SOURCES = ()  # of the reader's program and of answer_all; the loader of this module sets it
+SOURCES = ()  # of reader_process.py and materialise.py; set by load_reader_pool.py
 EXECUTOR = "dask-graphs"
 # Bytes that a reader may always use: Python, Dask and pandas need most of them.
 MEMORY_MIN = 256 * 2**20
@@ -155,11 +42,13 @@ reader, materialise = pickle.load(sys.stdin.buffer)
 exec(reader)
 serve(materialise)"""
 
+
 def too_large(reason):
     return MemoryError(
         f"This graph needs too much memory to be read: {reason}. Submit it in smaller parts, use fewer and "
         "larger chunks, scatter large data first, or give the workers more memory (--memory-limit)."
     )
+
 
 def module_specs():
     """The import spec of each module of the worker. importlib.reload gives a module a new spec."""
@@ -167,6 +56,7 @@ def module_specs():
     namespace = types.ModuleType.__dict__["__dict__"].__get__
     modules = sys.modules.copy().items()
     return {name: namespace(one).get("__spec__") for name, one in modules if issubclass(type(one), types.ModuleType)}
+
 
 def uploaded_files(worker):
     files = {}
@@ -176,8 +66,9 @@ def uploaded_files(worker):
                 files[entry.name] = entry.stat().st_mtime_ns, entry.stat().st_size
     return files
 
+
 def context_of(specs):
-    """What the reader takes over from the worker with each request."""
+    """The worker's path, directory, environment, config and modules, sent to the reader with each request."""
     config, cwd = {}, os.curdir
     for name, value in dask.config.config.copy().items():
         if name != "scheduler":  # may name a client of the worker, and the reader has none
@@ -188,6 +79,7 @@ def context_of(specs):
     top_level = ((name, spec) for name, spec in specs.items() if "." not in name)
     modules = {name: spec.origin for name, spec in top_level if getattr(spec, "has_location", False)}
     return {"path": list(sys.path), "cwd": cwd, "environ": dict(os.environ), "config": config, "modules": modules}
+
 
 class Reader:
     """A child process that reads graphs, one request at a time."""
@@ -233,7 +125,7 @@ class Reader:
             if not self.is_used:
                 self.send(SOURCES)
                 for line in self.process.stdout:  # sitecustomize may print first
-                    if line.endswith(b"ready\\n"):
+                    if line.endswith(b"ready\n"):
                         break
             self.is_used = True
             self.send((context_of(specs), graphs, given))
@@ -246,14 +138,14 @@ class Reader:
 
     def check_fits(self, size):
         limit = self.worker.memory_manager.memory_limit
-        if limit and size > ${ALWAYS_FITS_BYTES} and 2 * size > limit - psutil.Process().memory_info().rss:
+        if limit and size > ALWAYS_FITS_BYTES and 2 * size > limit - psutil.Process().memory_info().rss:
             raise too_large(f"its tasks take {format_bytes(size)}, too much for worker {self.worker.address}")
 
     def why_ended(self):
         with suppress(subprocess.TimeoutExpired):
             self.process.wait(WAIT_SECONDS)
         code = self.process.returncode
-        if code in (${OUT_OF_MEMORY}, -9):  # the OOM killer sends SIGKILL
+        if code in (OUT_OF_MEMORY, -9):  # the OOM killer sends SIGKILL
             how = "was killed, probably by the OOM killer" if code < 0 else "could not allocate enough"
             return self.error or too_large(f"the process that read it for worker {self.worker.address} {how}")
         return self.error or ChildProcessError(
@@ -268,6 +160,7 @@ class Reader:
         for pipe in (self.process.stdin, self.process.stdout):
             with suppress(OSError):
                 pipe.close()
+
 
 class Readers(ThreadPoolExecutor):
     """The readers of a worker, and the threads that wait for them. A worker shuts its executors down when it closes."""
@@ -314,7 +207,7 @@ class Readers(ThreadPoolExecutor):
             failure = pickle.dumps(error)
         finally:
             self.release(reader, is_usable=answers is not None)
-        # A graph is only to blame if it has ended a new reader that read nothing else.
+        # Fail a graph only if it crashed a new reader that read nothing else; otherwise retry each graph alone.
         if was_used or len(graphs) > 1 or self.is_closed:
             return [answer for graph in graphs for answer in self.read([graph], frames)]
         return [msgpack.dumps({"exception": failure})]
@@ -334,8 +227,10 @@ class Readers(ThreadPoolExecutor):
                 self.idle.stop()
         super().shutdown(wait=False)
 
+
 def is_closing(worker):
     return worker.status.name in ("closing", "closed")
+
 
 async def make_tasks_of_graphs(graphs, *given, dask_worker):
     # Not the threads of the event loop: tasks that wait for a graph can hold them all, by asyncio.to_thread.
@@ -349,31 +244,8 @@ async def make_tasks_of_graphs(graphs, *given, dask_worker):
             raise asyncio.CancelledError from None
         raise
 
+
 # Dask logs each call of "run", which would be a line for each submit.
 logging.getLogger("distributed.worker").addFilter(
     lambda record: record.funcName != "run" or record.args != ("make_tasks_of_graphs",)
 )
-`;
-
-/** Key of the module in `sys.modules`. A scheduler of another release may have other sources. */
-const KEY = `dask_graphs_${
-  createHash("sha256").update(WORKER + READER + MATERIALISE).digest("hex").slice(0, 16)
-}`;
-
-/** Creates the module in the worker. */
-const LOAD = `
-import sys, types
-module = types.ModuleType("dask_graphs")
-exec(worker, vars(module))
-module.SOURCES = reader, materialise
-sys.modules[key] = module
-`;
-
-/**
- * Arguments of Python's `eval` that return the function `make_tasks_of_graphs`. The source is compiled once
- * per process, because that takes longer than reading a small graph.
- */
-export const READ_GRAPHS: readonly [expression: string, names: Readonly<Record<string, string>>] = [
-  '(__import__("sys").modules.get(key) or exec(load) or module).make_tasks_of_graphs',
-  { key: KEY, load: LOAD, worker: WORKER, reader: READER, materialise: MATERIALISE },
-];

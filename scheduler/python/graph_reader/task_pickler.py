@@ -1,24 +1,14 @@
-/**
- * Python code that pickles the tasks of a graph so that what they have in common is there once.
- *
- * Dask's scheduler holds objects, and pickles a task when it sends it. This one holds pickles: a `map` of a
- * function with a table of 1 MB would take that for each task.
- *
- * @module
- */
+"""Pickles the tasks of a graph so that large values that they share are stored once.
 
-import { PICKLE_HEADS } from "./pickle_heads_source.ts";
-import { SIMILAR_PICKLES } from "./similar_pickles_source.ts";
+Dask's scheduler holds objects, and pickles a task when it sends it. This scheduler holds pickles, so mapping a
+function that captures a 1 MB table would otherwise cost 1 MB per task.
 
-/**
- * Defines `TaskPickler`. Its `dumps` returns the pickle of a task, and the indexes of its out-of-band buffers
- * in `buffers`. A large function or argument that tasks share becomes such a buffer, which holds its pickle.
- * A task stays whole if such a part has an object in common with the rest of it. Nothing is looked for until
- * a task of the graph is large. A pickle that is still large may be written as its differences from another.
- */
-export const TASK_PICKLER = `
-${PICKLE_HEADS}
-${SIMILAR_PICKLES}
+`TaskPickler.dumps` returns the pickle of a task, and the indexes of its out-of-band buffers in `buffers`. A large
+function or argument that tasks share is pickled into such a buffer. A task is not split if the shared part and
+the rest of the task refer to a common object. The search for shared parts starts with the first large task of a
+graph. A pickle that is still large may be stored as a delta against another (similar_pickles.py).
+"""
+
 import cloudpickle
 import copy
 import dis
@@ -29,13 +19,15 @@ import re
 import types
 import weakref
 import pickle as plain_pickle
+from prelude import PickleHeads, SimilarPickles
 
 LARGE = 4096
 ATOMS = {int, float, bool, type(None)}
 
-# One of these is as good as its copy. Functions that are pickled by value count by their globals.
+# Types whose identity does not matter. Functions that are pickled by value are compared by their globals.
 WITHOUT_IDENTITY = (str, bytes, tuple, frozenset, type, types.ModuleType, types.CodeType, types.FunctionType,
                     types.BuiltinFunctionType, plain_pickle.PickleBuffer, enum.Enum, re.Pattern)
+
 
 @functools.lru_cache(1024)
 def may_set_globals(code):
@@ -45,17 +37,20 @@ def may_set_globals(code):
         or any(may_set_globals(inner) for inner in code.co_consts if isinstance(inner, types.CodeType))
     )
 
+
 def are_equal(a, b):
-    # Views are compared item by item, twenty times as slowly as bytes.
+    # Comparing memoryviews goes item by item, 20 times slower than comparing bytes.
     return all(bytes(a[at : at + 2**16]) == bytes(b[at : at + 2**16]) for at in range(0, len(a), 2**16))
+
 
 def have_in_common(a, b):
     (held_a, read_a, written_a), (held_b, read_b, written_b) = a, b
     are_apart = held_a.keys().isdisjoint(held_b.keys())
     return not (are_apart and written_a.isdisjoint(read_b) and written_b.isdisjoint(read_a))
 
+
 def objects_in(value):
-    """What the pickle of a value holds, by id; the globals of its functions; those that they may set."""
+    """Returns the objects in a value's pickle by id, the globals of its functions, and the globals they may set."""
     pickler = cloudpickle.Pickler(io.BytesIO(), protocol=5, buffer_callback=lambda buffer: None)
     pickler.dump(value)
     every = [one for _, one in pickler.memo.copy().values()]
@@ -69,9 +64,10 @@ def objects_in(value):
         if type(one) is types.FunctionType:
             if id(one.__globals__) in pickler.globals_ref and may_set_globals(one.__code__):
                 written.add(id(one.__globals__))
-        elif type(one) is dict and "_typ" in one and "_mgr" in one:  # all frames of pandas have one such list
+        elif type(one) is dict and "_typ" in one and "_mgr" in one:  # all pandas DataFrames share this list
             held.pop(id(one.get("_metadata")), None)
     return held, set(pickler.globals_ref), written
+
 
 class SharedPart:
     def __init__(self, pickled, value):
@@ -85,6 +81,7 @@ class SharedPart:
     def __reduce__(self):
         return plain_pickle.loads, (self.buffer,)
 
+
 class TaskPickler:
     def __init__(self):
         from dask._task_spec import DataNode, GraphNode, NestedContainer, Task, _execute_subgraph
@@ -92,17 +89,17 @@ class TaskPickler:
         self.pickle, self.Task, self.DataNode, self.Container = dumps, Task, DataNode, NestedContainer
         self.GraphNode, self.fused = GraphNode, _execute_subgraph
         self.has_large = False
-        # The index of a buffer is found by its object, or by a sample of its bytes.
+        # indexes maps a buffer's object id, or a sample of its bytes, to its index in buffers.
         self.buffers, self.indexes = [], {}
         self.watched = []  # a weak reference calls back only if it is kept
         self.heads, self.similar = PickleHeads(dumps, LARGE), SimilarPickles()
-        # By id. The graph keeps all of these alive, so no id is used twice.
+        # Keyed by id. The graph keeps these objects alive, so no id is reused.
         self.seen, self.stand_ins = set(), {}
-        # The shared parts of the task at hand.
+        # The shared parts of the current task.
         self.used = {}
 
     def dumps(self, task):
-        # Other classes of tasks stay whole: the scheduler reads the barrier of a shuffle.
+        # Other task classes are not split: the scheduler reads the barrier of a shuffle.
         if not self.is_plain(task):
             pickled = self.pickle(task)
             self.has_large = self.has_large or len(pickled) >= LARGE
@@ -114,7 +111,7 @@ class TaskPickler:
         self.used = {}
         opened = self.opened(task)
         pickled, found = self.heads.dumps(opened, self.functions_in(opened))
-        # The look for common objects takes long, and gains little if most of a task is its own.
+        # The search for common objects is slow, and gains little if most of a task is not shared.
         shared = sum(part.buffer.raw().nbytes for part in self.used.values())
         if self.used and (len(pickled) > shared or self.is_entangled(opened)):
             found = []
@@ -160,7 +157,7 @@ class TaskPickler:
         if index is None or not are_equal(self.buffers[index], view):
             index = self.indexes[identity] = self.indexes[sample] = len(self.buffers)
             self.buffers.append(view)
-        elif type(view.obj).__weakrefoffset__:  # it is not kept, so its id counts only while it lives
+        elif type(view.obj).__weakrefoffset__:  # the object is not retained, so its id is valid only while it lives
             indexes = self.indexes
             indexes[identity] = index
             self.watched.append(weakref.ref(view.obj, lambda _: indexes.pop(identity, None)))
@@ -190,4 +187,3 @@ class TaskPickler:
         own.func, own.args = self.part(node.func), tuple(args)
         own.kwargs = {name: self.part(value) for name, value in node.kwargs.items()}
         return own
-`;
